@@ -22,7 +22,7 @@ use engine::compress::{Decompressor, compress_record};
 use engine::crypto::sealed;
 use engine::crypto::sign::{SigningKey, signature_to_text};
 use engine::crypto::x25519::{Identity, Recipient};
-use engine::index::run_writer::{KeepFilter, MergeSource, make_run};
+use engine::index::run_writer::{KeepFilter, MergeSource, build_run_in_memory};
 use engine::index::segment::{decode_segment, encode_segment};
 use engine::pack::directory::{PackDirectory, PackTrailer, TRAILER_BYTES};
 use engine::pack::reader::PackReader;
@@ -75,8 +75,8 @@ pub fn segment(body: &[u8]) -> bool {
     assert_eq!(decode_segment(&KEYS.identities, &again).unwrap().rows, segment.rows);
 
     let keep = KeepFilter { present: &HashSet::new(), obsolete: &HashSet::new() };
-    let run =
-        make_run(&[MergeSource::Rows(&[], &segment.rows, &[])], &keep).expect("accepted rows make a run");
+    let run = build_run_in_memory(&[MergeSource::Rows(&[], &segment.rows, &[])], &keep)
+        .expect("accepted rows make a run");
     for chunk in &segment.rows.chunks {
         let found = run.find(&chunk.id, &mut |place| {
             assert!(u64::from(place.block_offset) + u64::from(place.frame_len) <= place.pack_len);
@@ -93,7 +93,7 @@ pub fn tree(lines: &[u8]) -> bool {
     let Ok((entries, mut left_out)) = decode_directory(lines) else { return false };
     assert_eq!(entry_lines(lines).count(), entries.len());
     assert!(entries.windows(2).all(|pair| pair[0].name < pair[1].name));
-    let spared = left_out.names.clone();
+    let spared = left_out.excluded.clone();
     let mut again = Vec::new();
     left_out.encode(&mut again).unwrap();
     for entry in &entries {
@@ -140,7 +140,7 @@ pub fn pack(input: &[u8]) -> bool {
             assert!(salvaged.len() <= block.raw_len as usize);
         }
     }
-    reader.read_whole(&mut fetch, |_, _, _| true).is_ok()
+    reader.verify_all_chunks(&mut fetch, |_, _, _| true).is_ok()
 }
 
 /// `body` is the first line of a signed record of any kind. Without a valid signature nothing is accepted.
@@ -152,7 +152,7 @@ pub fn record(body: &[u8]) -> bool {
         snapshot.root.decode();
         snapshot.number();
         snapshot.lineage(REPOSITORY, true);
-        assert!(!format::weekday(snapshot.time, snapshot.finished).is_empty());
+        assert!(!format::weekday_or_date(snapshot.time, snapshot.finished).is_empty());
         is_accepted = true;
     }
     if let Some(decision) = signed::<Decision>("decision", body) {
@@ -203,7 +203,7 @@ pub fn mysql_dump(dump: &[u8]) -> bool {
         while let Some(name) = split.next_database()? {
             let mut script = Vec::new();
             split.read_to_end(&mut script)?;
-            all.push((name, script, std::mem::take(&mut split.contents)));
+            all.push((name, script, std::mem::take(&mut split.metadata)));
         }
         Ok(all)
     }

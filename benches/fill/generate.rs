@@ -61,10 +61,10 @@ pub fn fill(work: &Path, shape: Shape) -> Result<(), Failure> {
     let identities = IdentitySet::parse(&std::fs::read(work.join("identity"))?, "identity", &prompts)?;
     let local = tempfile::tempdir()?;
     let paths =
-        LocalPaths { cache: local.path().into(), state: local.path().into(), listener: Default::default() };
+        LocalPaths { cache: local.path().into(), state: local.path().into(), monitor: Default::default() };
     let repository =
         Repository::open(client.clone(), Config::load(&client)?, &identities, Role::Restorer, None, paths)?;
-    parallel::try_map(process::cpus(), &Vec::from_iter(0..shape.hosts), |host| {
+    parallel::try_map(process::cpu_count(), &Vec::from_iter(0..shape.hosts), |host| {
         fill_host(&repository, shape, *host)
     })
     .map(drop)
@@ -159,6 +159,6 @@ impl Packer<'_> {
 fn entry(name: &str, kind: EntryKind, chunks: ChunkList) -> TreeEntry {
     TreeEntry {
         chunks,
-        ..TreeEntry::minimal(name.as_bytes(), kind, 0o755, process::own_ids(), Timestamp::default())
+        ..TreeEntry::minimal(name.as_bytes(), kind, 0o755, process::uid_and_gid(), Timestamp::default())
     }
 }

@@ -59,8 +59,8 @@ pub struct Cli {
 
 impl Cli {
     fn from_matches(mut matches: clap::ArgMatches) -> Result<Self, clap::Error> {
-        let doubts = lint_options(&matches);
-        Ok(Self { doubts, ..Self::from_arg_matches_mut(&mut matches)? })
+        let warnings = lint_options(&matches);
+        Ok(Self { doubts: warnings, ..Self::from_arg_matches_mut(&mut matches)? })
     }
 }
 
@@ -70,8 +70,8 @@ const GLOBAL_OPTIONS_FOOTER: &str = "`lifeboat help options` lists the options t
 /// The parser. The help of a command shows only its own options; the global ones have a separate page,
 /// because there are so many.
 pub(crate) fn parser() -> clap::Command {
-    let hidden = |arg: &clap::Arg| arg.get_help_heading() == Some(GLOBAL_HEADING);
-    let root = with_footer(Cli::command()).mut_args(|arg| if hidden(&arg) { arg.hide(true) } else { arg });
+    let is_global = |arg: &clap::Arg| arg.get_help_heading() == Some(GLOBAL_HEADING);
+    let root = with_footer(Cli::command()).mut_args(|arg| if is_global(&arg) { arg.hide(true) } else { arg });
     let template = help_template(&root);
     root.help_template(template)
 }
@@ -106,25 +106,25 @@ fn with_footer(command: clap::Command) -> clap::Command {
 
 /// Parses with only the subcommand that the arguments appear to name. Building every subcommand and its help
 /// takes several times as long as the rest of start-up.
-fn parse_one_subcommand(typed: &[OsString], home: &HomeDir) -> Result<Cli, clap::Error> {
-    let named = typed.iter().skip(1).find_map(|word| Command::definition(word.to_str()?));
+fn parse_one_subcommand(raw_args: &[OsString], home: &HomeDir) -> Result<Cli, clap::Error> {
+    let subcommand = raw_args.iter().skip(1).find_map(|word| Command::definition(word.to_str()?));
     let root =
         clap::Command::new("lifeboat").version(env!("CARGO_PKG_VERSION")).disable_help_subcommand(true);
     Cli::from_matches(
-        with_home_expansion(GlobalArgs::augment_args(root).subcommands(named), home)
-            .try_get_matches_from(typed)?,
+        with_home_expansion(GlobalArgs::augment_args(root).subcommands(subcommand), home)
+            .try_get_matches_from(raw_args)?,
     )
 }
 
-pub(crate) fn parse(typed: Vec<OsString>, home: &HomeDir) -> Result<Cli, clap::Error> {
-    match parse_one_subcommand(&typed, home) {
+pub(crate) fn parse(raw_args: Vec<OsString>, home: &HomeDir) -> Result<Cli, clap::Error> {
+    match parse_one_subcommand(&raw_args, home) {
         // Help and errors need the whole parser, and so does a value that only looked like a command.
         Err(error) if error.kind() != clap::error::ErrorKind::DisplayVersion => {}
         parsed => return parsed,
     }
     let mut parser = with_home_expansion(parser(), home);
-    let parsed = parser.try_get_matches_from_mut(&typed);
-    let matches = parsed.map_err(|error| other_tools::add_suggestion(error, &typed, &parser))?;
+    let parsed = parser.try_get_matches_from_mut(&raw_args);
+    let matches = parsed.map_err(|error| other_tools::add_suggestion(error, &raw_args, &parser))?;
     Cli::from_matches(matches).map_err(|error| error.format(&mut parser))
 }
 

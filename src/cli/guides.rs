@@ -44,7 +44,7 @@ pub(crate) fn overview() -> String {
 pub(crate) fn roff(markdown: &str) -> String {
     let mut page = RoffWriter::default();
     for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
-        page.event(event);
+        page.handle_event(event);
     }
     page.roff
 }
@@ -61,7 +61,7 @@ struct RoffWriter {
 }
 
 impl RoffWriter {
-    fn event(&mut self, event: Event<'_>) {
+    fn handle_event(&mut self, event: Event<'_>) {
         match event {
             Event::Text(text) => self.text.push_str(&escape(&text)),
             Event::Code(code) => self.bold(&escape(&code)),
@@ -71,17 +71,17 @@ impl RoffWriter {
             Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(_) | CodeBlockKind::Indented)) => {
                 self.line(".PP\n.RS 4\n.nf");
             }
-            Event::End(TagEnd::CodeBlock) => self.block("", ".fi\n.RE"),
-            Event::End(TagEnd::Heading(level)) => self.heading(level),
+            Event::End(TagEnd::CodeBlock) => self.write_block("", ".fi\n.RE"),
+            Event::End(TagEnd::Heading(level)) => self.write_heading(level),
             // Items of a tight list produce no paragraph events, so they are handled separately.
-            Event::End(TagEnd::Paragraph) => self.block(".PP", ""),
-            Event::End(TagEnd::Item) => self.block(".IP \\(bu 2", ""),
+            Event::End(TagEnd::Paragraph) => self.write_block(".PP", ""),
+            Event::End(TagEnd::Item) => self.write_block(".IP \\(bu 2", ""),
             Event::End(TagEnd::TableCell) => {
                 let cell = std::mem::take(&mut self.text);
                 self.cells.push(cell);
             }
             Event::End(TagEnd::TableHead) => self.titles = std::mem::take(&mut self.cells),
-            Event::End(TagEnd::TableRow) => self.row(),
+            Event::End(TagEnd::TableRow) => self.write_row(),
             _ => {}
         }
     }
@@ -99,7 +99,7 @@ impl RoffWriter {
     }
 
     /// Writes the collected text between two roff requests.
-    fn block(&mut self, before: &str, after: &str) {
+    fn write_block(&mut self, before: &str, after: &str) {
         let text = std::mem::take(&mut self.text);
         if !text.is_empty() {
             self.line(before);
@@ -112,7 +112,7 @@ impl RoffWriter {
         self.line(after);
     }
 
-    fn heading(&mut self, level: HeadingLevel) {
+    fn write_heading(&mut self, level: HeadingLevel) {
         let text = std::mem::take(&mut self.text);
         let _ = match level {
             HeadingLevel::H1 => {
@@ -124,13 +124,13 @@ impl RoffWriter {
     }
 
     /// A row becomes a term and its explanation, because roff tables need a preprocessor.
-    fn row(&mut self) {
+    fn write_row(&mut self) {
         let mut cells = std::mem::take(&mut self.cells).into_iter();
         let _ = writeln!(self.roff, ".TP\n{}", cells.next().unwrap_or_default());
-        let several = self.titles.len() > 2;
+        let has_many_columns = self.titles.len() > 2;
         let rest = cells
             .zip(self.titles.iter().skip(1))
-            .map(|(cell, title)| if several { format!("{title}: {cell}.") } else { cell });
+            .map(|(cell, title)| if has_many_columns { format!("{title}: {cell}.") } else { cell });
         let _ = writeln!(self.roff, "{}", rest.collect::<Vec<_>>().join("\n"));
     }
 }

@@ -77,9 +77,9 @@ fn render(command: &clap::Command, name: &str) -> io::Result<String> {
     if let Some(examples) = command.get_after_help() {
         examples_section(&examples.to_string(), &mut roff);
     }
-    exit_status(&mut roff);
-    environment(&mut roff);
-    files(&mut roff);
+    exit_status_section(&mut roff);
+    environment_section(&mut roff);
+    files_section(&mut roff);
     see_also(command, is_root, name, &mut roff);
     roff.to_writer(&mut body)?;
     Ok(String::from_utf8_lossy(&body).into_owned())
@@ -94,8 +94,9 @@ fn page(name: &str, section: u8, body: &str) -> ManPage {
     let source = concat!("lifeboat ", env!("CARGO_PKG_VERSION"));
     let head = format!("{PREAMBLE}.TH \"{title}\" \"{section}\" \"\" \"{source}\" \"Lifeboat\"\n");
     // Roff is ASCII, so other characters are written as groff code point escapes.
-    let spell = |c: char| if c.is_ascii() { c.to_string() } else { format!("\\[u{:04X}]", u32::from(c)) };
-    let roff = head + &body.replace(PREAMBLE, "").chars().map(spell).collect::<String>();
+    let escape_char =
+        |c: char| if c.is_ascii() { c.to_string() } else { format!("\\[u{:04X}]", u32::from(c)) };
+    let roff = head + &body.replace(PREAMBLE, "").chars().map(escape_char).collect::<String>();
     ManPage { name: name.to_owned(), section, roff }
 }
 
@@ -130,15 +131,15 @@ fn examples_section(examples: &str, roff: &mut Roff) {
     }
 }
 
-fn exit_status(roff: &mut Roff) {
+fn exit_status_section(roff: &mut Roff) {
     roff.control("SH", ["EXIT STATUS"]);
-    let rows = ErrorKind::ALL.iter().map(|kind| (kind.exit_status(), kind.meaning()));
+    let rows = ErrorKind::ALL.iter().map(|kind| (kind.exit_status(), kind.description()));
     for (status, meaning) in [(0, "done")].into_iter().chain(rows) {
         roff.control("TP", []).text([bold(status.to_string())]).text([roman(meaning)]);
     }
 }
 
-fn environment(roff: &mut Roff) {
+fn environment_section(roff: &mut Roff) {
     roff.control("SH", ["ENVIRONMENT"]);
     roff.text([roman(
         "Options override environment variables, which override the configuration. An empty variable counts as not set.",
@@ -148,7 +149,7 @@ fn environment(roff: &mut Roff) {
     }
 }
 
-fn files(roff: &mut Roff) {
+fn files_section(roff: &mut Roff) {
     let rows = [
         ("~/.config/lifeboat/lifeboat.toml", "The configuration of one user."),
         (SYSTEM_FILE, "The system configuration, used if the user has none."),
@@ -163,8 +164,8 @@ fn files(roff: &mut Roff) {
 
 fn see_also(command: &clap::Command, is_root: bool, name: &str, roff: &mut Roff) {
     let parent = name.strip_suffix(&format!("-{}", command.get_name())).unwrap_or("lifeboat");
-    let own = visible_subcommands(command).filter_map(|command| command.get_display_name());
-    let mut names: Vec<&str> = own.collect();
+    let subcommand_names = visible_subcommands(command).filter_map(|command| command.get_display_name());
+    let mut names: Vec<&str> = subcommand_names.collect();
     if !is_root {
         names.insert(0, parent);
     }

@@ -27,10 +27,10 @@ fn all_keys(keys: &[SchemaField]) -> Roff {
     let (tables, plain): (Vec<SchemaField>, Vec<SchemaField>) =
         keys.iter().copied().partition(|field| keys_of(field.kind).is_some());
     if !plain.is_empty() {
-        section("THE FILE", "", &plain, &mut roff);
+        write_section("THE FILE", "", &plain, &mut roff);
     }
     for field in tables {
-        section(&header("", &field), field.help, keys_of(field.kind).unwrap_or_default(), &mut roff);
+        write_section(&header("", &field), field.help, keys_of(field.kind).unwrap_or_default(), &mut roff);
     }
     roff
 }
@@ -54,21 +54,21 @@ fn header(path: &str, field: &SchemaField) -> String {
 }
 
 /// Writes a section listing every key. Tables whose keys depend on their type get their own sections.
-fn section(title: &str, help: &str, fields: &[SchemaField], roff: &mut Roff) {
+fn write_section(title: &str, help: &str, fields: &[SchemaField], roff: &mut Roff) {
     roff.control("SH", [title]);
     if !help.is_empty() {
         roff.text([roman(help)]);
     }
-    fields.iter().for_each(|field| entry(field, "", roff));
+    fields.iter().for_each(|field| write_entry(field, "", roff));
     for field in fields {
         if let ValueKind::Variant(variants) = field.kind {
             for variant in variants.iter().filter(|variant| !variant.fields.is_empty()) {
                 let title = format!("{title}, {} {}", field.name, variant.word);
-                section(&title, variant.help, &variant.fields.concat(), roff);
+                write_section(&title, variant.help, &variant.fields.concat(), roff);
             }
         } else if let Some(keys) = keys_of(field.kind).filter(|keys| has_variants(keys)) {
             let path = format!("{}.", title.trim_matches(['[', ']']));
-            section(&header(&path, field), field.help, keys, roff);
+            write_section(&header(&path, field), field.help, keys, roff);
         }
     }
 }
@@ -78,8 +78,8 @@ fn has_variants(fields: &[SchemaField]) -> bool {
 }
 
 /// Writes one key and, if it is a table, its nested keys.
-fn entry(field: &SchemaField, path: &str, roff: &mut Roff) {
-    if field.is_former {
+fn write_entry(field: &SchemaField, path: &str, roff: &mut Roff) {
+    if field.is_deprecated {
         return;
     }
     let name = format!("{path}{}", field.name);
@@ -90,7 +90,7 @@ fn entry(field: &SchemaField, path: &str, roff: &mut Roff) {
         Some(keys) => {
             roff.text([roman(format!("{help}{required}"))]);
             if !has_variants(keys) {
-                keys.iter().for_each(|below| entry(below, &format!("{name}."), roff));
+                keys.iter().for_each(|below| write_entry(below, &format!("{name}."), roff));
             }
         }
         None => {

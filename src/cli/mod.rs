@@ -46,15 +46,15 @@ pub fn main() -> ExitCode {
     panic::set_hook(Box::new(report_panic));
     process::forbid_core_dumps();
     let raw_args: Vec<OsString> = std::env::args_os().collect();
-    let after_panic = if fetch::is_invoked(&raw_args) { fetch::FATAL } else { 1 };
-    let status = panic::catch_unwind(|| run(raw_args, ProcessEnvironment::of_process()));
-    ExitCode::from(status.unwrap_or(after_panic))
+    let panic_status = if fetch::is_invoked(&raw_args) { fetch::FATAL_EXIT_STATUS } else { 1 };
+    let status = panic::catch_unwind(|| run(raw_args, ProcessEnvironment::from_process()));
+    ExitCode::from(status.unwrap_or(panic_status))
 }
 
 /// Runs one command line and returns the exit status.
 fn run(raw_args: Vec<OsString>, environment: ProcessEnvironment) -> u8 {
     if raw_args.get(1).is_some_and(|word| word == watchdog::WATCHDOG_FLAG) {
-        return watchdog::watch();
+        return watchdog::run();
     }
     // If this fails, signals still end the process, just with the default status.
     let _ = signal::exit_on_termination(ErrorKind::Interrupted.exit_status());
@@ -63,7 +63,7 @@ fn run(raw_args: Vec<OsString>, environment: ProcessEnvironment) -> u8 {
     let cli = match args::parse(raw_args, &environment.home()) {
         Ok(cli) => cli,
         Err(error) if is_fetch && error.use_stderr() => {
-            return report_parse_error(&error, wants_json).max(fetch::FATAL);
+            return report_parse_error(&error, wants_json).max(fetch::FATAL_EXIT_STATUS);
         }
         Err(error) => return report_parse_error(&error, wants_json),
     };
@@ -80,13 +80,13 @@ fn run(raw_args: Vec<OsString>, environment: ProcessEnvironment) -> u8 {
         rotation::report_unsearched_disks(&context);
     }
     report_stores(&context);
-    context.report_memory();
+    context.warn_if_over_memory_limit();
     warnings::take().iter().for_each(|text| context.output.warning(text));
     if let Command::Wal(commands::wal::WalCommand::Fetch(_)) = &cli.command {
         if let Err(failure) = &result {
             context.output.failure(failure);
         }
-        return fetch::status(&result);
+        return fetch::exit_status(&result);
     }
     let status = match result {
         Ok(CommandOutcome::Done) => context.skipped_kind().map_or(0, ErrorKind::exit_status),
@@ -114,13 +114,13 @@ fn run(raw_args: Vec<OsString>, environment: ProcessEnvironment) -> u8 {
 fn grace_period(command: &Command) -> Option<(Duration, u8)> {
     let interrupted = ErrorKind::Interrupted.exit_status();
     match command {
-        Command::Watch(_) | Command::Monitor(_) => Some((ExitDeadline::SHORT, 0)),
+        Command::Watch(_) | Command::Monitor(_) => Some((ExitDeadline::SHORT_GRACE, 0)),
         // Safe to abort, because the next restore resumes where this one stopped.
         Command::Restore(_) => Some((Duration::from_secs(10), interrupted)),
         // It has to unmount first.
         Command::Mount(_) => Some((Duration::from_secs(10), interrupted)),
         Command::Recover(_) => None,
-        command if supports_as_of(command) => Some((ExitDeadline::SHORT, interrupted)),
+        command if supports_as_of(command) => Some((ExitDeadline::SHORT_GRACE, interrupted)),
         _ => None,
     }
 }
@@ -246,9 +246,9 @@ fn report_stores(context: &Context) {
          acknowledgements recognised; at most {} at once, halved {} times",
         counts.operations,
         counts.retries,
-        counts.throttled,
-        counts.timed_out,
-        counts.given_up,
+        counts.throttled_attempts,
+        counts.timeouts,
+        counts.abandoned_operations,
         counts.lost_acknowledgements,
         counts.connections_peak,
         counts.back_offs,

@@ -59,17 +59,18 @@ pub(crate) fn suggestion(command: &str) -> Option<&'static str> {
 /// Replaces clap's suggestion with ours if the rejected argument is part of another tool's command.
 pub(crate) fn add_suggestion(
     mut error: clap::Error,
-    typed: &[OsString],
+    raw_args: &[OsString],
     root: &clap::Command,
 ) -> clap::Error {
-    let refused = error.get(ContextKind::InvalidSubcommand).or_else(|| error.get(ContextKind::InvalidArg));
-    let Some(ContextValue::String(refused)) = refused else { return error };
-    let before = typed.iter().skip(1).filter_map(|word| word.to_str()).take_while(|word| word != refused);
-    let mut words: Vec<&str> = before.filter(|word| root.find_subcommand(word).is_some()).collect();
-    words.push(refused);
-    if let Some(pointer) = suggestion(&words.join(" ")) {
+    let rejected = error.get(ContextKind::InvalidSubcommand).or_else(|| error.get(ContextKind::InvalidArg));
+    let Some(ContextValue::String(rejected)) = rejected else { return error };
+    let preceding_args =
+        raw_args.iter().skip(1).filter_map(|word| word.to_str()).take_while(|word| word != rejected);
+    let mut words: Vec<&str> = preceding_args.filter(|word| root.find_subcommand(word).is_some()).collect();
+    words.push(rejected);
+    if let Some(hint) = suggestion(&words.join(" ")) {
         error.remove(ContextKind::SuggestedSubcommand);
-        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![pointer.into()]));
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![hint.into()]));
     }
     error
 }

@@ -9,7 +9,7 @@ const INDENT: usize = 7;
 pub(crate) fn to_plain_text(roff: &str, width: usize) -> String {
     let mut page = PlainTextWriter { width: width.max(40), ..PlainTextWriter::default() };
     for line in roff.lines() {
-        page.line(line);
+        page.write_line(line);
     }
     page.flush();
     page.output.trim_start().to_owned()
@@ -29,7 +29,7 @@ struct PlainTextWriter {
 }
 
 impl PlainTextWriter {
-    fn line(&mut self, line: &str) {
+    fn write_line(&mut self, line: &str) {
         let (request, rest) = match line.strip_prefix('.') {
             Some(request) => request.split_once(' ').unwrap_or((request, "")),
             None => return self.text(line),

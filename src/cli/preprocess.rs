@@ -31,19 +31,19 @@ fn expand_home_in(arg: Arg, home: HomeDir) -> Arg {
     let kind = arg.get_value_parser().type_id();
     let name = arg.get_value_names().and_then(<[_]>::first).map(ToString::to_string).unwrap_or_default();
     let (bytes, text) = (OsStringValueParser::new(), StringValueParser::new());
-    let below = |home: &HomeDir, path: Option<PathBuf>| path.map(|path| home.resolve_argument(&path));
-    let inside = move |home: &HomeDir, it: SnapshotPath| SnapshotPath { path: below(home, it.path), ..it };
+    let expand_path = |home: &HomeDir, path: Option<PathBuf>| path.map(|path| home.resolve_argument(&path));
+    let expand_snapshot_path =
+        move |home: &HomeDir, it: SnapshotPath| SnapshotPath { path: expand_path(home, it.path), ..it };
     match name.as_str() {
         _ if kind == TypeId::of::<PathBuf>() => {
             arg.value_parser(PathBufValueParser::new().map(move |path| home.resolve_argument(&path)))
         }
-        _ if kind == TypeId::of::<SnapshotPath>() => {
-            arg.value_parser(bytes.try_map(parse_snapshot_path).map(move |it| inside(&home, it)))
-        }
+        _ if kind == TypeId::of::<SnapshotPath>() => arg
+            .value_parser(bytes.try_map(parse_snapshot_path).map(move |it| expand_snapshot_path(&home, it))),
         _ if kind == TypeId::of::<DiffSide>() => {
             arg.value_parser(bytes.try_map(parse_diff_side).map(move |side| match side {
-                DiffSide::Snapshot(it) => DiffSide::Snapshot(inside(&home, it)),
-                DiffSide::Live(path) => DiffSide::Live(below(&home, path)),
+                DiffSide::Snapshot(it) => DiffSide::Snapshot(expand_snapshot_path(&home, it)),
+                DiffSide::Live(path) => DiffSide::Live(expand_path(&home, path)),
             }))
         }
         "NAME=FILE" => {
@@ -66,19 +66,19 @@ fn expand_home_in(arg: Arg, home: HomeDir) -> Arg {
 
 /// Warnings about the values of options.
 pub(crate) fn lint_options(matches: &ArgMatches) -> BTreeSet<String> {
-    let mut found = matches.subcommand().map(|(_, below)| lint_options(below)).unwrap_or_default();
+    let mut warnings = matches.subcommand().map(|(_, below)| lint_options(below)).unwrap_or_default();
     let ids = matches.ids().map(clap::Id::as_str);
     for id in ids.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine)) {
         let option = format!("--{}", id.replace('_', "-"));
-        let typed = matches.try_get_raw(id).ok().flatten().into_iter().flatten();
-        let of_values = typed.filter_map(|value| lints::lint_value(&option, value.to_str()?));
-        found.extend(of_values.map(|lint| format!("{option}: {lint}")));
+        let raw_values = matches.try_get_raw(id).ok().flatten().into_iter().flatten();
+        let value_warnings = raw_values.filter_map(|value| lints::lint_value(&option, value.to_str()?));
+        warnings.extend(value_warnings.map(|lint| format!("{option}: {lint}")));
         let paths = matches.try_get_many::<PathBuf>(id).ok().flatten().into_iter().flatten();
         let repo = matches.try_get_one::<String>(id).ok().flatten().filter(|_| id == "repo");
         let paths = paths.filter_map(|path| path.to_str()).chain(repo.map(String::as_str));
-        found.extend(paths.filter_map(lints::lint_path));
+        warnings.extend(paths.filter_map(lints::lint_path));
     }
-    found
+    warnings
 }
 
 /// Warnings about the environment variables that name a writable location.

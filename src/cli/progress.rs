@@ -17,12 +17,12 @@ use engine::store::counters::StoreCounters;
 use engine::sys::parallel::lock;
 use engine::sys::status_line::{StatusLine, print_line};
 use engine::sys::terminal;
-use engine::text::table::{Truncation, fit};
+use engine::text::table::{Truncation, truncate_to_width};
 use engine::text::{escape, format};
 use unicode_width::UnicodeWidthStr;
 
 /// Interval between two redraws.
-const TICK: Duration = Duration::from_millis(100);
+const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
 /// The period over which the rate is measured.
 const RATE_WINDOW: Duration = Duration::from_secs(10);
 
@@ -32,7 +32,7 @@ pub(crate) struct ProgressLine {
     options: ProgressOptions,
     state: Arc<ProgressState>,
     /// The thread that draws, until the display is finished.
-    drawer: Mutex<Option<JoinHandle<()>>>,
+    draw_thread: Mutex<Option<JoinHandle<()>>>,
 }
 
 #[derive(Debug, Default)]
@@ -52,14 +52,14 @@ struct ProgressState {
 struct UploadTraffic {
     counters: Arc<StoreCounters>,
     /// The counter's value when the run began.
-    before_bytes: u64,
+    initial_bytes: u64,
     /// To how many stores each byte is sent.
-    stores: u64,
+    store_count: u64,
 }
 
 impl UploadTraffic {
     fn sent_bytes(&self) -> u64 {
-        self.counters.read().sent_bytes.saturating_sub(self.before_bytes) / self.stores.max(1)
+        self.counters.read().sent_bytes.saturating_sub(self.initial_bytes) / self.store_count.max(1)
     }
 }
 
@@ -67,34 +67,34 @@ impl UploadTraffic {
 #[derive(Debug, Default)]
 struct DisplayState {
     stage: String,
-    current: String,
+    current_item: String,
     rate: RateEstimator,
 }
 
 impl ProgressLine {
     pub(crate) fn new(options: ProgressOptions) -> Self {
         let state = Arc::new(ProgressState::default());
-        let drawer = options.draw.then(|| start_drawing(Arc::clone(&state))).flatten();
-        Self { options, state, drawer: Mutex::new(drawer) }
+        let draw_thread = options.draw.then(|| start_drawing(Arc::clone(&state))).flatten();
+        Self { options, state, draw_thread: Mutex::new(draw_thread) }
     }
 }
 
 impl ProgressDisplay for ProgressLine {
-    fn watch_traffic(&self, counters: &Arc<StoreCounters>, stores: u64) {
-        let before_bytes = counters.read().sent_bytes;
+    fn watch_traffic(&self, counters: &Arc<StoreCounters>, store_count: u64) {
+        let initial_bytes = counters.read().sent_bytes;
         self.state.traffic.get_or_init(|| UploadTraffic {
             counters: Arc::clone(counters),
-            before_bytes,
-            stores,
+            initial_bytes,
+            store_count,
         });
     }
 
     fn finish(&self) {
         self.state.is_over.store(true, Ordering::Release);
-        if let Some(drawer) = lock(&self.drawer).take() {
-            drawer.thread().unpark();
+        if let Some(draw_thread) = lock(&self.draw_thread).take() {
+            draw_thread.thread().unpark();
             // A panic in that thread has been reported, and must not end the command.
-            let _ = drawer.join();
+            let _ = draw_thread.join();
         }
     }
 }
@@ -118,7 +118,7 @@ impl Monitor for ProgressLine {
                     self.state.begin("uploading");
                 }
                 // Hold the lock, so that the drawing thread never sees a partial update.
-                let _words = lock(&self.state.display);
+                let _guard = lock(&self.state.display);
                 self.state.is_uploading.store(true, Ordering::Relaxed);
                 self.state.bytes.store(bytes, Ordering::Relaxed);
                 self.state.total_bytes.store(total_bytes, Ordering::Relaxed);
@@ -128,21 +128,21 @@ impl Monitor for ProgressLine {
                 self.state.files.fetch_add(files, Ordering::Relaxed);
                 self.state.bytes.fetch_add(bytes, Ordering::Relaxed);
             }
-            MonitorEvent::Current(name) => {
+            MonitorEvent::CurrentItem(name) => {
                 // If the lock is busy, skip the update: any recent file name will do.
                 if self.options.draw
                     && let Ok(mut display) = self.state.display.try_lock()
                 {
-                    display.current.clear();
-                    display.current.push_str(name);
+                    display.current_item.clear();
+                    display.current_item.push_str(name);
                 }
             }
             MonitorEvent::Warning(text) => {
                 print_line(&format!("{} {}", self.options.style.yellow("warning:"), escape::text(text)));
             }
-            MonitorEvent::Detail(text) if self.options.details => print_line(&escape::text(text)),
+            MonitorEvent::Detail(text) if self.options.show_details => print_line(&escape::text(text)),
             // Only a `SharedMonitor` uses these.
-            MonitorEvent::Detail(_) | MonitorEvent::Unusable(..) => {}
+            MonitorEvent::Detail(_) | MonitorEvent::UnusableDir(..) => {}
         }
     }
 }
@@ -155,12 +155,12 @@ pub(crate) fn width(is_terminal: bool, columns: Option<usize>) -> Option<usize> 
 
 /// Starts the thread that draws; without one, the command runs without a display.
 fn start_drawing(state: Arc<ProgressState>) -> Option<JoinHandle<()>> {
-    let (line, begun) = (StatusLine::open(), Instant::now());
+    let (line, started) = (StatusLine::open(), Instant::now());
     let draw = move || {
         while !state.is_over.load(Ordering::Acquire) {
             let width = width(true, terminal::width_columns()).unwrap_or(80);
-            line.draw(&state.line(begun.elapsed(), width));
-            thread::park_timeout(TICK);
+            line.draw(&state.line(started.elapsed(), width));
+            thread::park_timeout(REDRAW_INTERVAL);
         }
     };
     thread::Builder::new().spawn(draw).ok()
@@ -204,21 +204,25 @@ impl ProgressState {
             let _ = write!(line, "  {}/s", format::size(per_second));
         }
         if per_second > 0 && total > bytes {
-            let left = Duration::from_secs((total - bytes).div_ceil(per_second));
-            let _ = write!(line, "  {} left", format::duration(left));
+            let remaining = Duration::from_secs((total - bytes).div_ceil(per_second));
+            let _ = write!(line, "  {} left", format::duration(remaining));
         }
         if sent > 0 {
             let _ = write!(line, "  {} sent", format::size(sent));
         }
         if files > 0 {
-            let _ = write!(line, "  {}", format::counted(files, "file", "files"));
+            let _ = write!(line, "  {}", format::pluralize(files, "file", "files"));
         }
-        let room = (width - 1).saturating_sub(line.width() + 2);
-        if !display.current.is_empty() && room > 10 {
+        let free_columns = (width - 1).saturating_sub(line.width() + 2);
+        if !display.current_item.is_empty() && free_columns > 10 {
             line.push_str("  ");
-            line.push_str(&fit(&escape::text(&display.current), room, Truncation::Start));
+            line.push_str(&truncate_to_width(
+                &escape::text(&display.current_item),
+                free_columns,
+                Truncation::Start,
+            ));
         }
-        fit(&line, width - 1, Truncation::End)
+        truncate_to_width(&line, width - 1, Truncation::End)
     }
 }
 
@@ -236,14 +240,15 @@ impl RateEstimator {
         if self.samples.back().is_none_or(|(_, before)| *before != bytes) {
             self.samples.push_back((now, bytes));
         }
-        let changed = self.samples[self.samples.len() - 1].0;
-        while self.samples.len() > 2 && changed.saturating_sub(self.samples[1].0) >= RATE_WINDOW {
+        let last_change = self.samples[self.samples.len() - 1].0;
+        while self.samples.len() > 2 && last_change.saturating_sub(self.samples[1].0) >= RATE_WINDOW {
             self.samples.pop_front();
         }
-        let (then, before) = self.samples[0];
-        let milliseconds = changed.saturating_sub(then).max(now.saturating_sub(changed)).as_millis();
-        let done = u128::from(bytes.saturating_sub(before)) * 1000;
-        done.checked_div(milliseconds).and_then(|rate| u64::try_from(rate).ok()).unwrap_or(0)
+        let (first_time, first_bytes) = self.samples[0];
+        let milliseconds =
+            last_change.saturating_sub(first_time).max(now.saturating_sub(last_change)).as_millis();
+        let scaled_bytes = u128::from(bytes.saturating_sub(first_bytes)) * 1000;
+        scaled_bytes.checked_div(milliseconds).and_then(|rate| u64::try_from(rate).ok()).unwrap_or(0)
     }
 }
 
@@ -291,7 +296,8 @@ mod tests {
     #[test]
     fn the_line_never_wraps_and_never_commands_the_terminal() {
         let progress = running();
-        progress.state.display.lock().unwrap().current = format!("/{}/日本語\x1b[2J/end", "long/".repeat(50));
+        progress.state.display.lock().unwrap().current_item =
+            format!("/{}/日本語\x1b[2J/end", "long/".repeat(50));
         for width in 20..300 {
             let line = progress.state.line(Duration::from_secs(2), width);
             assert!(line.width() < width, "{width}: {line}");
@@ -347,7 +353,7 @@ mod tests {
                 let progress = &progress;
                 scope.spawn(move || {
                     for number in 0..1000 {
-                        progress.event(MonitorEvent::Current(&format!("/thread/{thread}/file/{number}")));
+                        progress.event(MonitorEvent::CurrentItem(&format!("/thread/{thread}/file/{number}")));
                         progress.event(MonitorEvent::Advance { files: 1, bytes: 1 << 20 });
                         if number == 500 {
                             progress.event(MonitorEvent::Warning("this warning belongs to a test"));
@@ -358,6 +364,6 @@ mod tests {
         });
         assert_eq!(progress.state.files.load(Ordering::Relaxed), 4000);
         progress.finish();
-        assert!(lock(&progress.drawer).is_none());
+        assert!(lock(&progress.draw_thread).is_none());
     }
 }

@@ -21,11 +21,11 @@ impl Console for Terminal {
         print_line(line);
     }
 
-    fn out(&self) -> Box<dyn Write> {
+    fn stdout(&self) -> Box<dyn Write> {
         Box::new(StatusAwareStdout::lock())
     }
 
-    fn ask(&self, prompt: &str) -> SysResult<String> {
+    fn prompt(&self, prompt: &str) -> SysResult<String> {
         terminal::read_answer(prompt)
     }
 
@@ -41,7 +41,7 @@ impl Console for Terminal {
 pub(crate) fn output(global: &GlobalArgs, environment: &ProcessEnvironment) -> Output {
     let dumb = environment.get("TERM").is_some_and(|term| term == "dumb");
     let stderr_is_terminal = terminal::stderr_is_terminal();
-    let colors = |is_terminal: bool| match global.color.unwrap_or(ColorWhen::Auto) {
+    let use_color = |is_terminal: bool| match global.color.unwrap_or(ColorWhen::Auto) {
         ColorWhen::Always => true,
         ColorWhen::Never => false,
         ColorWhen::Auto => is_terminal && !dumb && environment.get("NO_COLOR").is_none(),
@@ -54,8 +54,8 @@ pub(crate) fn output(global: &GlobalArgs, environment: &ProcessEnvironment) -> O
         verbose: global.verbose,
         width: width(terminal::stdout_is_terminal(), terminal::width_columns())
             .or(columns.filter(|columns| (20..=10_000).contains(columns))),
-        style: Style::new(colors(terminal::stdout_is_terminal())),
-        error_style: Style::new(colors(stderr_is_terminal)),
+        style: Style::new(use_color(terminal::stdout_is_terminal())),
+        error_style: Style::new(use_color(stderr_is_terminal)),
         shows_progress: stderr_is_terminal && !dumb && !global.quiet && !global.no_progress,
     }
 }

@@ -81,10 +81,10 @@ impl ColdStorageArgs {
         let command = script
             .map(|script| move |packs: &[PackName]| run_command(script, packs, how, &choice.url, interrupt));
         work(Some(&WarmUpOptions {
-            how,
+            request: how,
             command: command.as_ref().map(|command| command as _),
             waits: !self.no_wait,
-            poll: self.warm_up_poll,
+            poll_interval: self.warm_up_poll,
             monitor,
             interrupt,
         }))
@@ -93,11 +93,11 @@ impl ColdStorageArgs {
 
 /// Shows the cold packs of a plan, after the plan itself.
 pub(crate) fn show(context: &Context, plan: &RestorePlan) {
-    let counts = ColdCounts::of(plan.cold());
+    let counts = ColdCounts::of(plan.cold_packs());
     if counts.packs == 0 || context.output.json {
         return;
     }
-    for pack in plan.cold() {
+    for pack in plan.cold_packs() {
         let state = if pack.is_warming { "warming" } else { "cold" };
         context.output.note(&format!(
             "{state:<9} {} {} {}",
@@ -112,7 +112,7 @@ pub(crate) fn show(context: &Context, plan: &RestorePlan) {
 fn summary(counts: &ColdCounts) -> String {
     let mut text = format!(
         "{} ({}) must be warmed up first",
-        format::counted(counts.packs, "pack in cold storage", "packs in cold storage"),
+        format::pluralize(counts.packs, "pack in cold storage", "packs in cold storage"),
         format::size(counts.bytes),
     );
     if counts.warming > 0 {
@@ -131,9 +131,9 @@ fn summary(counts: &ColdCounts) -> String {
 fn format_max_wait(wait: Duration) -> String {
     match wait.as_secs() {
         seconds if seconds < 3600 => {
-            format!("{} at most", format::counted(seconds / 60, "minute", "minutes"))
+            format!("{} at most", format::pluralize(seconds / 60, "minute", "minutes"))
         }
-        seconds => format!("{} at most", format::counted(seconds / 3600, "hour", "hours")),
+        seconds => format!("{} at most", format::pluralize(seconds / 3600, "hour", "hours")),
     }
 }
 
@@ -150,7 +150,7 @@ pub(crate) fn run(
     let Some(speed) = args.warm_up else { return Ok(None) };
     let choice = context.repository(None)?;
     let has_script = args.warm_up_command.is_some() || choice.warm_up_command.is_some();
-    let counts = ColdCounts::of(plan.cold());
+    let counts = ColdCounts::of(plan.cold_packs());
     if counts.packs > 0 {
         if !has_script && counts.warming < counts.packs && counts.expected_wait(speed).is_none() {
             return Err(Failure::usage(format!(
@@ -166,13 +166,13 @@ pub(crate) fn run(
     args.with_warm_up(&choice, monitor, interrupt, |warming| {
         warming.map_or(Ok(()), |warming| warm_up(source, plan, warming))
     })?;
-    let left = ColdCounts::of(plan.cold());
-    if left.packs == 0 {
+    let remaining = ColdCounts::of(plan.cold_packs());
+    if remaining.packs == 0 {
         return Ok(None);
     }
     context.output.note(&format!(
         "warm-up requested; nothing was restored yet: {}\nrepeat the command, with or without --no-wait",
-        summary(&left)
+        summary(&remaining)
     ));
     Ok(Some(CommandOutcome::Reported(ErrorKind::Waiting)))
 }
@@ -181,8 +181,8 @@ pub(crate) fn run(
 fn run_command(
     script: &str,
     packs: &[PackName],
-    how: WarmUpRequest,
-    place: &str,
+    request: WarmUpRequest,
+    location: &str,
     interrupt: &Interrupt,
 ) -> Result<(), SourceError> {
     let mut keys = String::new();
@@ -191,22 +191,22 @@ fn run_command(
         keys.push('\n');
     }
     let invocation = Invocation::shell(script)
-        .variable("LIFEBOAT_REPO", place)
-        .variable("LIFEBOAT_WARM_UP_SPEED", how.speed.as_str())
-        .variable("LIFEBOAT_WARM_UP_DAYS", how.days.to_string());
-    let failed = |why: String, source: Option<Box<dyn std::error::Error + Send + Sync>>| SourceError {
+        .with_env("LIFEBOAT_REPO", location)
+        .with_env("LIFEBOAT_WARM_UP_SPEED", request.speed.as_str())
+        .with_env("LIFEBOAT_WARM_UP_DAYS", request.days.to_string());
+    let source_error = |why: String, source: Option<Box<dyn std::error::Error + Send + Sync>>| SourceError {
         kind: ErrorKind::Failed,
-        what: format!("the warm-up command {}", escape::text(&why)),
+        message: format!("the warm-up command {}", escape::text(&why)),
         source,
     };
     let finished = invocation
         .run(ChildInput::Bytes(keys.as_bytes()), Some(interrupt))
-        .map_err(|error| failed("cannot be run".into(), Some(Box::new(error))))?;
+        .map_err(|error| source_error("cannot be run".into(), Some(Box::new(error))))?;
     match finished.is_success() {
         true => Ok(()),
         false if interrupt.is_set() => {
-            Err(SourceError { kind: ErrorKind::Interrupted, ..failed("was interrupted".into(), None) })
+            Err(SourceError { kind: ErrorKind::Interrupted, ..source_error("was interrupted".into(), None) })
         }
-        false => Err(failed(finished.describe(), None)),
+        false => Err(source_error(finished.describe(), None)),
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use engine::store::location;
-use engine::store::replicas::spec::{self, PRIMARY, ReplicaRole, ReplicaSpec};
+use engine::store::replicas::spec::{self, PRIMARY_NAME, ReplicaRole, ReplicaSpec};
 use support::schema::ValueKind;
 use support::schema::check::{finish, listed_tables, named_tables, parse, spanned_strings};
 use support::schema::diagnostic::{Diagnostic, locate_and_sort};
@@ -29,13 +29,13 @@ pub(crate) fn check_in(source: &str, base: Option<&Path>) -> Result<Settings, Ve
     if let Some(base) = base {
         allow_existing_directories(file, base, &mut diagnostics);
     }
-    repositories(file, &mut diagnostics);
-    jobs(file, &mut diagnostics);
+    check_repositories(file, &mut diagnostics);
+    check_jobs(file, &mut diagnostics);
     notify::check::check(file, &mut diagnostics);
     let settings = finish(source, diagnostics)?;
     let mut diagnostics = Vec::new();
-    buckets(file, &settings, &mut diagnostics);
-    databases(file, &settings, &mut diagnostics);
+    check_buckets(file, &settings, &mut diagnostics);
+    check_databases(file, &settings, &mut diagnostics);
     if diagnostics.is_empty() { Ok(settings) } else { Err(locate_and_sort(source, diagnostics)) }
 }
 
@@ -51,17 +51,17 @@ fn allow_existing_directories(file: &DeTable<'_>, base: &Path, diagnostics: &mut
     }
 }
 
-fn repositories(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
+fn check_repositories(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
     for (_, table) in named_tables(file, "repository") {
         if let (Some(_), Some(command)) = (table.get("passphrase_file"), table.get("passphrase_command")) {
             let message = "`passphrase_command` and `passphrase_file` exclude each other";
             diagnostics.push(Diagnostic::at(command.span(), message).expected("only one of them"));
         }
-        diagnostics.extend(replicas(table));
+        diagnostics.extend(check_replicas(table));
     }
 }
 
-fn jobs(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
+fn check_jobs(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
     let defaults = file.get("defaults").and_then(|value| value.get_ref().as_table());
     let has_default = named_tables(file, "repository").len() <= 1
         || defaults.is_some_and(|defaults| defaults.contains_key("repository"));
@@ -69,8 +69,10 @@ fn jobs(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
         .into_iter()
         .filter(|(_, one)| !has_default && !one.contains_key("repository"))
     {
-        let message =
-            format!("[fleet.{}] lacks the key `repository`, and there is no default repository", key.get_ref());
+        let message = format!(
+            "[fleet.{}] lacks the key `repository`, and there is no default repository",
+            key.get_ref()
+        );
         diagnostics.push(Diagnostic::at(key.span(), message));
     }
     for (key, table) in named_tables(file, "job") {
@@ -106,31 +108,33 @@ fn jobs(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
             }
         }
         if !table.contains_key("repository") && !has_default {
-            let message =
-                format!("[job.{}] lacks the key `repository`, and there is no default repository", key.get_ref());
+            let message = format!(
+                "[job.{}] lacks the key `repository`, and there is no default repository",
+                key.get_ref()
+            );
             diagnostics.push(Diagnostic::at(key.span(), message));
         }
     }
 }
 
 /// Checks that each repository's URL is consistent with its `s3` table.
-fn buckets(file: &DeTable<'_>, settings: &Settings, diagnostics: &mut Vec<Diagnostic>) {
+fn check_buckets(file: &DeTable<'_>, settings: &Settings, diagnostics: &mut Vec<Diagnostic>) {
     for (key, table) in named_tables(file, "repository") {
         let Some(repository) = settings.repository.get(key.get_ref().as_ref()) else { continue };
         let options = table.get("s3");
-        let folded = repository.s3.append_to_url(&repository.url);
-        let fault = match location::bucket(&folded) {
+        let url_with_options = repository.s3.append_to_url(&repository.url);
+        let error = match location::bucket(&url_with_options) {
             Some(parsed) => parsed.err(),
             None => options.map(|_| "these options apply only to s3:// repositories".to_owned()),
         };
-        if let Some(why) = fault {
+        if let Some(why) = error {
             let span = options.map_or(key.span(), Spanned::span);
             diagnostics.push(Diagnostic::at(span, format!("[repository.{}.s3]: {why}", key.get_ref())));
         }
     }
 }
 
-fn databases(file: &DeTable<'_>, settings: &Settings, diagnostics: &mut Vec<Diagnostic>) {
+fn check_databases(file: &DeTable<'_>, settings: &Settings, diagnostics: &mut Vec<Diagnostic>) {
     for (key, table) in named_tables(file, "job") {
         let Some(job) = settings.job.get(key.get_ref().as_ref()) else { continue };
         let mut names = BTreeSet::new();
@@ -147,24 +151,26 @@ fn databases(file: &DeTable<'_>, settings: &Settings, diagnostics: &mut Vec<Diag
 }
 
 /// The first reason why the replicas of a repository cannot work together.
-fn replicas(table: &DeTable<'_>) -> Option<Diagnostic> {
-    let text = |table: &DeTable<'_>, name: &str| table.get(name)?.get_ref().as_str().map(str::to_owned);
-    let role = |word: Option<String>| word.and_then(|word| ReplicaRole::parse(&word)).unwrap_or_default();
-    let first_name = text(table, "replica_name").unwrap_or_else(|| PRIMARY.into());
+fn check_replicas(table: &DeTable<'_>) -> Option<Diagnostic> {
+    let string_value =
+        |table: &DeTable<'_>, name: &str| table.get(name)?.get_ref().as_str().map(str::to_owned);
+    let parse_role =
+        |word: Option<String>| word.and_then(|word| ReplicaRole::parse(&word)).unwrap_or_default();
+    let first_name = string_value(table, "replica_name").unwrap_or_else(|| PRIMARY_NAME.into());
     let mut specs = vec![ReplicaSpec {
-        role: role(text(table, "replica_role")),
-        ..ReplicaSpec::new(first_name, text(table, "url").unwrap_or_default())
+        role: parse_role(string_value(table, "replica_role")),
+        ..ReplicaSpec::new(first_name, string_value(table, "url").unwrap_or_default())
     }];
     for (replica, span) in listed_tables(table.get("replica")) {
-        let spec = ReplicaSpec::new(text(replica, "name")?, text(replica, "url")?);
-        specs.push(ReplicaSpec { role: role(text(replica, "role")), ..spec });
+        let spec = ReplicaSpec::new(string_value(replica, "name")?, string_value(replica, "url")?);
+        specs.push(ReplicaSpec { role: parse_role(string_value(replica, "role")), ..spec });
         if let Some(why) = spec::spec_error(&specs) {
             return Some(Diagnostic::at(replica.get("name").map_or(span, Spanned::span), why));
         }
     }
     let list = table.get("replica")?;
     let quorum = table.get("write_quorum");
-    let number = quorum.and_then(|quorum| usize::try_from(integer(quorum.get_ref())?).ok());
-    let why = spec::validation_error(&specs, number)?;
+    let quorum_count = quorum.and_then(|quorum| usize::try_from(integer(quorum.get_ref())?).ok());
+    let why = spec::validation_error(&specs, quorum_count)?;
     Some(Diagnostic::at(quorum.unwrap_or(list).span(), why))
 }

@@ -87,7 +87,7 @@ keys! {
 }
 
 impl DatabaseSettings {
-    pub(crate) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+    pub(crate) fn paths_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let files = self.password_file.iter_mut().chain(&mut self.credentials_file);
         files.chain(&mut self.socket).chain(&mut self.bin_dir).chain(&mut self.path)
     }
@@ -105,22 +105,22 @@ impl DatabaseSettings {
 
     /// The first invalid setting, as (key, reason).
     pub(crate) fn validation_error(&self) -> Option<(&'static str, String)> {
-        let lacks =
+        let missing_key =
             |key: &'static str| Some((key, format!("a {} database lacks the key `{key}`", self.engine)));
-        let passwords =
+        let password_sources =
             [self.password_file.is_some(), self.password_env.is_some(), self.password_command.is_some()];
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+        let is_name_char = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
         match self.engine() {
-            _ if self.name.starts_with('.') || !self.name.chars().all(is_plain) => {
+            _ if self.name.starts_with('.') || !self.name.chars().all(is_name_char) => {
                 let why = "is not a valid name for a database: use letters, digits, `.`, `_` and `-`, and do not \
                            begin with a dot";
                 return Some(("name", format!("`{}` {why}", self.name)));
             }
-            Some(DatabaseEngine::Sqlite) if self.path.is_none() => return lacks("path"),
-            Some(DatabaseEngine::Command) if self.program.is_empty() => return lacks("program"),
+            Some(DatabaseEngine::Sqlite) if self.path.is_none() => return missing_key("path"),
+            Some(DatabaseEngine::Command) if self.program.is_empty() => return missing_key("program"),
             _ => {}
         }
-        if passwords.into_iter().filter(|given| *given).count() > 1 {
+        if password_sources.into_iter().filter(|given| *given).count() > 1 {
             let why = "`password_file`, `password_env` and `password_command` exclude each other";
             return Some(("name", why.to_owned()));
         }
@@ -139,7 +139,9 @@ impl DatabaseSettings {
             | (Some(DatabaseEngine::Postgres), Some("dump"))
             | (Some(DatabaseEngine::PostgresBase), Some("base"))
             | (Some(DatabaseEngine::Redis), Some("stream" | "bgsave")) => None,
-            (_, Some(method)) => Some(("method", format!("method `{method}` is not supported for {}", self.engine))),
+            (_, Some(method)) => {
+                Some(("method", format!("method `{method}` is not supported for {}", self.engine)))
+            }
         }
     }
 }

@@ -113,14 +113,15 @@ pub struct ProcessEnvironment {
 }
 
 impl ProcessEnvironment {
-    pub fn of_process() -> Self {
+    pub fn from_process() -> Self {
         Self { is_root: process::is_root(), ..Self::new(std::env::vars_os()) }
     }
 
     /// An environment made of `pairs`; ignores names that are not in `VARIABLES`.
     pub fn new(pairs: impl IntoIterator<Item = (OsString, OsString)>) -> Self {
-        let known = |name: &OsStr| VARIABLES.iter().any(|(variable, _)| name == *variable);
-        let variables = pairs.into_iter().filter(|(name, value)| known(name) && !value.is_empty()).collect();
+        let is_known = |name: &OsStr| VARIABLES.iter().any(|(variable, _)| name == *variable);
+        let variables =
+            pairs.into_iter().filter(|(name, value)| is_known(name) && !value.is_empty()).collect();
         Self { variables, is_root: false }
     }
 
@@ -141,15 +142,16 @@ impl ProcessEnvironment {
 
     /// The default directory for `base`. systemd's takes precedence, because a service may have no home.
     pub fn default_dir(&self, base: BaseDirectory) -> Option<PathBuf> {
-        let (unit, xdg, below_home, of_root) = base.sources();
+        let (systemd_variable, xdg, below_home, root_fallback) = base.sources();
         // A unit may have several directories, separated by colons.
-        let of_unit =
-            self.get(unit).and_then(|paths| std::env::split_paths(paths).find(|path| path.is_absolute()));
+        let systemd_dir = self
+            .get(systemd_variable)
+            .and_then(|paths| std::env::split_paths(paths).find(|path| path.is_absolute()));
         let xdg = || self.get(xdg).map(PathBuf::from).filter(|path| path.is_absolute());
         let below_home = || Some(self.path("HOME")?.join(below_home));
-        of_unit
+        systemd_dir
             .or_else(|| Some(xdg().or_else(below_home)?.join("lifeboat")))
-            .or_else(|| self.is_root.then(|| of_root.into()))
+            .or_else(|| self.is_root.then(|| root_fallback.into()))
     }
 }
 
@@ -166,7 +168,7 @@ pub fn named(name: &str) -> Option<OsString> {
 }
 
 /// The names of all variables of this process, to keep them from a child.
-pub fn names() -> impl Iterator<Item = OsString> {
+pub fn variable_names() -> impl Iterator<Item = OsString> {
     std::env::vars_os().map(|(name, _)| name)
 }
 

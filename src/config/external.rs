@@ -15,29 +15,30 @@ pub enum SecretPurpose {
 
 pub fn external_dependencies(settings: &Settings) -> Vec<(SecretSource, SecretPurpose)> {
     use SecretSource::{Command, File, Variable};
-    let mut named = Vec::new();
+    let mut dependencies = Vec::new();
     for (name, repository) in &settings.repository {
         let files = repository.identity_file.iter().chain(&repository.passphrase_file).cloned().map(File);
         let sources = files.chain(repository.passphrase_command.clone().map(Command));
-        named.extend(sources.map(|source| (source, SecretPurpose::Repository(name.clone()))));
+        dependencies.extend(sources.map(|source| (source, SecretPurpose::Repository(name.clone()))));
     }
     for (name, job) in &settings.job {
-        let rules = job.exclude_files.iter().cloned().map(File);
-        named.extend(rules.map(|source| (source, SecretPurpose::Excludes { job: name.clone() })));
+        let exclude_files = job.exclude_files.iter().cloned().map(File);
+        dependencies
+            .extend(exclude_files.map(|source| (source, SecretPurpose::Excludes { job: name.clone() })));
         for database in &job.database {
             let files = database.password_file.iter().chain(&database.credentials_file).cloned().map(File);
-            let others = database.password_env.clone().map(Variable).into_iter();
-            let sources = files.chain(others).chain(database.password_command.clone().map(Command));
+            let variables = database.password_env.clone().map(Variable).into_iter();
+            let sources = files.chain(variables).chain(database.password_command.clone().map(Command));
             let purpose = SecretPurpose::Database { name: database.name.clone(), job: name.clone() };
-            named.extend(sources.map(|source| (source, purpose.clone())));
+            dependencies.extend(sources.map(|source| (source, purpose.clone())));
         }
     }
     for (name, mut channel) in settings.channel.clone() {
         let certificates = channel.ca_file.clone().map(File);
-        let sources = channel.secrets().filter_map(|text| SecretSource::parse(text)).chain(certificates);
-        named.extend(sources.map(|source| (source, SecretPurpose::Channel(name.clone()))));
+        let sources = channel.secrets_mut().filter_map(|text| SecretSource::parse(text)).chain(certificates);
+        dependencies.extend(sources.map(|source| (source, SecretPurpose::Channel(name.clone()))));
     }
-    named
+    dependencies
 }
 
 /// Describes where a secret comes from; `None` if it is written in the configuration.

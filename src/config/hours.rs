@@ -38,15 +38,15 @@ impl HoursSettings {
 }
 
 /// The timetable for `hours`, if there are any. Limits from the command line apply at all times.
-pub fn timetable(hours: &[HoursSettings], overrides: RateLimits) -> Option<BandwidthSchedule> {
+pub fn bandwidth_schedule(hours: &[HoursSettings], overrides: RateLimits) -> Option<BandwidthSchedule> {
     let hours = Some(hours.to_vec()).filter(|hours| !hours.is_empty())?;
     Some(BandwidthSchedule(Arc::new(move || {
-        rates(&hours, overrides, Zone::Machine, SystemClock.now().seconds)
+        rate_limits_at(&hours, overrides, Zone::Local, SystemClock.now().seconds)
     })))
 }
 
 /// For each direction, the first of `hours` that covers `now` and sets a limit decides.
-fn rates(hours: &[HoursSettings], overrides: RateLimits, zone: Zone, now: i64) -> RateLimits {
+fn rate_limits_at(hours: &[HoursSettings], overrides: RateLimits, zone: Zone, now: i64) -> RateLimits {
     hours.iter().filter(|hours| hours.contains(zone, now)).fold(overrides, |found, hours| RateLimits {
         upload: found.upload.or(hours.limit_upload),
         download: found.download.or(hours.limit_download),
@@ -66,8 +66,12 @@ mod tests {
         let hours = hours.map(|text| toml::from_str::<HoursSettings>(text).unwrap());
         let zone = Zone::parse("Europe/Berlin").unwrap();
         let at = |time: &str, upload| {
-            let found =
-                rates(&hours, RateLimits { upload, download: None }, zone, zone.parse_time(time).unwrap());
+            let found = rate_limits_at(
+                &hours,
+                RateLimits { upload, download: None },
+                zone,
+                zone.parse_time(time).unwrap(),
+            );
             (found.upload, found.download)
         };
         assert_eq!(at("2026-01-05T07:59", None), (None, None));

@@ -29,14 +29,14 @@ use engine::base::error_kind::ErrorKind;
 use engine::base::text_decode::{self, EncodingError};
 use engine::sys::home::HomeDir;
 use engine::text::{escape, format};
-use support::schema::diagnostic::{Diagnostic, count};
+use support::schema::diagnostic::{Diagnostic, format_error_count};
 
 use crate::environment::{BaseDirectory, ProcessEnvironment};
 use crate::model::{JobSettings, Settings};
 
 pub const SYSTEM_FILE: &str = "/etc/lifeboat/lifeboat.toml";
 /// The file beside the configuration in which `setup` saves the URL of the webhook.
-pub const HOOK_FILE: &str = "lifeboat.hook";
+pub const WEBHOOK_FILE: &str = "lifeboat.hook";
 /// The file beside the configuration with the key that `setup` generates.
 pub const KEY_FILE: &str = "lifeboat.key";
 /// The start of a configuration that `setup` has written.
@@ -56,11 +56,11 @@ pub enum SettingsError {
     /// Any user could edit the file to run commands.
     #[error("refusing to use the configuration {}: it is world-writable (fix with chmod o-w)", escape::path(.path))]
     Writable { path: PathBuf },
-    #[error("the configuration {} has {}", escape::path(.path), count(.mistakes))]
+    #[error("the configuration {} has {}", escape::path(.path), format_error_count(.diagnostics))]
     Invalid {
         path: PathBuf,
         /// All errors, in line order.
-        mistakes: Vec<Diagnostic>,
+        diagnostics: Vec<Diagnostic>,
     },
 }
 
@@ -72,17 +72,17 @@ impl SettingsError {
 
 /// The configuration to use: the given file, or the first that exists in the search path.
 pub fn locate(flag: Option<&Path>, environment: &ProcessEnvironment) -> Option<PathBuf> {
-    let named = flag.map(Path::to_owned).or_else(|| environment.path("LIFEBOAT_CONFIG"));
-    named.or_else(|| search_paths(environment).into_iter().find(|path| path.exists()))
+    let explicit_path = flag.map(Path::to_owned).or_else(|| environment.path("LIFEBOAT_CONFIG"));
+    explicit_path.or_else(|| search_paths(environment).into_iter().find(|path| path.exists()))
 }
 
 /// The paths searched for a configuration file, in order.
 pub fn search_paths(environment: &ProcessEnvironment) -> Vec<PathBuf> {
-    let own = environment
+    let user_path = environment
         .default_dir(BaseDirectory::Configuration)
         .map(|directory| directory.join("lifeboat.toml"));
     let system = PathBuf::from(SYSTEM_FILE);
-    own.filter(|own| *own != system).into_iter().chain([system]).collect()
+    user_path.filter(|own| *own != system).into_iter().chain([system]).collect()
 }
 
 /// Reads and checks the file at `path`; relative paths in it become absolute.
@@ -95,7 +95,7 @@ pub fn parse(source: &str, path: &Path, environment: &ProcessEnvironment) -> Res
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let base = absolute.parent().unwrap_or(Path::new("/"));
     let mut settings = check::check_in(source, Some(base))
-        .map_err(|mistakes| SettingsError::Invalid { path: path.to_owned(), mistakes })?;
+        .map_err(|mistakes| SettingsError::Invalid { path: path.to_owned(), diagnostics: mistakes })?;
     settings.resolve_paths(base, &environment.home());
     for repository in settings.repository.values_mut() {
         repository.url = repository.s3.append_to_url(&repository.url);
@@ -110,19 +110,24 @@ pub fn parse(source: &str, path: &Path, environment: &ProcessEnvironment) -> Res
 impl Settings {
     /// The name of the repository that `job` backs up to, unless an option overrides it.
     pub fn repository_of<'a>(&'a self, job: &'a JobSettings) -> Option<&'a str> {
-        let only = || self.repository.keys().next().filter(|_| self.repository.len() == 1);
-        job.repository.as_ref().or(self.defaults.repository.as_ref()).or_else(only).map(String::as_str)
+        let sole_repository = || self.repository.keys().next().filter(|_| self.repository.len() == 1);
+        job.repository
+            .as_ref()
+            .or(self.defaults.repository.as_ref())
+            .or_else(sole_repository)
+            .map(String::as_str)
     }
 
     /// The secret files of channels that are missing on this machine, each with its channel's name.
     pub fn missing_secret_files(&self) -> Vec<(String, PathBuf)> {
-        let mut lost = Vec::new();
+        let mut missing_files = Vec::new();
         for (name, mut channel) in self.channel.clone() {
-            let files = channel.secrets().filter_map(|text| text.strip_prefix("file:").map(PathBuf::from));
+            let files =
+                channel.secrets_mut().filter_map(|text| text.strip_prefix("file:").map(PathBuf::from));
             let missing = files.filter(|file| matches!(file.try_exists(), Ok(false)));
-            lost.extend(missing.map(|file| (name.clone(), file)));
+            missing_files.extend(missing.map(|file| (name.clone(), file)));
         }
-        lost
+        missing_files
     }
 
     /// Makes every path absolute: `~` and `$HOME` mean `home`, and other relative paths start at `base`.
@@ -137,13 +142,13 @@ impl Settings {
             let replicas = repository.replica.iter_mut().map(|replica| &mut replica.url);
             for url in std::iter::once(&mut repository.url).chain(replicas) {
                 // The state directory identifies a repository below `~/` by its address without a final slash.
-                let written = if url.starts_with("~/") { url.trim_end_matches('/') } else { url.as_str() };
-                *url = home.resolve_address(written, base);
+                let address = if url.starts_with("~/") { url.trim_end_matches('/') } else { url.as_str() };
+                *url = home.resolve_address(address, base);
             }
         }
         for channel in self.channel.values_mut() {
             channel.ca_file.iter_mut().chain(&mut channel.socket).for_each(resolve);
-            for text in channel.secrets() {
+            for text in channel.secrets_mut() {
                 if let Some(path) = text.strip_prefix("file:") {
                     *text = format!("file:{}", home.resolve_setting(Path::new(path), base).display());
                 }
@@ -163,7 +168,7 @@ impl Settings {
                 snapshot.of.iter_mut().chain(&mut snapshot.path).for_each(resolve);
             }
             for database in &mut job.database {
-                database.paths().for_each(resolve);
+                database.paths_mut().for_each(resolve);
             }
         }
     }

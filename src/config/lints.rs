@@ -15,15 +15,15 @@ use crate::model::{JobSettings, Settings};
 
 /// The warnings about values in `source`, the text of `settings`.
 pub fn lint_values(source: &str, settings: &Settings) -> Vec<Diagnostic> {
-    let (document, mut found) = parse(source, Settings::KEYS);
+    let (document, mut diagnostics) = parse(source, Settings::KEYS);
     // `$HOME` is not expanded if a directory has that name.
     for (key, table) in named_tables(document.get_ref(), "repository") {
         let Some(repository) = settings.repository.get(key.get_ref().as_ref()) else { continue };
-        let written = spanned_strings(table.get("url"))
+        let url_spans = spanned_strings(table.get("url"))
             .into_iter()
             .filter(|(url, _)| lint_unexpanded_path(url).is_none());
-        found.extend(
-            written.filter_map(|(_, span)| Some(Diagnostic::warning(span, lint_path(&repository.url)?))),
+        diagnostics.extend(
+            url_spans.filter_map(|(_, span)| Some(Diagnostic::warning(span, lint_path(&repository.url)?))),
         );
     }
     for (key, _) in named_tables(document.get_ref(), "channel") {
@@ -33,39 +33,42 @@ pub fn lint_values(source: &str, settings: &Settings) -> Vec<Diagnostic> {
         {
             let text = "Opsgenie's API shuts down on 2027-04-05; after moving to Jira Service Management, set \
                         type = \"jsm\" without a `url`";
-            found.push(Diagnostic::warning(key.span(), text.to_owned()));
+            diagnostics.push(Diagnostic::warning(key.span(), text.to_owned()));
         }
     }
-    locate_and_sort(source, found)
+    locate_and_sort(source, diagnostics)
 }
 
 /// The warnings about the patterns of all jobs, including those in exclude files.
 pub fn lint_patterns(source: &str, settings: &Settings, home: &HomeDir) -> Vec<Diagnostic> {
     let (document, _) = DeTable::parse_recoverable(source);
-    let mut found = Vec::new();
+    let mut diagnostics = Vec::new();
     for (key, table) in named_tables(document.get_ref(), "job") {
         let Some(job) = settings.job.get(key.get_ref().as_ref()) else { continue };
-        let files = table.get("exclude_files").map_or(key.span(), |files| files.span());
-        let written =
+        let exclude_files_span = table.get("exclude_files").map_or(key.span(), |files| files.span());
+        let pattern_spans =
             [spanned_strings(table.get("exclude")), spanned_strings(table.get("iexclude"))].concat();
         let span_of = |pattern: &str| -> Range<usize> {
-            written.iter().find(|(text, _)| *text == pattern).map_or(files.clone(), |(_, span)| span.clone())
+            pattern_spans
+                .iter()
+                .find(|(text, _)| *text == pattern)
+                .map_or(exclude_files_span.clone(), |(_, span)| span.clone())
         };
-        match filter(job, home) {
+        match build_filter(job, home) {
             Ok(filter) => {
-                let doubts = filter.lints(&job.sources, true);
-                found.extend(
-                    doubts.iter().map(|it| Diagnostic::warning(span_of(&it.pattern), it.to_string())),
-                );
+                let lints = filter.lints(&job.sources, true);
+                diagnostics
+                    .extend(lints.iter().map(|it| Diagnostic::warning(span_of(&it.pattern), it.to_string())));
             }
             // A hook may write the file, or it may be on another machine.
-            Err(why) => found.push(Diagnostic::warning(files, format!("the job cannot run now: {why}"))),
+            Err(why) => diagnostics
+                .push(Diagnostic::warning(exclude_files_span, format!("the job cannot run now: {why}"))),
         }
     }
-    locate_and_sort(source, found)
+    locate_and_sort(source, diagnostics)
 }
 
-fn filter(job: &JobSettings, home: &HomeDir) -> Result<Filter, String> {
+fn build_filter(job: &JobSettings, home: &HomeDir) -> Result<Filter, String> {
     let read = |path: &Path| read_exclude_file(path).map_err(|error| format!("{error}: {}", error.source));
     let options = FilterOptions {
         exclude: job.exclude.clone(),

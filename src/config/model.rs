@@ -14,8 +14,8 @@ use machine::capture::contribute::BootTestSpec;
 use monitoring::health::objectives::Objectives;
 use support::keys;
 use support::schedule::calendar::{self, CalendarSchedule};
-use support::schema::values::pattern;
-use support::schema::{PATTERNS, ValueKind};
+use support::schema::values::validate_pattern;
+use support::schema::{PATTERNS_DESCRIPTION, ValueKind};
 
 use crate::database::DatabaseSettings;
 use crate::fleet::{FleetSettings, HOSTS};
@@ -33,10 +33,10 @@ const HOST: ValueKind =
     ValueKind::Checked("a host name in quotes: letters, digits, `.`, `_` and `-`", |text| {
         parse_host(text).map(drop)
     });
-const EXCLUDED: ValueKind = ValueKind::CheckedList(PATTERNS, pattern);
+const EXCLUDE_PATTERNS: ValueKind = ValueKind::CheckedList(PATTERNS_DESCRIPTION, validate_pattern);
 const COMPRESSION: ValueKind = ValueKind::Integer(-7, 22);
 const SCHEDULE: ValueKind =
-    ValueKind::Checked(calendar::EXPECTED, |text| CalendarSchedule::parse(text).map(drop));
+    ValueKind::Checked(calendar::EXPECTED_SYNTAX, |text| CalendarSchedule::parse(text).map(drop));
 const READ_CONCURRENCY: ValueKind = ValueKind::Integer(1, 1024);
 
 keys! {
@@ -112,9 +112,9 @@ keys! {
         /// Tags of the snapshots.
         tags: Vec<String> = TAGS,
         /// Patterns of files to exclude: `*.tmp` and `app/cache` match at any depth, `/srv/tmp` only there.
-        exclude: Vec<String> = EXCLUDED,
+        exclude: Vec<String> = EXCLUDE_PATTERNS,
         /// Like `exclude`, but case-insensitive.
-        iexclude: Vec<String> = EXCLUDED,
+        iexclude: Vec<String> = EXCLUDE_PATTERNS,
         /// Files containing exclude patterns, one per line.
         exclude_files: Vec<PathBuf>,
         /// Exclude the contents of directories marked with CACHEDIR.TAG.
@@ -210,7 +210,7 @@ impl JobSettings {
     }
 
     /// The job's patterns; `home` is for those that begin with `~`.
-    pub fn rules(&self, home: &HomeDir) -> Result<ExcludeRules, String> {
+    pub fn exclude_rules(&self, home: &HomeDir) -> Result<ExcludeRules, String> {
         let files: Result<_, _> = self.exclude_files.iter().map(|file| read_exclude_file(file)).collect();
         let options = FilterOptions {
             exclude: self.exclude.clone(),
@@ -223,7 +223,7 @@ impl JobSettings {
         Ok(Filter::new(options).map_err(|error| error.to_string())?.snapshot_rules().unwrap_or_default())
     }
 
-    pub fn boot_expectations(&self) -> BootTestSpec {
+    pub fn boot_test_spec(&self) -> BootTestSpec {
         BootTestSpec { checks: self.boot_checks.clone(), may_fail: self.boot_may_fail.clone() }
     }
 
@@ -241,8 +241,13 @@ impl JobSettings {
 impl Settings {
     /// The name of the repository whose hosts `fleet` covers.
     pub fn repository_of_fleet<'a>(&'a self, fleet: &'a FleetSettings) -> Option<&'a str> {
-        let only = || self.repository.keys().next().filter(|_| self.repository.len() == 1);
-        fleet.repository.as_ref().or(self.defaults.repository.as_ref()).or_else(only).map(String::as_str)
+        let sole_repository = || self.repository.keys().next().filter(|_| self.repository.len() == 1);
+        fleet
+            .repository
+            .as_ref()
+            .or(self.defaults.repository.as_ref())
+            .or_else(sole_repository)
+            .map(String::as_str)
     }
 }
 

@@ -17,7 +17,7 @@ use crate::hours::HoursSettings;
 use crate::notify::model::{RULES, RuleSettings};
 
 const URL: ValueKind =
-    ValueKind::Checked("a directory, or an s3://, sftp:// or ssh:// address, in quotes", url);
+    ValueKind::Checked("a directory, or an s3://, sftp:// or ssh:// address, in quotes", validate_url);
 const REPLICA_NAME: ValueKind = ValueKind::Checked(
     "a name in quotes: letters, digits, `.`, `_` and `-`",
     |name| match spec::name_error(name) {
@@ -35,7 +35,7 @@ const PARITY: ValueKind =
     });
 const ROLES: &[&str] = &["required", "mirror"];
 
-fn url(url: &str) -> Result<(), String> {
+fn validate_url(url: &str) -> Result<(), String> {
     if let Some(address) = SshAddress::parse(url) {
         return address.map(drop);
     }
@@ -98,7 +98,7 @@ keys! {
         write_quorum: Option<usize> = ValueKind::Integer(1, 16),
         /// Which replica is read: the one expected to finish first (`fastest`, the default), each in turn,
         /// the one with the fewest requests in flight, or always the same one for an object (`hash`).
-        read_policy: Option<String> = ValueKind::Word(ReadPolicy::WORDS),
+        read_policy: Option<String> = ValueKind::Word(ReadPolicy::NAMES),
         /// A command for `sh -c` that retrieves objects from cold storage if the store cannot; `restore --warm-up`
         /// passes their keys, one per line.
         warm_up_command: Option<String>,
@@ -231,7 +231,7 @@ impl S3Settings {
             ("conditional", &self.conditional),
             ("settle", &self.settle),
         ];
-        let given = options.into_iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
-        given.fold(url.to_owned(), |url, (name, value)| with_option(&url, name, value))
+        let set_options = options.into_iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
+        set_options.fold(url.to_owned(), |url, (name, value)| with_option(&url, name, value))
     }
 }

@@ -182,7 +182,7 @@ fn a_file_with_every_key_of_the_schema_is_understood_whole() {
     assert_eq!(settings.defaults.compression, Some(-7));
     let directory = super::notify::notify_config(&settings);
     assert_eq!(directory.channels.len(), settings.channel.len());
-    assert_eq!(directory.contacts["anna"].quiet.len(), 1);
+    assert_eq!(directory.contacts["anna"].quiet_hours.len(), 1);
     assert!(directory.groups["oncall"].rotate_from > 1_700_000_000);
 }
 

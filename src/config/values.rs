@@ -40,11 +40,15 @@ pub fn parse_end_time(text: &str) -> Result<Timestamp, String> {
 
 /// A host's name, limited to characters that are valid in object keys.
 pub fn parse_host(text: &str) -> Result<String, String> {
-    let fits = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-    if text.is_empty() || text.len() > HOST_NAME_MAX_BYTES || text.starts_with('.') || !text.chars().all(fits)
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    if text.is_empty()
+        || text.len() > HOST_NAME_MAX_BYTES
+        || text.starts_with('.')
+        || !text.chars().all(is_allowed)
     {
         return Err(
-            "a host name may contain only letters, digits, `.`, `_` and `-`, and must not begin with a dot".into()
+            "a host name may contain only letters, digits, `.`, `_` and `-`, and must not begin with a dot"
+                .into(),
         );
     }
     Ok(text.to_owned())
@@ -62,8 +66,8 @@ pub fn parse_tag(text: &str) -> Result<String, String> {
 }
 
 pub(crate) fn parse_time_zone(text: &str) -> Result<String, String> {
-    let unknown = || format!("unknown time zone {text}; expected a name such as Europe/Berlin");
-    Zone::parse(text).map(|_| text.to_owned()).ok_or_else(unknown)
+    let unknown_zone_error = || format!("unknown time zone {text}; expected a name such as Europe/Berlin");
+    Zone::parse(text).map(|_| text.to_owned()).ok_or_else(unknown_zone_error)
 }
 
 /// The name of a snapshot; see `repo::snapshot::choose`.

@@ -40,16 +40,21 @@ pub struct BrowseSession<'a> {
     indexed: IndexedRepository,
     progress: Box<dyn ProgressDisplay>,
     /// The snapshots chosen so far, by name, so that each choice is reported once.
-    chosen: RefCell<HashMap<String, Snapshot>>,
+    chosen_snapshots: RefCell<HashMap<String, Snapshot>>,
 }
 
 impl<'a> BrowseSession<'a> {
-    /// Opens the repository with a key of at least `role`. `doing` names the operation in errors.
-    pub fn new(context: &'a Context, role: Role, doing: &str) -> Result<Self, Failure> {
+    /// Opens the repository with a key of at least `role`. `operation` names the operation in errors.
+    pub fn new(context: &'a Context, role: Role, operation: &str) -> Result<Self, Failure> {
         context.interrupt()?;
-        let repository = opening::with_role(context, None, role, doing)?;
+        let repository = opening::with_role(context, None, role, operation)?;
         let indexed = repository.load_for_reading(OpenPurpose::Other)?;
-        Ok(Self { context, indexed, progress: context.output.progress(), chosen: RefCell::default() })
+        Ok(Self {
+            context,
+            indexed,
+            progress: context.output.progress(),
+            chosen_snapshots: RefCell::default(),
+        })
     }
 
     pub fn browse_context(&self) -> Result<BrowseContext<'_>, Failure> {
@@ -57,7 +62,7 @@ impl<'a> BrowseSession<'a> {
             repository: &self.indexed,
             monitor: &*self.progress,
             interrupt: self.context.interrupt()?,
-            threads: parallel::workers(0),
+            threads: parallel::worker_count(0),
         })
     }
 
@@ -68,28 +73,32 @@ impl<'a> BrowseSession<'a> {
 
     fn snapshot_for(
         &self,
-        wanted: (&SnapshotName, Option<&Path>),
+        target: (&SnapshotName, Option<&Path>),
         filter: &FilterArgs,
     ) -> Result<Snapshot, Failure> {
-        let key = wanted.0.to_string();
-        if let Some(snapshot) = self.chosen.borrow().get(&key) {
+        let key = target.0.to_string();
+        if let Some(snapshot) = self.chosen_snapshots.borrow().get(&key) {
             return Ok(snapshot.clone());
         }
-        let snapshot = selection::choose_for(self.context, &self.browse_context()?, wanted, filter)?;
-        self.chosen.borrow_mut().insert(key, snapshot.clone());
+        let snapshot = selection::choose_for(self.context, &self.browse_context()?, target, filter)?;
+        self.chosen_snapshots.borrow_mut().insert(key, snapshot.clone());
         Ok(snapshot)
     }
 
-    /// Finds the snapshot and the path in `typed`; the path must exist.
+    /// Finds the snapshot and the path in `snapshot_path`; the path must exist.
     pub fn resolve_path(
         &self,
-        typed: &SnapshotPath,
+        snapshot_path: &SnapshotPath,
         filter: &FilterArgs,
         verb: &str,
     ) -> Result<(Snapshot, SnapPath), Failure> {
-        let snapshot = self.snapshot_for((&typed.snapshot, typed.path.as_deref()), filter)?;
-        let path =
-            selection::expect_path(&self.browse_context()?, &snapshot, typed.path.as_deref(), (verb, &[]))?;
+        let snapshot = self.snapshot_for((&snapshot_path.snapshot, snapshot_path.path.as_deref()), filter)?;
+        let path = selection::expect_path(
+            &self.browse_context()?,
+            &snapshot,
+            snapshot_path.path.as_deref(),
+            (verb, &[]),
+        )?;
 
         Ok((snapshot, path))
     }
@@ -101,16 +110,16 @@ impl<'a> BrowseSession<'a> {
 
     /// The newest snapshot of each job on each host.
     pub fn newest_of_each(&self) -> Result<Vec<Snapshot>, Failure> {
-        let all = FilterArgs::default();
-        let snapshot_list = selection::select(self.context, self.indexed.repository(), &[], &all)?;
+        let no_filter = FilterArgs::default();
+        let snapshot_list = selection::select(self.context, self.indexed.repository(), &[], &no_filter)?;
         let now = SystemClock.now();
         snapshot_list.date_warnings(now).iter().for_each(|warning| self.context.output.warn(warning));
         Ok(snapshot_list.newest_of_each(now).into_iter().cloned().collect())
     }
 
-    /// Names another snapshot for which `has` is true; see `selection::suggest_other`.
-    pub fn suggest_other(&self, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
-        selection::suggest_other(self.indexed.repository(), has)
+    /// Names another snapshot for which `predicate` is true; see `selection::suggest_other`.
+    pub fn suggest_other(&self, predicate: impl Fn(&Snapshot) -> bool) -> Option<String> {
+        selection::suggest_other(self.indexed.repository(), predicate)
     }
 
     pub fn finish(&self) {
@@ -143,11 +152,11 @@ impl Drop for BrowseSession<'_> {
 
 /// The entry at `path` in `snapshot`, or what it leads to if it is a link; `None` for the root.
 pub fn resolve_entry(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     snapshot: &Snapshot,
     path: &Path,
 ) -> Result<Option<TreeEntry>, Failure> {
-    Ok(look_up_following(reading, &root_of(snapshot)?, &selection::path_of(Some(path))?)?)
+    Ok(look_up_following(browse_context, &root_of(snapshot)?, &selection::path_of(Some(path))?)?)
 }
 
 /// The path of a row as listings print it. It is made from the exact bytes, so that it matches its file as a pattern.
@@ -212,17 +221,23 @@ fn mode_text(mode: u32) -> String {
 }
 
 /// Saves the known damage: in the repository if the key allows it, otherwise on this machine.
-pub fn save_damage(context: &Context, indexed: &IndexedRepository, known: &KnownDamage) {
-    let (repository, before) = (indexed.repository(), indexed.damage());
-    let kept = damage::save(repository, before, known, &selection::event_host(context), context.clock.now());
-    let text = match kept {
+pub fn save_damage(context: &Context, indexed: &IndexedRepository, known_damage: &KnownDamage) {
+    let (repository, previous_damage) = (indexed.repository(), indexed.damage());
+    let saved_to = damage::save(
+        repository,
+        previous_damage,
+        known_damage,
+        &selection::event_host(context),
+        context.clock.now(),
+    );
+    let text = match saved_to {
         Ok(DamageSavedTo::Repository) => return,
         Ok(DamageSavedTo::StateDir(error)) => {
-            let why = Failure::of(error.kind(), &error);
+            let why = Failure::from_error(error.kind(), &error);
             format!("the damage found is recorded on this machine only: {}", why.message())
         }
         Err(error) => {
-            let why = Failure::of(error.kind(), &error);
+            let why = Failure::from_error(error.kind(), &error);
             format!(
                 "the damage found cannot be recorded, so backups will rely on damaged packs: {}",
                 why.message()
@@ -247,7 +262,7 @@ pub fn outcome_for_missing(missing: u64, context: &Context) -> CommandOutcome {
     if missing == 0 {
         return CommandOutcome::Done;
     }
-    let missing = format::counted(missing, "chunk is", "chunks are");
+    let missing = format::pluralize(missing, "chunk is", "chunks are");
     let failure = Failure::new(ErrorKind::Damage, format!("{missing} in no known pack"))
         .hint("run `lifeboat check` to find out which files are affected");
     // Returning it would print a second JSON document.

@@ -13,9 +13,9 @@ pub trait Console: Debug + Sync {
     /// Shows a line that is not part of the result.
     fn print_message(&self, line: &str);
     /// Where the result goes.
-    fn out(&self) -> Box<dyn Write>;
+    fn stdout(&self) -> Box<dyn Write>;
     /// Prompts for a line; fails if there is no user to ask.
-    fn ask(&self, prompt: &str) -> SysResult<String>;
+    fn prompt(&self, prompt: &str) -> SysResult<String>;
     /// Whether a user sees the messages and can answer prompts.
     fn is_interactive(&self) -> bool;
     fn progress(&self, options: ProgressOptions) -> Box<dyn ProgressDisplay>;
@@ -23,8 +23,8 @@ pub trait Console: Debug + Sync {
 
 /// Shows the events of some work until it is finished or dropped.
 pub trait ProgressDisplay: Monitor {
-    /// Also shows what is sent from now on, to each of `stores` object stores.
-    fn watch_traffic(&self, counters: &Arc<StoreCounters>, stores: u64);
+    /// Also shows what is sent from now on, to each of `store_count` object stores.
+    fn watch_traffic(&self, counters: &Arc<StoreCounters>, store_count: u64);
     /// Ends the display.
     fn finish(&self);
 }
@@ -34,6 +34,6 @@ pub struct ProgressOptions {
     /// Draw the line: there is a terminal, and `--quiet` was not given.
     pub draw: bool,
     /// Print details as well.
-    pub details: bool,
+    pub show_details: bool,
     pub style: Style,
 }

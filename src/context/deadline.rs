@@ -13,23 +13,23 @@ pub struct ExitDeadline(Arc<AtomicBool>);
 
 impl ExitDeadline {
     /// Grace period for commands with nothing to finish.
-    pub const SHORT: Duration = Duration::from_millis(1500);
+    pub const SHORT_GRACE: Duration = Duration::from_millis(1500);
     const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
     /// Exits the process with `status` once `interrupt` has been set for `grace`.
     pub fn start(interrupt: &Interrupt, grace: Duration, status: u8) -> Self {
-        let is_over = Arc::new(AtomicBool::new(false));
-        let (interrupt, over) = (interrupt.clone(), Arc::clone(&is_over));
+        let is_cancelled = Arc::new(AtomicBool::new(false));
+        let (interrupt, cancelled) = (interrupt.clone(), Arc::clone(&is_cancelled));
         thread::spawn(move || {
-            let mut since: Option<Instant> = None;
-            while !over.load(Ordering::Relaxed) {
-                if interrupt.is_set() && since.get_or_insert_with(Instant::now).elapsed() >= grace {
+            let mut interrupted_at: Option<Instant> = None;
+            while !cancelled.load(Ordering::Relaxed) {
+                if interrupt.is_set() && interrupted_at.get_or_insert_with(Instant::now).elapsed() >= grace {
                     engine::sys::status_line::suspend(|| std::process::exit(status.into()));
                 }
                 thread::sleep(Self::POLL_INTERVAL);
             }
         });
-        Self(is_over)
+        Self(is_cancelled)
     }
 }
 

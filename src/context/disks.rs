@@ -25,13 +25,13 @@ struct DiskMount {
     owner: u32,
 }
 
-fn file(context: &Context, dir: &Path) -> Option<PathBuf> {
+fn record_path(context: &Context, dir: &Path) -> Option<PathBuf> {
     let name = blake3::hash(absolute(dir).components().as_path().as_os_str().as_bytes()).to_hex();
     Some(context.state_dir().ok()?.join("disks").join(&name[..32]))
 }
 
 fn load(context: &Context, dir: &Path) -> Option<DiskMount> {
-    read_json(&file(context, dir)?, FILE_MAX_BYTES)
+    read_json(&record_path(context, dir)?, FILE_MAX_BYTES)
 }
 
 /// Whether `dir` is on another device than its parent.
@@ -45,19 +45,20 @@ pub fn has_repository(dir: &Path) -> bool {
 }
 
 /// Records the disks of the stores that are present. Errors are ignored, because every backup tries again.
-pub fn remember(context: &Context, choice: &RepositoryChoice) {
-    let note = |dir: PathBuf| {
-        let real = dir.canonicalize().ok().filter(|real| has_repository(real))?;
-        let top = real
+pub fn record_mounts(context: &Context, choice: &RepositoryChoice) {
+    let record_mount = |dir: PathBuf| {
+        let canonical_dir = dir.canonicalize().ok().filter(|real| has_repository(real))?;
+        let mount_point = canonical_dir
             .ancestors()
             .find(|above| is_mount_point(above))
             .map(|top| top.as_os_str().as_bytes().to_vec());
-        let disk = DiskMount { top: top.unwrap_or_default(), owner: real.metadata().ok()?.uid() };
-        let file = file(context, &dir).filter(|_| load(context, &dir).as_ref() != Some(&disk))?;
+        let disk =
+            DiskMount { top: mount_point.unwrap_or_default(), owner: canonical_dir.metadata().ok()?.uid() };
+        let file = record_path(context, &dir).filter(|_| load(context, &dir).as_ref() != Some(&disk))?;
         write_json(&file, &disk).ok()
     };
     for dir in choice.urls().filter_map(directory_of) {
-        note(dir);
+        record_mount(dir);
     }
 }
 
@@ -71,6 +72,6 @@ pub fn is_disk_unmounted(context: &Context, dir: &Path) -> bool {
 
 /// The owner of the repository's directory: now if the repository is there, else when it was last seen.
 pub fn owner(context: &Context, dir: &Path) -> Option<u32> {
-    let now = dir.metadata().ok().filter(|_| has_repository(dir)).map(|found| found.uid());
-    now.or_else(|| Some(load(context, dir)?.owner))
+    let current_owner = dir.metadata().ok().filter(|_| has_repository(dir)).map(|found| found.uid());
+    current_owner.or_else(|| Some(load(context, dir)?.owner))
 }

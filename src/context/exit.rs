@@ -1,7 +1,7 @@
 //! How a command ends: the only place where a failure becomes a message and an exit status.
 //!
 //! A `Failure` holds what the user sees: a kind, a message with the chain of causes, and a hint about what to
-//! do next. It is printed once, at the top level. Lower layers never print errors; `Failure::of` converts
+//! do next. It is printed once, at the top level. Lower layers never print errors; `Failure::from_error` converts
 //! them by walking their sources.
 
 use std::error::Error;
@@ -87,12 +87,12 @@ impl Failure {
     }
 
     /// Converts an error from a lower layer, with all its sources: "outer: inner: innermost".
-    pub fn of(kind: ErrorKind, error: &(dyn Error + 'static)) -> Self {
+    pub fn from_error(kind: ErrorKind, error: &(dyn Error + 'static)) -> Self {
         Self::new(kind, chain(error))
     }
 
     /// Standard output could not be written. A closed pipe is normal and ends the command quietly.
-    pub fn output(error: &std::io::Error) -> Self {
+    pub fn from_output_error(error: &std::io::Error) -> Self {
         let is_broken_pipe = error.kind() == std::io::ErrorKind::BrokenPipe;
         Self {
             is_broken_pipe,
@@ -111,8 +111,8 @@ impl Failure {
         if remedy == Remedy::None {
             return self;
         }
-        let hinted = self.hint(remedy.advice(None));
-        Self { remedy: Some(Box::new(remedy)), ..hinted }
+        let failure = self.hint(remedy.advice(None));
+        Self { remedy: Some(Box::new(remedy)), ..failure }
     }
 
     pub fn remedy(&self) -> Option<&Remedy> {
@@ -121,8 +121,8 @@ impl Failure {
 
     /// Appends a hint below any existing hint.
     pub fn add_hint(self, hint: &str) -> Self {
-        let both = self.hint.as_ref().map_or_else(|| hint.to_owned(), |first| format!("{first}\n{hint}"));
-        self.hint(both)
+        let combined = self.hint.as_ref().map_or_else(|| hint.to_owned(), |first| format!("{first}\n{hint}"));
+        self.hint(combined)
     }
 
     /// Appends a second failure.
@@ -132,8 +132,8 @@ impl Failure {
     }
 
     /// Prefixes the message with the operation that failed.
-    pub fn context(mut self, what: impl std::fmt::Display) -> Self {
-        self.message = format!("{}: {}", password::redact_all(&what.to_string()), self.message);
+    pub fn context(mut self, operation: impl std::fmt::Display) -> Self {
+        self.message = format!("{}: {}", password::redact_all(&operation.to_string()), self.message);
         self
     }
 
@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn the_chain_of_causes_is_told_once_and_escaped() {
-        let failure = Failure::of(ErrorKind::Damage, &Outer(io::Error::other("the disk is gone")))
+        let failure = Failure::from_error(ErrorKind::Damage, &Outer(io::Error::other("the disk is gone")))
             .hint("call somebody");
         assert_eq!(
             failure.to_text(),
@@ -211,10 +211,10 @@ mod tests {
 
     #[test]
     fn a_closed_pipe_ends_quietly_and_a_full_disk_does_not() {
-        let closed = Failure::output(&io::Error::from(io::ErrorKind::BrokenPipe));
+        let closed = Failure::from_output_error(&io::Error::from(io::ErrorKind::BrokenPipe));
         assert!(closed.is_broken_pipe);
         assert_eq!(closed.exit_status(), 0);
-        assert_eq!(Failure::output(&io::Error::from(io::ErrorKind::StorageFull)).exit_status(), 1);
+        assert_eq!(Failure::from_output_error(&io::Error::from(io::ErrorKind::StorageFull)).exit_status(), 1);
     }
 
     #[test]

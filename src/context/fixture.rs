@@ -58,11 +58,11 @@ impl Console for Scripted {
         self.said.lock().unwrap().push(line.to_owned());
     }
 
-    fn out(&self) -> Box<dyn Write> {
+    fn stdout(&self) -> Box<dyn Write> {
         Box::new(io::sink())
     }
 
-    fn ask(&self, prompt: &str) -> SysResult<String> {
+    fn prompt(&self, prompt: &str) -> SysResult<String> {
         self.print_message(prompt);
         let nobody = || SysError::new("read", "an answer", io::Error::other("there is none"));
         self.answers.lock().unwrap().pop_front().ok_or_else(nobody)

@@ -52,8 +52,9 @@ impl<'a> FreshOpener<'a> {
 
     /// The repository's fingerprint from the configuration, or else the one pinned on this machine.
     pub fn pin_for(&self, client: &Client) -> Option<String> {
-        let known = || LocationPin::of(&self.context.state_dir().ok()?, &client.location()).pinned().ok()?;
-        self.choice.fingerprint.clone().or_else(known)
+        let local_pin =
+            || LocationPin::of(&self.context.state_dir().ok()?, &client.location()).pinned().ok()?;
+        self.choice.fingerprint.clone().or_else(local_pin)
     }
 }
 
@@ -61,12 +62,16 @@ impl ViewOpener for FreshOpener<'_> {
     type Error = Failure;
 
     fn open(&self, client: Client) -> Result<Repository, Failure> {
-        let below = self.scratch.path.join(self.open_count.replace(self.open_count.get() + 1).to_string());
+        let local_dir =
+            self.scratch.path.join(self.open_count.replace(self.open_count.get() + 1).to_string());
         let listener = self.context.listener.clone();
-        let paths = LocalPaths { cache: below.join("cache"), state: below.join("state"), listener };
+        let paths =
+            LocalPaths { cache: local_dir.join("cache"), state: local_dir.join("state"), monitor: listener };
         let config = match load_config(&client) {
             Ok(config) => config,
-            Err(error) => return opening::without_config(self.context, self.choice, client, paths, &error),
+            Err(error) => {
+                return opening::open_without_config(self.context, self.choice, client, paths, &error);
+            }
         };
         if let Some(keyring) =
             self.keyring.clone().filter(|one| one.contents().keys.len() == config.public.generations.len())
@@ -76,8 +81,8 @@ impl ViewOpener for FreshOpener<'_> {
         let credentials = match self.credentials.get() {
             Some(credentials) => credentials,
             None => {
-                let read = Credentials::of(self.choice)?;
-                self.credentials.get_or_init(|| read)
+                let loaded = Credentials::load(self.choice)?;
+                self.credentials.get_or_init(|| loaded)
             }
         };
         let pinned = self.pin_for(&client);

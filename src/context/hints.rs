@@ -59,7 +59,7 @@ macro_rules! without_hint {
     ($($error:ty),* $(,)?) => { $(
         impl From<&$error> for Failure {
             fn from(error: &$error) -> Self {
-                Failure::of(error.kind(), error)
+                Failure::from_error(error.kind(), error)
             }
         }
         by_value!($error);
@@ -95,7 +95,7 @@ impl From<&ConfigError> for Failure {
             ConfigError::Store { source } => Failure::from(&**source).is_location_empty,
             _ => false,
         };
-        Failure::of(error.kind(), error)
+        Failure::from_error(error.kind(), error)
             .location_empty_if(is_location_empty)
             .soft_deleted_if(matches!(error, ConfigError::Deleted { .. }))
     }
@@ -103,7 +103,8 @@ impl From<&ConfigError> for Failure {
 
 impl From<&StoreError> for Failure {
     fn from(error: &StoreError) -> Self {
-        Failure::of(error.kind(), error).location_empty_if(matches!(error, StoreError::NoStore { .. }))
+        Failure::from_error(error.kind(), error)
+            .location_empty_if(matches!(error, StoreError::NoStore { .. }))
     }
 }
 
@@ -112,14 +113,14 @@ impl From<&ConnectError> for Failure {
         match error {
             ConnectError::Store(cause) => cause.into(),
             ConnectError::NoReplica(cause) => Failure::from(cause).context(error),
-            ConnectError::Set(_) => Failure::of(error.kind(), error),
+            ConnectError::ReplicaSet(_) => Failure::from_error(error.kind(), error),
         }
     }
 }
 
 impl From<&CollectError> for Failure {
     fn from(error: &CollectError) -> Self {
-        let failure = Failure::of(error.kind(), error).with_remedy(error.remedy());
+        let failure = Failure::from_error(error.kind(), error).with_remedy(error.remedy());
         match error {
             CollectError::Damaged { .. } if error.remedy() == Remedy::Repair => {
                 failure.add_hint("if the data is permanently lost, use `lifeboat repair --snapshots`")
@@ -131,12 +132,12 @@ impl From<&CollectError> for Failure {
 
 impl From<&OpenError> for Failure {
     fn from(error: &OpenError) -> Self {
-        let failure = Failure::of(error.kind(), error);
+        let failure = Failure::from_error(error.kind(), error);
         match error {
-            OpenError::Pin(PinError::Other { .. } | PinError::Damaged { .. }) => failure.hint(
+            OpenError::Pin(PinError::FingerprintMismatch { .. } | PinError::Damaged { .. }) => failure.hint(
                 "if the fingerprint matches the one `lifeboat init` showed, pass it to `lifeboat key trust`",
             ),
-            OpenError::Config(ConfigError::Fingerprint { .. }) => {
+            OpenError::Config(ConfigError::FingerprintMismatch { .. }) => {
                 failure.hint("compare the fingerprint with the one `lifeboat init` showed, and correct the configuration")
             }
             OpenError::Config(error) => failure.location_empty_if(Failure::from(error).is_location_empty),
@@ -144,7 +145,7 @@ impl From<&OpenError> for Failure {
             OpenError::Slot(SlotError::NoIdentity { .. }) => {
                 failure.hint("specify a key with --identity, --passphrase-file or LIFEBOAT_PASSPHRASE")
             }
-            OpenError::Slot(SlotError::NothingOpens { .. }) => failure.hint(
+            OpenError::Slot(SlotError::NoMatchingSlot { .. }) => failure.hint(
                 "if this key has opened the repository before, its slot was removed or lost: with a restorer's key, \
                  `lifeboat check` reports a lost slot, and `lifeboat key add` creates a new one",
             ),
@@ -156,9 +157,11 @@ impl From<&OpenError> for Failure {
 impl From<&BrowseError> for Failure {
     fn from(error: &BrowseError) -> Self {
         match error {
-            BrowseError::Output(error) => Failure::output(error),
-            error if error.kind() == ErrorKind::Damage => Failure::of(error.kind(), error).hint(DAMAGE_HINT),
-            error => Failure::of(error.kind(), error),
+            BrowseError::Output(error) => Failure::from_output_error(error),
+            error if error.kind() == ErrorKind::Damage => {
+                Failure::from_error(error.kind(), error).hint(DAMAGE_HINT)
+            }
+            error => Failure::from_error(error.kind(), error),
         }
     }
 }
@@ -168,13 +171,13 @@ impl From<&BackupError> for Failure {
         match error {
             BackupError::Open(error) => error.into(),
             BackupError::Lock(FileLockError::Busy { pid, .. }) => {
-                let who = describe_holder(*pid);
-                Failure::new(ErrorKind::Busy, format!("these sources are already being backed up ({who})"))
+                let holder = describe_holder(*pid);
+                Failure::new(ErrorKind::Busy, format!("these sources are already being backed up ({holder})"))
             }
-            BackupError::Empty { .. } => {
-                Failure::of(error.kind(), error).hint("add --allow-empty if that is intended")
+            BackupError::EmptyStream { .. } => {
+                Failure::from_error(error.kind(), error).hint("add --allow-empty if that is intended")
             }
-            error => Failure::of(error.kind(), error),
+            error => Failure::from_error(error.kind(), error),
         }
     }
 }
@@ -184,14 +187,14 @@ impl From<&RemakeError> for Failure {
         match error {
             RemakeError::Write(error) => error.into(),
             RemakeError::Read(error) => error.into(),
-            error => Failure::of(error.kind(), error),
+            error => Failure::from_error(error.kind(), error),
         }
     }
 }
 
 impl From<&RestoreError> for Failure {
     fn from(error: &RestoreError) -> Self {
-        let failure = Failure::of(error.kind(), error);
+        let failure = Failure::from_error(error.kind(), error);
         if let RestoreError::Refused(refusal) = error {
             return failure.hint(refusal.remedy());
         }
@@ -206,13 +209,13 @@ impl From<&RestoreError> for Failure {
 
 impl From<LoadError> for Failure {
     fn from(error: LoadError) -> Self {
-        Failure::new(error.kind, engine::text::escape::lines(&error.why).into_owned())
+        Failure::new(error.kind, engine::text::escape::lines(&error.message).into_owned())
     }
 }
 
 impl From<&PlanError> for Failure {
     fn from(error: &PlanError) -> Self {
-        let failure = Failure::of(error.kind(), error);
+        let failure = Failure::from_error(error.kind(), error);
         match error {
             PlanError::Changed { .. } => {
                 failure.hint("rebuild the plan, or add --accept-changes if you know the reason")
@@ -233,14 +236,14 @@ impl From<&PlanError> for Failure {
             PlanError::Restore { source: RestoreError::Refused(refusal), .. } => {
                 failure.hint(refusal.remedy())
             }
-            PlanError::Cold { .. } => failure.hint(WARM_UP_HINT_OF_PLAN),
+            PlanError::ColdStorage { .. } => failure.hint(PLAN_WARM_UP_HINT),
             PlanError::UnsupportedSpeed { .. } => failure.hint("use --warm-up=standard or --warm-up=bulk"),
             PlanError::NoStep { .. } => failure.hint("`lifeboat plan show` lists the steps"),
             PlanError::NoPlan { .. } => {
                 failure.hint("`lifeboat plan build PLANFILE` builds a plan and prints its id")
             }
             PlanError::Invalid { .. } => failure.hint("rebuild the plan from its plan file"),
-            PlanError::PastRun { .. } | PlanError::Log(_) => {
+            PlanError::InvalidJournal { .. } | PlanError::Log(_) => {
                 failure.hint("--restart starts over; first check what the earlier run has done")
             }
             _ if error.kind() == ErrorKind::Interrupted && !matches!(error, PlanError::Interrupted) => {
@@ -257,9 +260,9 @@ impl From<&DrillError> for Failure {
             DrillError::Rescue(error) => error.into(),
             DrillError::Plan(error) => error.into(),
             DrillError::Browse(error) => error.into(),
-            DrillError::NoSpace { .. } => Failure::of(error.kind(), error)
+            DrillError::NoSpace { .. } => Failure::from_error(error.kind(), error)
                 .hint("specify another directory with --dir, or restore only some files with --sample 5%"),
-            error => Failure::of(error.kind(), error),
+            error => Failure::from_error(error.kind(), error),
         }
     }
 }
@@ -271,10 +274,11 @@ impl From<&RescueError> for Failure {
             RescueError::Plan(error) => error.into(),
             RescueError::MissingPrograms { programs } => {
                 let command = install_command(programs).unwrap_or_else(|| "install them".into());
-                Failure::of(error.kind(), error).hint(format!("nothing was changed; to get the missing programs: {command}"))
+                Failure::from_error(error.kind(), error)
+                    .hint(format!("nothing was changed; to get the missing programs: {command}"))
             }
             RescueError::Browse(error) => error.into(),
-            error => Failure::of(error.kind(), error),
+            error => Failure::from_error(error.kind(), error),
         }
     }
 }
@@ -282,10 +286,11 @@ by_value!(RescueError);
 
 impl From<&RunbookError> for Failure {
     fn from(error: &RunbookError) -> Self {
-        let failure = Failure::of(error.kind(), error);
+        let failure = Failure::from_error(error.kind(), error);
         match error {
-            RunbookError::NoRunbook { .. } => failure
-                .hint("`lifeboat runbook list` lists the runbooks; `lifeboat runbook init` writes starter runbooks"),
+            RunbookError::NoRunbook { .. } => failure.hint(
+                "`lifeboat runbook list` lists the runbooks; `lifeboat runbook init` writes starter runbooks",
+            ),
             RunbookError::Invalid { name } => {
                 failure.hint(format!("`lifeboat runbook lint {name}` lists the errors"))
             }
@@ -306,20 +311,24 @@ impl From<&RunbookError> for Failure {
 
 impl From<&SourceError> for Failure {
     fn from(error: &SourceError) -> Self {
-        Failure::of(error.kind, error)
+        Failure::from_error(error.kind, error)
     }
 }
 
 /// Shows a configuration's first validation errors, and where the others are listed.
 impl From<&SettingsError> for Failure {
     fn from(error: &SettingsError) -> Self {
-        const SHOWN: usize = 3;
-        let failure = Failure::of(error.kind(), error);
-        let SettingsError::Invalid { path, mistakes } = error else { return failure };
+        const SHOWN_MAX: usize = 3;
+        let failure = Failure::from_error(error.kind(), error);
+        let SettingsError::Invalid { path, diagnostics: mistakes } = error else { return failure };
         let shown: Vec<String> =
-            mistakes.iter().take(SHOWN).map(|mistake| mistake.render(path, Style::default())).collect();
+            mistakes.iter().take(SHOWN_MAX).map(|mistake| mistake.render(path, Style::default())).collect();
         let failure = Failure::new(error.kind(), format!("{error}\n{}", shown.concat().trim_end()));
-        if mistakes.len() > SHOWN { failure.hint("lifeboat config check lists all errors") } else { failure }
+        if mistakes.len() > SHOWN_MAX {
+            failure.hint("lifeboat config check lists all errors")
+        } else {
+            failure
+        }
     }
 }
 
@@ -328,6 +337,6 @@ const WARM_UP_HINT: &str = "--plan lists the packs; --warm-up requests them from
      and restores: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest";
 
 /// The hint for `plan apply`.
-const WARM_UP_HINT_OF_PLAN: &str = "`plan show` lists the packs; --warm-up requests them from cold storage (for a \
+const PLAN_WARM_UP_HINT: &str = "`plan show` lists the packs; --warm-up requests them from cold storage (for a \
      fee), waits, and continues: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest. Nothing \
      is requested twice, so it is safe to repeat the command";

@@ -18,26 +18,28 @@ use crate::join_file::JoinFile;
 const KEY_MAX_BYTES: u64 = 4096;
 
 /// Returns the key generated for the host earlier, or a new key if there is none or it has been removed.
-pub fn identity(
-    adds_another: bool,
-    earlier: Option<&JoinFile>,
+pub fn load_or_generate_identity(
+    allow_additional_key: bool,
+    previous_join_file: Option<&JoinFile>,
     repository: &Repository,
-    new: &NewSlot<'_>,
+    new_slot: &NewSlot<'_>,
 ) -> Result<Identity, Failure> {
     let directory = repository.state_dir().join("hosts");
-    let file = directory.join(bounded_file_name(new.host, "key"));
-    let kept =
+    let file = directory.join(bounded_file_name(new_slot.host, "key"));
+    let saved_identity =
         read_text(&file, KEY_MAX_BYTES).ok().and_then(|text| Identity::parse(&SecretText::new(text)).ok());
-    for identity in earlier.and_then(JoinFile::identity).into_iter().chain(kept) {
+    for identity in previous_join_file.and_then(JoinFile::identity).into_iter().chain(saved_identity) {
         if let SlotLookup::Exists(_) =
-            idempotent::find(repository, &SlotRecipient::X25519(identity.to_recipient()), new)?
+            idempotent::find(repository, &SlotRecipient::X25519(identity.to_recipient()), new_slot)?
         {
             return Ok(identity);
         }
     }
-    let members = hosts::overview(repository, new.created)?.members;
-    if !adds_another && members.iter().any(|one| one.host == new.host && one.key_since.is_some()) {
-        let text = format!("{} already has a key, which was created elsewhere or for another group", new.host);
+    let members = hosts::overview(repository, new_slot.created)?.hosts;
+    if !allow_additional_key && members.iter().any(|one| one.host == new_slot.host && one.key_since.is_some())
+    {
+        let text =
+            format!("{} already has a key, which was created elsewhere or for another group", new_slot.host);
         return Err(Failure::usage(text)
             .hint("--another-key adds a second key; `lifeboat key remove` removes the first"));
     }

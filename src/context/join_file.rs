@@ -77,8 +77,9 @@ impl JoinFile {
         };
         // The parser's message is left out: it could quote the key.
         serde_json::from_str(&text).ok().filter(is_valid).ok_or_else(|| {
-            Failure::usage(format!("{} is not a join file, or is damaged", escape::path(path)))
-                .hint("to create one, run `lifeboat host add NAME` on the machine that maintains the repository")
+            Failure::usage(format!("{} is not a join file, or is damaged", escape::path(path))).hint(
+                "to create one, run `lifeboat host add NAME` on the machine that maintains the repository",
+            )
         })
     }
 
@@ -92,7 +93,7 @@ impl JoinFile {
     }
 
     /// The lines of `[repository.main]` that follow its URL and its key.
-    pub fn settings(&self) -> String {
+    pub fn settings_toml(&self) -> String {
         let line = |key: &str, value: &str| format!("{key} = {}\n", serde_json::Value::from(value));
         let mut text = line("fingerprint", &self.fingerprint);
         if let Some(quorum) = self.write_quorum {

@@ -192,12 +192,12 @@ impl Context {
     /// The error kind that sets the exit status of an otherwise successful command, if it skipped anything. Damage
     /// takes precedence.
     pub fn skipped_kind(&self) -> Option<ErrorKind> {
-        let lost = self.has_lost_snapshots.get().then_some(ErrorKind::Damage);
+        let loss_kind = self.has_lost_snapshots.get().then_some(ErrorKind::Damage);
         self.reported_damage
             .borrow()
             .values()
             .copied()
-            .chain(lost)
+            .chain(loss_kind)
             .max_by_key(|kind| *kind == ErrorKind::Damage)
     }
 
@@ -242,13 +242,14 @@ impl Context {
         configured: &Option<PathBuf>,
         base: BaseDirectory,
     ) -> Result<PathBuf, Failure> {
-        let named = flag.clone().or_else(|| self.environment.path(variable)).or_else(|| configured.clone());
-        named.or_else(|| self.environment.default_dir(base)).ok_or_else(|| {
-            let unit = base.unit_setting();
+        let explicit_dir =
+            flag.clone().or_else(|| self.environment.path(variable)).or_else(|| configured.clone());
+        explicit_dir.or_else(|| self.environment.default_dir(base)).ok_or_else(|| {
+            let unit_setting = base.unit_setting();
             Failure::usage(format!(
                 "neither {variable} nor HOME is set: there is no directory for local files"
             ))
-            .hint(format!("set {variable}, or add {unit}=lifeboat to the service's unit"))
+            .hint(format!("set {variable}, or add {unit_setting}=lifeboat to the service's unit"))
         })
     }
 
@@ -257,15 +258,15 @@ impl Context {
         // An unknown repository is reported when it is opened.
         let Ok(choice) = self.repository(job) else { return Vec::new() };
         let urls = choice.replicas.iter().map(|replica| &replica.url).chain([&choice.url]);
-        let places = urls.filter_map(|url| match location::parse(url) {
+        let directories = urls.filter_map(|url| match location::parse(url) {
             Ok(location::StoreLocation::Directory(path)) => Some(path),
             _ => None,
         });
-        places.collect()
+        directories.collect()
     }
 
     /// Whether `setup` has written the configuration in use.
-    pub fn is_made_by_setup(&self) -> bool {
+    pub fn is_created_by_setup(&self) -> bool {
         let path = config::locate(self.global.config.as_deref(), &self.environment);
         path.and_then(|path| config::read(&path).ok())
             .is_some_and(|text| text.starts_with(config::SETUP_HEADER))
@@ -273,7 +274,7 @@ impl Context {
 
     pub fn local_paths(&self) -> Result<LocalPaths, Failure> {
         let listener = self.listener.clone();
-        let mut paths = LocalPaths { cache: self.cache_dir()?, state: self.state_dir()?, listener };
+        let mut paths = LocalPaths { cache: self.cache_dir()?, state: self.state_dir()?, monitor: listener };
         if self.global.as_of.is_some() {
             // `--as-of` sees different index segments, so it gets its own cache.
             paths.cache.push("as-of");
@@ -282,7 +283,7 @@ impl Context {
     }
 
     /// Warns if the process exceeded the requested memory limit.
-    pub fn report_memory(&self) {
+    pub fn warn_if_over_memory_limit(&self) {
         // Only a command that applied a limit has already read the configuration.
         let configured = || self.settings().ok()?.defaults.memory_limit;
         if MemoryBudget::current().limit_bytes() < u64::MAX
@@ -301,7 +302,7 @@ impl Context {
         MemoryBudget::new(requested.filter(|bytes| *bytes > 0).unwrap_or_else(memory::default_limit_bytes))
             .apply();
         if MemoryBudget::current().is_tight() {
-            memory::return_large_buffers();
+            memory::release_large_allocations_on_free();
         }
         self.cache_dir().into_iter().for_each(spill_vec::set_spill_dir);
         Ok(())
@@ -406,7 +407,7 @@ mod tests {
         let configured = tuning(GlobalArgs::default());
         assert_eq!(configured.upload_bytes_per_second, Some(5 << 20));
         assert_eq!(configured.download_bytes_per_second, Some(1000));
-        assert_eq!((configured.connections_max, configured.attempts), (7, 3));
+        assert_eq!((configured.connections_max, configured.attempts_max), (7, 3));
         assert_eq!(configured.retry_deadline.as_secs(), 90);
         let flags = GlobalArgs {
             limit_upload: Some(0),

@@ -20,21 +20,22 @@ use crate::{Context, RepositoryChoice};
 /// Opens each store of `choice` separately. A replica that cannot be opened is reported and skipped.
 pub fn open_stores(context: &Context, choice: &RepositoryChoice) -> Result<Vec<LockStore>, Failure> {
     let client = opening::store(context, choice, ExpectedContents::Anything)?;
-    let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members());
+    let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.replica_set().members());
     for (member, why) in members.filter_map(|member| Some((member, member.last_error()?))) {
         context.output.warning(&format!("skipping replica {}: {why}", member.spec.name));
     }
     Ok(LockStore::all(&client, context.interrupt_flag())?)
 }
 
-/// The ages up to which locks are renewed; `typed` is the value of `--window`.
-pub fn ages(typed: Option<Duration>, choice: &RepositoryChoice, places: &[LockStore]) -> LockAges {
-    LockWindows { snapshots: typed.or(choice.lock_windows.snapshots), ..choice.lock_windows }.resolve(places)
+/// The ages up to which locks are renewed; `window_arg` is the value of `--window`.
+pub fn lock_ages(window_arg: Option<Duration>, choice: &RepositoryChoice, stores: &[LockStore]) -> LockAges {
+    LockWindows { snapshots: window_arg.or(choice.lock_windows.snapshots), ..choice.lock_windows }
+        .resolve(stores)
 }
 
 /// A store's cached retention dates; losing them only costs a few more requests.
-pub fn ledger(context: &Context, place: &LockStore) -> LockCache {
-    context.local_paths().map_or_else(|_| LockCache::default(), |local| LockCache::of(&local, place))
+pub fn lock_cache(context: &Context, store: &LockStore) -> LockCache {
+    context.local_paths().map_or_else(|_| LockCache::default(), |local| LockCache::for_store(&local, store))
 }
 
 /// Renews the locks of `repository` as a backup does, for a command that adds snapshots without a backup.
@@ -48,7 +49,7 @@ pub fn renew(context: &Context, repository: &Repository, windows: LockWindows) -
         renew::renew_dependencies(client, None, &packs, windows, &context.local_paths()?, interrupt)
     {
         report_failures(context, &unlocked.store, &unlocked.objects);
-        if !unlocked.is_for_old_policy() {
+        if !unlocked.is_due_to_old_policy() {
             let text = format!("not all objects in {} are locked: see `lifeboat lock audit`", unlocked.store);
             context.report_skipped(&SkipWarning { text, kind: ErrorKind::Objective });
         }
@@ -60,9 +61,9 @@ pub fn renew(context: &Context, repository: &Repository, windows: LockWindows) -
 /// from a versioned bucket.
 pub fn report_deleted_wal(context: &Context, repository: &Repository, systems: BTreeSet<u64>) {
     for system in systems {
-        let places =
+        let stores =
             LockStore::all(repository.client(), context.interrupt_flag()).map_err(ObjectLockError::Store);
-        match places.and_then(|places| hidden_wal::hidden_end(&places, repository, system)) {
+        match stores.and_then(|places| hidden_wal::hidden_last_segment(&places, repository, system)) {
             Ok(None) => {}
             Ok(Some(name)) => {
                 let text = format!(
@@ -78,7 +79,7 @@ pub fn report_deleted_wal(context: &Context, repository: &Repository, systems: B
 }
 
 /// The error for a lock command when no store has a lock policy.
-pub fn no_policy() -> Failure {
+pub fn no_policy_error() -> Failure {
     Failure::usage("no store of this repository locks its objects").hint(
         "set lock = \"governance\" or \"compliance\" in [repository.NAME.s3], or add ?lock=… to the URL; \
          `lifeboat store probe` shows whether the bucket supports it",
@@ -87,7 +88,7 @@ pub fn no_policy() -> Failure {
 
 /// Reports objects that could not be locked.
 pub fn report_failures(context: &Context, store: &str, failures: &[ObjectFailure]) {
-    const SHOWN: usize = 5;
+    const SHOWN_MAX: usize = 5;
     let (forbidden, failures): (Vec<_>, Vec<_>) = failures.iter().partition(|one| one.is_forbidden);
     if !forbidden.is_empty() {
         context.output.warning(&format!(
@@ -95,11 +96,11 @@ pub fn report_failures(context: &Context, store: &str, failures: &[ObjectFailure
              it with `lifeboat store policy`"
         ));
     }
-    for failure in failures.iter().take(SHOWN) {
+    for failure in failures.iter().take(SHOWN_MAX) {
         context.output.warning(&format!("{} is not locked as required: {}", failure.key, failure.why));
     }
-    if let Some(more) = failures.len().checked_sub(SHOWN).filter(|more| *more > 0) {
-        let more = format::counted(more as u64, "more object", "more objects");
+    if let Some(more) = failures.len().checked_sub(SHOWN_MAX).filter(|more| *more > 0) {
+        let more = format::pluralize(more as u64, "more object", "more objects");
         context.output.warning(&format!("{more} in {store} not locked as required"));
     }
 }

@@ -9,12 +9,12 @@ use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::SnapshotList;
 use engine::sys::parallel;
 use engine::text::escape;
-use recovery::rescue::record::{FILES, FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict};
+use recovery::rescue::record::{FILES_CHECK, FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict};
 use recovery::runbook::library;
 
 use crate::Context;
 use crate::exit::Failure;
-use crate::published::CONFIGURATION;
+use crate::published::CONFIG_NAME;
 use crate::selection::own_host;
 
 const NO_BACKUP: &str = "there is no backup of it";
@@ -31,20 +31,24 @@ pub fn find_missing(
 ) -> Result<Vec<MissingJob>, Failure> {
     let texts = configurations(context, repository)?;
     let mut missing = Vec::new();
-    for (own, text) in texts.iter().filter(|(own, _)| publisher.is_none_or(|wanted| wanted == *own)) {
+    for (publishing_host, text) in
+        texts.iter().filter(|(own, _)| publisher.is_none_or(|wanted| wanted == *own))
+    {
         let Ok(settings) = check(text) else {
-            warn(context, own, "this version cannot read its configuration");
+            warn(context, publishing_host, "this version cannot read its configuration");
             continue;
         };
         for (job, settings) in &settings.job {
-            let host = settings.host.clone().unwrap_or_else(|| own.clone());
+            let host = settings.host.clone().unwrap_or_else(|| publishing_host.clone());
             // Several hosts may share one configuration, each running only some of its jobs.
             let is_shared = |other: &Snapshot| {
                 settings.host.is_none() && texts.get(&other.host).is_none_or(|other| other == text)
             };
-            let is_it = |name: &str| host_for_key(name) == host_for_key(&host);
-            let is_its = |one: &Snapshot| is_it(&one.host) || is_it(one.current_host()) || is_shared(one);
-            if !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(job) && is_its(one)) {
+            let is_same_host = |name: &str| host_for_key(name) == host_for_key(&host);
+            let is_from_host = |one: &Snapshot| {
+                is_same_host(&one.host) || is_same_host(one.current_host()) || is_shared(one)
+            };
+            if !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(job) && is_from_host(one)) {
                 let (why, problem) = match &settings.repository {
                     Some(other) => (
                         format!("no backup in this repository; the job is configured to back up to {other}"),
@@ -76,9 +80,9 @@ pub fn missing_for_drill(
     }
     let mut missing = Vec::new();
     for (name, job) in &settings.job {
-        let its = settings.repository_of(job).and_then(|name| settings.repository.get(name));
-        let is_here = its.is_none_or(|its| its.url == choice.url);
-        if is_here && !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(name)) {
+        let job_repository = settings.repository_of(job).and_then(|name| settings.repository.get(name));
+        let uses_this_repository = job_repository.is_none_or(|its| its.url == choice.url);
+        if uses_this_repository && !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(name)) {
             let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
             let why = format!("{NO_BACKUP}; run `lifeboat backup {}`", escape::shell(name));
             missing.push((host.clone(), missing_job_result(&host, name, &why, FindingCause::NoBackup)));
@@ -112,12 +116,12 @@ fn configurations(context: &Context, repository: &Repository) -> Result<BTreeMap
     let (client, mut texts) = (repository.client(), BTreeMap::new());
     let files = library::published_files(client)?.into_iter();
     let publishers: Vec<String> =
-        files.filter(|(file, _)| file == CONFIGURATION).map(|(_, host)| host).collect();
+        files.filter(|(file, _)| file == CONFIG_NAME).map(|(_, host)| host).collect();
     let fetch = |publisher: &String| {
-        library::fetch(client, repository.keyring(), &format!("{CONFIGURATION}@{publisher}"), None)
+        library::fetch(client, repository.keyring(), &format!("{CONFIG_NAME}@{publisher}"), None)
     };
-    let all = parallel::map(client.concurrency(publishers.len()), &publishers, fetch);
-    for (publisher, fetched) in publishers.into_iter().zip(all) {
+    let results = parallel::map(client.concurrency(publishers.len()), &publishers, fetch);
+    for (publisher, fetched) in publishers.into_iter().zip(results) {
         match fetched {
             Ok(fetched) => drop(texts.insert(publisher, fetched.published.text)),
             Err(error) => warn(context, &publisher, Failure::from(&error).message()),
@@ -132,12 +136,13 @@ fn warn(context: &Context, publisher: &str, why: &str) {
 }
 
 /// The result of a drill for a job that cannot be restored.
-pub fn missing_job_result(host: &str, job: &str, why: &str, problem: FindingCause) -> JobRecovery {
+pub fn missing_job_result(host: &str, job: &str, why: &str, cause: FindingCause) -> JobRecovery {
     let name = format!("{host}/{job}");
-    let mut rehearsal =
+    let mut recovery =
         JobRecovery { name: name.clone(), job: Some(job.to_owned()), ..JobRecovery::default() };
-    rehearsal.not_compared.push("a job without a backup".into());
-    rehearsal
-        .add_finding(RecoveryFinding::new(RecoveryVerdict::Partial, FILES, name, why).with_cause(problem));
-    rehearsal
+    recovery.not_compared.push("a job without a backup".into());
+    recovery.add_finding(
+        RecoveryFinding::new(RecoveryVerdict::Partial, FILES_CHECK, name, why).with_cause(cause),
+    );
+    recovery
 }

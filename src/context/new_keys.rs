@@ -10,7 +10,7 @@ use engine::repo::keys::slots::name::is_label;
 use engine::sys::file::read_text;
 
 use crate::exit::Failure;
-use crate::secrets::{PassphraseSource, ask_new};
+use crate::secrets::{PassphraseSource, prompt_new};
 
 const RECIPIENTS_MAX_BYTES: u64 = 1 << 20;
 
@@ -37,7 +37,7 @@ impl NewPassphraseArgs {
         let source = file.or_else(|| self.new_passphrase_command.clone().map(PassphraseSource::Command));
         match source {
             Some(source) => source.read("New passphrase: ").map(Some),
-            None if self.new_passphrase => ask_new("New passphrase: ").map(Some),
+            None if self.new_passphrase => prompt_new("New passphrase: ").map(Some),
             None => Ok(None),
         }
     }
@@ -52,23 +52,23 @@ impl NewPassphraseArgs {
 pub fn read_recipients(texts: &[String]) -> Result<Vec<SlotRecipient>, Failure> {
     let mut recipients = Vec::new();
     for text in texts {
-        let first = text.trim_start_matches(text_decode::is_blank);
-        let is_key = ["age1", "ssh-", "AGE-", "ecdsa-", "sk-"].iter().any(|start| first.starts_with(start));
+        let trimmed = text.trim_start_matches(text_decode::is_whitespace_or_invisible);
+        let is_key = ["age1", "ssh-", "AGE-", "ecdsa-", "sk-"].iter().any(|start| trimmed.starts_with(start));
         let lines = if is_key {
             text.clone()
         } else {
             read_text(Path::new(text), RECIPIENTS_MAX_BYTES).map_err(|error| {
-                Failure::of(ErrorKind::Usage, &error)
+                Failure::from_error(ErrorKind::Usage, &error)
                     .hint("--recipient takes age1…, ssh-ed25519 …, ssh-rsa …, or a file with such lines")
             })?
         };
-        let before = recipients.len();
+        let previous_count = recipients.len();
         for (_, key) in text_decode::entries(&lines) {
             let recipient =
-                SlotRecipient::parse(key).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
+                SlotRecipient::parse(key).map_err(|error| Failure::from_error(ErrorKind::Usage, &error))?;
             recipients.push(recipient);
         }
-        if recipients.len() == before {
+        if recipients.len() == previous_count {
             return Err(Failure::usage(format!("there is no public key in {text}")));
         }
     }

@@ -36,7 +36,7 @@ use engine::text::{escape, format};
 use zeroize::Zeroizing;
 
 use crate::exit::Failure;
-use crate::secrets::{PassphraseSource, TRIES};
+use crate::secrets::{ATTEMPTS_MAX, PassphraseSource};
 use crate::{Context, RepositoryChoice};
 use crate::{disks, repair_log, rotation};
 
@@ -47,17 +47,17 @@ const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 pub(crate) struct TerminalPrompts;
 
 impl KeyPrompts for TerminalPrompts {
-    fn message(&self, text: &str) {
+    fn show_message(&self, text: &str) {
         status_line::print_line(&escape::lines(text));
     }
 
-    fn confirm(&self, text: &str, yes: &str, no: Option<&str>) -> Option<bool> {
-        self.message(text);
-        let choice = match no {
-            Some(no) => format!("Type 1 for {yes}, 2 for {no}: "),
-            None => format!("Type 1 for {yes}: "),
+    fn confirm(&self, text: &str, yes_label: &str, no: Option<&str>) -> Option<bool> {
+        self.show_message(text);
+        let prompt = match no {
+            Some(no) => format!("Type 1 for {yes_label}, 2 for {no}: "),
+            None => format!("Type 1 for {yes_label}: "),
         };
-        let answer = terminal::read_passphrase(&escape::lines(&choice)).ok()?;
+        let answer = terminal::read_passphrase(&escape::lines(&prompt)).ok()?;
         match answer.expose() {
             "1" => Some(true),
             "2" if no.is_some() => Some(false),
@@ -66,10 +66,10 @@ impl KeyPrompts for TerminalPrompts {
     }
 
     fn text(&self, description: &str) -> Option<String> {
-        self.passphrase(description).map(|text| text.expose().to_owned())
+        self.prompt_passphrase(description).map(|text| text.expose().to_owned())
     }
 
-    fn passphrase(&self, description: &str) -> Option<SecretText> {
+    fn prompt_passphrase(&self, description: &str) -> Option<SecretText> {
         terminal::read_passphrase(&format!("{}: ", escape::lines(description))).ok()
     }
 }
@@ -87,18 +87,18 @@ pub fn store(
 ) -> Result<Client, Failure> {
     context.limit_memory()?;
     let local = context.local_paths().ok();
-    let was_here = |location: &str| local.as_ref().is_some_and(|paths| was_used(paths, location));
+    let is_known_location = |location: &str| local.as_ref().is_some_and(|paths| was_used(paths, location));
     let (parity, observer) = (context.parity(choice)?, Some(repair_log::observer(context, choice)));
-    let tuning = &StoreOptions { parity, observer, ..choice.store_options.clone() };
+    let store_options = &StoreOptions { parity, repair_observer: observer, ..choice.store_options.clone() };
     let replicas = &rotation::expected_replicas(context, choice);
     let client = connect(
-        &StoreSelection { tuning, replicas, ..choice.stores() },
+        &StoreSelection { store_options, replicas, ..choice.stores() },
         expect,
         local.as_ref(),
         context.interrupt_flag(),
     )
     .map_err(|error| match &error {
-        ConnectError::Store(StoreError::NoStore { location }) if was_here(location) => {
+        ConnectError::Store(StoreError::NoStore { location }) if is_known_location(location) => {
             missing_repository_error(context, location)
         }
         ConnectError::Store(cause) => other_owner_error(&choice.url, cause).unwrap_or_else(|| cause.into()),
@@ -116,27 +116,27 @@ pub fn single_store(context: &Context, choice: &RepositoryChoice, url: &str) -> 
 }
 
 fn was_used(paths: &LocalPaths, location: &str) -> bool {
-    let known = LocationPin::of(&paths.state, location);
+    let pin = LocationPin::of(&paths.state, location);
     // A fingerprint in the configuration takes the place of the pin.
-    matches!(known.pinned(), Ok(Some(_))) || DiskKeyCache::load(&known).config().is_some()
+    matches!(pin.pinned(), Ok(Some(_))) || DiskKeyCache::load(&pin).config().is_some()
 }
 
 /// The error for a repository that has disappeared, most likely because its disk is not mounted.
 fn missing_repository_error(context: &Context, location: &str) -> Failure {
-    let what = format!("there is no repository at {location}, although this machine has used one there");
+    let message = format!("there is no repository at {location}, although this machine has used one there");
     if Scheme::of(location).is_bucket() {
-        return Failure::new(ErrorKind::NoRepository, what)
+        return Failure::new(ErrorKind::NoRepository, message)
             .hint("restore the repository from a copy; if it is permanently lost, `lifeboat init` creates a new one");
     }
-    let what = format!("{what}: is its disk mounted?");
-    let add = rotation::add_command(context, location);
-    Failure::new(ErrorKind::NoRepository, what).hint(match store::directory_of(location) {
+    let message = format!("{message}: is its disk mounted?");
+    let add_command = rotation::add_command(context, location);
+    Failure::new(ErrorKind::NoRepository, message).hint(match store::directory_of(location) {
         Some(dir) if disks::is_disk_unmounted(context, &dir) => "nothing is mounted there now; mount the disk, and run this again".into(),
         _ if Scheme::of(location).has_policy() => {
             "mount the disk, or restore a copy; if the repository is permanently lost, `lifeboat init` creates a new one".into()
         }
         _ => format!("mount the disk, or restore a copy; if this is a new disk that replaces the old one or rotates with it, \
-                      run `{add}`"),
+                      run `{add_command}`"),
     })
 }
 
@@ -145,7 +145,7 @@ fn other_owner_error(url: &str, error: &StoreError) -> Option<Failure> {
     let StoreError::Denied { .. } = error else { return None };
     let path = store::directory_of(url)?;
     let owner = std::fs::metadata(&path).ok()?.uid();
-    if owner == process::own_ids().0 {
+    if owner == process::uid_and_gid().0 {
         return None;
     }
     let name = OwnerCache::new().user_name(owner).map_or_else(|| owner.to_string(), |name| name.to_string());
@@ -176,11 +176,11 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    fn of_files(choice: &RepositoryChoice) -> Result<Self, Failure> {
+    fn from_files(choice: &RepositoryChoice) -> Result<Self, Failure> {
         let mut credentials = Self::default();
         for path in &choice.identity_files {
             let contents = Zeroizing::new(read_bounded(path, IDENTITY_MAX_BYTES).map_err(|error| {
-                Failure::of(ErrorKind::Key, &error)
+                Failure::from_error(ErrorKind::Key, &error)
                     .context("the identity file")
                     .hint("specify an existing identity file, or a passphrase with --passphrase-file FILE")
             })?);
@@ -196,8 +196,8 @@ impl Credentials {
         match text_decode::text(contents).map(unindent) {
             Ok(text) if is_export(text.expose()) => {
                 let exported = KeyExport::parse(&text);
-                let refused = |error: SlotError| Failure::from(&error).context(name);
-                self.exports.push(exported.map_err(refused)?);
+                let to_failure = |error: SlotError| Failure::from(&error).context(name);
+                self.exports.push(exported.map_err(to_failure)?);
             }
             _ => self.identities.add(IdentitySet::parse(contents, name, &prompts())?),
         }
@@ -205,18 +205,21 @@ impl Credentials {
     }
 
     /// Loads the identity files and the passphrase, prompting for a passphrase if neither is given.
-    pub fn of(choice: &RepositoryChoice) -> Result<Self, Failure> {
-        let mut credentials = Self::of_files(choice)?;
-        let asked = choice.identity_files.is_empty().then_some(PassphraseSource::Terminal);
-        if let Some(source) = choice.passphrase.clone().or(asked) {
-            credentials.identities.add(passphrase(&source, choice)?);
+    pub fn load(choice: &RepositoryChoice) -> Result<Self, Failure> {
+        let mut credentials = Self::from_files(choice)?;
+        let terminal_fallback = choice.identity_files.is_empty().then_some(PassphraseSource::Terminal);
+        if let Some(source) = choice.passphrase.clone().or(terminal_fallback) {
+            credentials.identities.add(passphrase_identities(&source, choice)?);
         }
         Ok(credentials)
     }
 }
 
 /// An identity set holding only the passphrase read from `source`.
-pub fn passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> Result<IdentitySet, Failure> {
+pub fn passphrase_identities(
+    source: &PassphraseSource,
+    choice: &RepositoryChoice,
+) -> Result<IdentitySet, Failure> {
     Ok(IdentitySet::passphrase(read_passphrase(source, choice)?))
 }
 
@@ -252,15 +255,15 @@ pub fn repository_for(
     open_choice_for(context, &context.repository(job)?, role, purpose)
 }
 
-/// Opens the chosen repository with a key of at least `role`. `doing` names the operation in errors.
+/// Opens the chosen repository with a key of at least `role`. `operation` names the operation in errors.
 pub fn with_role(
     context: &Context,
     job: Option<&JobSettings>,
     role: Role,
-    doing: &str,
+    operation: &str,
 ) -> Result<Repository, Failure> {
     let repository = repository(context, job, role)?;
-    repository.keyring().require_role(role, doing)?;
+    repository.keyring().require_role(role, operation)?;
     Ok(repository)
 }
 
@@ -270,10 +273,10 @@ pub fn for_modification(
     context: &Context,
     job: Option<&JobSettings>,
     role: Role,
-    doing: &str,
+    operation: &str,
 ) -> Result<Repository, Failure> {
-    refuse_single_replica(context, job, doing)?;
-    let repository = with_role(context, job, role, doing)?;
+    refuse_single_replica(context, job, operation)?;
+    let repository = with_role(context, job, role, operation)?;
     let epoch = revoke::ensure_not_revoked(repository.client(), repository.keyring())?;
     if let Some(text) = clock::behind_warning(context.clock.now(), [epoch.time].into_iter()) {
         context.output.warning(&text);
@@ -285,13 +288,14 @@ pub fn for_modification(
 pub fn refuse_single_replica(
     context: &Context,
     job: Option<&JobSettings>,
-    doing: &str,
+    operation: &str,
 ) -> Result<(), Failure> {
     let choice = context.repository(job)?;
-    let Some(name) = context.replicated_with(&choice.url).filter(|_| choice.replicas.is_empty()) else {
+    let Some(name) = context.repository_with_replica(&choice.url).filter(|_| choice.replicas.is_empty())
+    else {
         return Ok(());
     };
-    let text = format!("{doing} on a single replica of {name} could destroy data that the others need");
+    let text = format!("{operation} on a single replica of {name} could destroy data that the others need");
     Err(Failure::usage(text).hint(format!("use --repo {name}")))
 }
 
@@ -340,7 +344,7 @@ fn open_choice_for(
     prefetch::with_config(&client, &paths.state, role);
     let config = match load_config(&client) {
         Ok(config) => config,
-        Err(error) => return without_config(context, choice, client, paths, &error),
+        Err(error) => return open_without_config(context, choice, client, paths, &error),
     };
     let pinned = choice.fingerprint.as_deref();
     // Before asking for a passphrase, make sure that this is the right repository.
@@ -352,7 +356,7 @@ fn open_choice_for(
     {
         open_with_prompt(&client, &config, choice, role, &paths)?
     } else {
-        open_with(client, config, &Credentials::of(choice)?, role, pinned, paths)?
+        open_with(client, config, &Credentials::load(choice)?, role, pinned, paths)?
     };
     warn_of_rollback(context, &repository);
     Ok(repository)
@@ -366,15 +370,15 @@ fn open_with_prompt(
     role: Role,
     paths: &LocalPaths,
 ) -> Result<Repository, Failure> {
-    let mut tries = TRIES;
+    let mut attempts_left = ATTEMPTS_MAX;
     loop {
-        let typed = passphrase(&PassphraseSource::Terminal, choice)?;
+        let identities = passphrase_identities(&PassphraseSource::Terminal, choice)?;
         let (client, config, pinned) = (client.clone(), config.clone(), choice.fingerprint.as_deref());
-        let opened = Repository::open(client, config, &typed, role, pinned, paths.clone());
-        tries -= 1;
+        let opened = Repository::open(client, config, &identities, role, pinned, paths.clone());
+        attempts_left -= 1;
         match opened {
-            Err(OpenError::Slot(SlotError::WrongPassphrase { .. })) if tries > 0 => {
-                prompts().message("This passphrase does not open the repository; try again.");
+            Err(OpenError::Slot(SlotError::WrongPassphrase { .. })) if attempts_left > 0 => {
+                prompts().show_message("This passphrase does not open the repository; try again.");
             }
             opened => return opened.map_err(Failure::from),
         }
@@ -391,8 +395,8 @@ pub fn open_with(
     paths: LocalPaths,
 ) -> Result<Repository, Failure> {
     let id = config.public.id;
-    let own = credentials.exports.iter().find(|export| export.public().id == id);
-    let opened = match own {
+    let matching_export = credentials.exports.iter().find(|export| export.public().id == id);
+    let opened = match matching_export {
         Some(export) => {
             export.add_missing_generations(&mut config);
             let keyring = export.keyring(&config, SystemClock.now())?;
@@ -410,7 +414,7 @@ pub fn open_with(
 }
 
 /// Opens a repository whose config is lost. This needs an exported key, which contains the same data.
-pub(crate) fn without_config(
+pub(crate) fn open_without_config(
     context: &Context,
     choice: &RepositoryChoice,
     client: Client,
@@ -420,9 +424,12 @@ pub(crate) fn without_config(
     let failure = match (error.kind(), context.global.as_of) {
         // With `--as-of`, do not suggest creating a repository.
         (ErrorKind::NoRepository, Some(time)) => {
-            let (place, time) = (client.location(), format::rfc3339(time));
-            Failure::new(ErrorKind::NoRepository, format!("there was no repository at {place} at {time} yet"))
-                .hint("specify a later time; times without a zone use this machine's time zone")
+            let (location, time) = (client.location(), format::rfc3339(time));
+            Failure::new(
+                ErrorKind::NoRepository,
+                format!("there was no repository at {location} at {time} yet"),
+            )
+            .hint("specify a later time; times without a zone use this machine's time zone")
         }
         // The repository was used before, so suggest mounting its disk rather than creating a new one.
         (ErrorKind::NoRepository, None)
@@ -432,12 +439,12 @@ pub(crate) fn without_config(
         }
         _ => Failure::from(error),
     };
-    let lost = matches!(error.kind(), ErrorKind::NoRepository | ErrorKind::Damage);
+    let is_config_lost = matches!(error.kind(), ErrorKind::NoRepository | ErrorKind::Damage);
     let is_foreign = matches!(error, ConfigError::Foreign { .. } | ConfigError::Occupied { .. });
-    if !lost || is_foreign || choice.identity_files.is_empty() {
+    if !is_config_lost || is_foreign || choice.identity_files.is_empty() {
         return Err(failure);
     }
-    let credentials = Credentials::of_files(choice)?;
+    let credentials = Credentials::from_files(choice)?;
     let Some(export) = credentials.exports.first() else { return Err(failure) };
     let (config, keyring) = export.rebuild_config(context.clock.now())?;
     if !copies::key_matches_repository(&client, &keyring)? {
@@ -464,21 +471,18 @@ fn warn_of_rollback(context: &Context, repository: &Repository) {
     if context.global.as_of.is_some() {
         return;
     }
-    let lost = compute::lost_heads(repository);
-    let Some(first) = lost.first() else { return };
+    let lost_heads = compute::lost_heads(repository);
+    let Some(first) = lost_heads.first() else { return };
     context.has_lost_snapshots.set(true);
-    let options: Vec<String> = lost.iter().map(|key| format!("--accept {key}")).collect();
+    let options: Vec<String> = lost_heads.iter().map(|key| format!("--accept {key}")).collect();
     let location = repository.client().location();
     let is_disk =
         repository.client().store().replicas().is_none() && Scheme::of(&location) == Scheme::Directory;
-    let copy = if is_disk {
-        "; if you rotate a copy with its original, see lifeboat-rotating-disks(7)"
-    } else {
-        ""
-    };
+    let rotation_hint =
+        if is_disk { "; if you rotate a copy with its original, see lifeboat-rotating-disks(7)" } else { "" };
     context.output.warning(&format!(
         "the repository has lost {first}, which this machine made; somebody may have rolled the repository back to an \
-         older state{copy}; if it was removed on purpose, run `lifeboat check {}`",
+         older state{rotation_hint}; if it was removed on purpose, run `lifeboat check {}`",
         options.join(" ")
     ));
 }

@@ -18,7 +18,7 @@ use crate::output::Output;
 use crate::secrets::read_file;
 
 /// Attempts allowed for typing a name to confirm.
-const TRIES: usize = 3;
+const ATTEMPTS_MAX: usize = 3;
 
 /// The operator at the terminal, if any.
 pub struct ConsoleOperator {
@@ -27,40 +27,40 @@ pub struct ConsoleOperator {
     /// Held while prompting, so that prompts do not overlap.
     prompt_lock: Mutex<()>,
     /// Failures already shown. A rescue applies its plan in parts and would repeat a failure in each part.
-    failures: Mutex<BTreeSet<String>>,
+    shown_failures: Mutex<BTreeSet<String>>,
 }
 
 impl ConsoleOperator {
     /// Shows messages on `output`, and reads secrets from the given files.
     pub fn new(output: Output, secrets: Vec<(String, PathBuf)>) -> Self {
-        Self { output, secrets, prompt_lock: Mutex::new(()), failures: Mutex::default() }
+        Self { output, secrets, prompt_lock: Mutex::new(()), shown_failures: Mutex::default() }
     }
 }
 
 impl Operator for ConsoleOperator {
     fn step_started(&self, step: &PlanStep, attempt: u32) {
-        let again = if attempt > 1 { format!(" (attempt {attempt})") } else { String::new() };
+        let attempt_suffix = if attempt > 1 { format!(" (attempt {attempt})") } else { String::new() };
         if self.output.verbose > 0 || attempt > 1 {
             self.output.note(&format!(
-                "begin  {}: {}{again}",
+                "begin  {}: {}{attempt_suffix}",
                 escape::text(&step.id),
                 escape::text(&step.title)
             ));
         }
     }
 
-    fn step_finished(&self, step: &PlanStep, ending: &PlanStepOutcome, seconds: f64) {
+    fn step_finished(&self, step: &PlanStep, outcome: &PlanStepOutcome, seconds: f64) {
         let id = escape::text(&step.id);
-        let took = format::seconds(seconds);
-        match ending {
-            PlanStepOutcome::Done(Completion::Now) => self.output.note(&format!("done   {id}  {took}")),
+        let elapsed = format::seconds(seconds);
+        match outcome {
+            PlanStepOutcome::Done(Completion::Now) => self.output.note(&format!("done   {id}  {elapsed}")),
             PlanStepOutcome::Done(_) if matches!(&step.work, StepWork::Action(action) if action.volatile) => {
                 self.output.note(&format!("done   {id}  already"))
             }
             PlanStepOutcome::Done(_) => self.output.note(&format!("done   {id}  by an earlier run")),
             PlanStepOutcome::Failed(why) => {
                 let text = format!("{id} failed: {}", escape::text(why));
-                if self.failures.lock().unwrap_or_else(PoisonError::into_inner).insert(text.clone()) {
+                if self.shown_failures.lock().unwrap_or_else(PoisonError::into_inner).insert(text.clone()) {
                     self.output.warn(&text);
                 }
             }
@@ -78,8 +78,8 @@ impl Operator for ConsoleOperator {
     }
 
     fn confirm_disk(&self, disk: &DiskToOverwrite) -> bool {
-        let _one = self.prompt_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        let holds = if disk.contents.is_empty() {
+        let _guard = self.prompt_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let contents = if disk.contents.is_empty() {
             "no recognisable data".to_owned()
         } else {
             disk.contents.join(", ")
@@ -88,11 +88,11 @@ impl Operator for ConsoleOperator {
             "\n{}, {}\n  contains {}\nEverything on it will be overwritten. Type its name ({}) to confirm: ",
             escape::text(&disk.describe()),
             format::size(disk.size_bytes),
-            escape::text(&holds),
+            escape::text(&contents),
             escape::text(&disk.device),
         );
-        for _ in 0..TRIES {
-            match self.output.console.ask(&prompt) {
+        for _ in 0..ATTEMPTS_MAX {
+            match self.output.console.prompt(&prompt) {
                 Ok(typed) if disk.is_named(&typed) => return true,
                 Ok(_) => self.output.warn("the name does not match; nothing was overwritten"),
                 Err(_) => return false,
@@ -102,15 +102,15 @@ impl Operator for ConsoleOperator {
     }
 
     fn confirm_system(&self, machine: &str, changes: &[String]) -> bool {
-        let _one = self.prompt_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _guard = self.prompt_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let changes: String = changes.iter().map(|change| format!("  {}\n", escape::text(change))).collect();
         let machine = escape::text(machine);
         let prompt = format!(
             "\nThis changes {machine}, the machine that you are on:\n{changes}Type its name ({machine}) to \
              confirm: "
         );
-        for _ in 0..TRIES {
-            match self.output.console.ask(&prompt) {
+        for _ in 0..ATTEMPTS_MAX {
+            match self.output.console.prompt(&prompt) {
                 Ok(typed) if typed.trim() == machine => return true,
                 Ok(_) => self.output.warn("the name does not match; nothing was changed"),
                 Err(_) => return false,
@@ -121,19 +121,20 @@ impl Operator for ConsoleOperator {
 
     fn secret(&self, name: &str) -> Option<SecretText> {
         if let Some((_, path)) = self.secrets.iter().find(|(own, _)| own == name) {
-            let read = read_file(path, "secret");
-            if let Err(failure) = &read {
+            let result = read_file(path, "secret");
+            if let Err(failure) = &result {
                 self.output.warn(&escape::text(failure.message()));
             }
-            return read.ok();
+            return result.ok();
         }
-        let _one = self.prompt_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        let what = if name.starts_with("luks-") { ", the passphrase of that encrypted disk" } else { "" };
-        terminal::read_passphrase(&format!("The secret {}{what}: ", escape::text(name))).ok()
+        let _guard = self.prompt_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let description =
+            if name.starts_with("luks-") { ", the passphrase of that encrypted disk" } else { "" };
+        terminal::read_passphrase(&format!("The secret {}{description}: ", escape::text(name))).ok()
     }
 }
 
 pub fn operator_name(name: Option<&String>) -> String {
-    let user = || OwnerCache::new().user_name(process::own_ids().0).map(|name| name.to_string());
-    name.cloned().or_else(user).unwrap_or_else(|| process::own_ids().0.to_string())
+    let user = || OwnerCache::new().user_name(process::uid_and_gid().0).map(|name| name.to_string());
+    name.cloned().or_else(user).unwrap_or_else(|| process::uid_and_gid().0.to_string())
 }

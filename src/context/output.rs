@@ -38,7 +38,7 @@ impl Output {
     pub fn progress(&self) -> Box<dyn ProgressDisplay> {
         self.console.progress(ProgressOptions {
             draw: self.shows_progress,
-            details: self.verbose > 0,
+            show_details: self.verbose > 0,
             style: self.error_style,
         })
     }
@@ -51,9 +51,11 @@ impl Output {
     /// Runs `write` on buffered standard output, then flushes. A closed pipe, as with `head`, is ignored: the
     /// command continues and exits with its usual status.
     pub fn write(&self, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> CommandResult {
-        let mut out = BufWriter::with_capacity(64 << 10, self.console.out());
+        let mut out = BufWriter::with_capacity(64 << 10, self.console.stdout());
         match write(&mut out).and_then(|()| out.flush()) {
-            Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(Failure::output(&error)),
+            Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+                Err(Failure::from_output_error(&error))
+            }
             _ => Ok(CommandOutcome::Done),
         }
     }
@@ -63,17 +65,17 @@ impl Output {
         self.console.print_message(failure.to_text().trim_end_matches('\n'));
         if self.json {
             // If it cannot be written, the exit status still reports the failure.
-            let _ = writeln!(self.console.out(), "{}", failure.to_json());
+            let _ = writeln!(self.console.stdout(), "{}", failure.to_json());
         }
     }
 
-    /// A line typed at the terminal, trimmed. Without a terminal, the error says what to do `instead`.
-    pub fn prompt(&self, prompt: &str, instead: &str) -> Result<String, Failure> {
-        let typed = self.console.ask(prompt).map_err(|error| match error.kind() {
+    /// A line typed at the terminal, trimmed. Without a terminal, the error says what to do `alternative`.
+    pub fn prompt(&self, prompt: &str, alternative: &str) -> Result<String, Failure> {
+        let input = self.console.prompt(prompt).map_err(|error| match error.kind() {
             ErrorKind::Interrupted => Failure::new(ErrorKind::Interrupted, "interrupted"),
-            _ => Failure::of(ErrorKind::Usage, &error).hint(instead),
+            _ => Failure::from_error(ErrorKind::Usage, &error).hint(alternative),
         })?;
-        Ok(typed.trim().to_owned())
+        Ok(input.trim().to_owned())
     }
 
     /// Prints a warning, even with `--quiet`.
@@ -124,14 +126,14 @@ impl Monitor for WarningFilter {
     fn event(&self, event: MonitorEvent<'_>) {
         let (key, text) = match event {
             MonitorEvent::Warning(text) => (text, text.to_owned()),
-            MonitorEvent::Unusable(LocalDir::Cache, why) => (
+            MonitorEvent::UnusableDir(LocalDir::Cache, why) => (
                 "cache",
                 format!(
                     "{why}; the index is kept in memory (about 60 bytes a chunk) and fetched again next \
                      time; specify another directory with --cache-dir"
                 ),
             ),
-            MonitorEvent::Unusable(LocalDir::State, why) => (
+            MonitorEvent::UnusableDir(LocalDir::State, why) => (
                 "state",
                 format!(
                     "{why}; until this is fixed, each backup reads all files; specify another directory with \

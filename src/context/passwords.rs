@@ -13,14 +13,16 @@ use crate::exit::Failure;
 use crate::secrets::{self, PassphraseSource};
 
 pub fn password(settings: &DatabaseSettings) -> Result<Option<SecretText>, Failure> {
-    let whose = format!("the password of the database {}", settings.name);
+    let description = format!("the password of the database {}", settings.name);
     if let Some(name) = &settings.password_env {
-        return secrets::read_variable(name).map(Some).map_err(|failure| failure.context(whose));
+        return secrets::read_variable(name).map(Some).map_err(|failure| failure.context(description));
     }
     let file = settings.password_file.clone().map(PassphraseSource::File);
     let source = file.or_else(|| settings.password_command.clone().map(PassphraseSource::Command));
     source
-        .map(|source| source.read_as("password", &whose).map_err(|failure| failure.context(whose)))
+        .map(|source| {
+            source.read_as("password", &description).map_err(|failure| failure.context(description))
+        })
         .transpose()
 }
 
@@ -43,7 +45,7 @@ impl PasswordLookup for JobPasswords {
         if environment::named(variable).is_some() {
             return secrets::read_variable(variable).ok();
         }
-        let (same, known) = self.0.iter().find(|(one, _)| {
+        let (settings, cached_password) = self.0.iter().find(|(one, _)| {
             let address = [
                 ("host", one.host.clone()),
                 ("socket", one.socket.as_ref().map(|path| path.to_string_lossy().into_owned())),
@@ -54,6 +56,6 @@ impl PasswordLookup for JobPasswords {
             one.name == dump.name
                 && address.iter().all(|(name, value)| dump.details.get(*name) == value.as_ref())
         })?;
-        known.get_or_init(|| password(same).ok()?).clone()
+        cached_password.get_or_init(|| password(settings).ok()?).clone()
     }
 }

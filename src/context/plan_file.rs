@@ -15,8 +15,9 @@ use crate::exit::Failure;
 const FILE_MAX_BYTES: u64 = 4 << 20;
 
 pub fn read(path: &Path, context: &Context) -> Result<(String, PlanFile), Failure> {
-    let source = read_text(path, FILE_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
-    let shown = escape::path(path);
+    let source =
+        read_text(path, FILE_MAX_BYTES).map_err(|error| Failure::from_error(ErrorKind::Usage, &error))?;
+    let display_path = escape::path(path);
     let diagnostics = match check(&source) {
         Ok(file) => {
             warnings(&source).iter().for_each(|warning| context.output.warning(&warning.render_short(path)));
@@ -26,6 +27,6 @@ pub fn read(path: &Path, context: &Context) -> Result<(String, PlanFile), Failur
     };
     let messages: Vec<String> =
         diagnostics.iter().map(|mistake| mistake.render(path, context.output.style)).collect();
-    let count = diagnostic::count(&diagnostics);
-    Err(Failure::usage(format!("the plan file {shown} has {count}\n{}", messages.concat().trim_end())))
+    let count = diagnostic::format_error_count(&diagnostics);
+    Err(Failure::usage(format!("the plan file {display_path} has {count}\n{}", messages.concat().trim_end())))
 }

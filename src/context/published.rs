@@ -21,10 +21,10 @@ use crate::exit::Failure;
 use crate::selection::own_host;
 
 /// The published name of a host's configuration, whatever the file is called.
-pub const CONFIGURATION: &str = "lifeboat.toml";
-pub const RUNBOOKS: &str = "runbooks";
+pub const CONFIG_NAME: &str = "lifeboat.toml";
+pub const RUNBOOKS_DIR: &str = "runbooks";
 /// Marker file in the state directory; see [`mark_recovered`].
-pub const RECOVERED: &str = "recovered";
+pub const RECOVERED_MARKER: &str = "recovered";
 /// Identifies plan files without parsing them, because even an invalid plan is worth publishing.
 const PLAN_SCHEMA: &str = "lifeboat.plan-file/";
 /// Maximum size of the local record of the last publication.
@@ -35,7 +35,7 @@ pub struct SiteFiles {
     /// File contents by published name. Runbooks are shared by all hosts; other files are per host.
     pub texts: BTreeMap<String, String>,
     /// Files that cannot be used, with the reason.
-    pub left_out: Vec<String>,
+    pub skipped: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -47,8 +47,8 @@ pub struct PublishedRow {
 
 impl PublishedRow {
     pub fn describe(&self) -> String {
-        let what = if self.is_new { "published as" } else { "is unchanged:" };
-        format!("{} {what} version {}", self.name, self.version)
+        let status = if self.is_new { "published as" } else { "is unchanged:" };
+        format!("{} {status} version {}", self.name, self.version)
     }
 }
 
@@ -57,34 +57,33 @@ impl SiteFiles {
     pub fn read(path: &Path, context: &Context) -> Result<Self, Failure> {
         let host = own_host(context)?;
         let dir = path.parent().unwrap_or(Path::new(""));
-        let mut texts = BTreeMap::from([(format!("{CONFIGURATION}@{host}"), library::load(path)?)]);
-        let (mut runbooks, mut left_out) = (BTreeMap::new(), Vec::new());
-        let beside = library::files(dir).into_iter().filter(|(_, file)| file != path);
-        for (name, file) in beside {
+        let mut texts = BTreeMap::from([(format!("{CONFIG_NAME}@{host}"), library::load(path)?)]);
+        let (mut runbooks, mut skipped) = (BTreeMap::new(), Vec::new());
+        let sibling_files = library::files(dir).into_iter().filter(|(_, file)| file != path);
+        for (name, file) in sibling_files {
             match library::load(&file) {
                 Ok(text) if text.contains(PLAN_SCHEMA) => {
                     texts.insert(format!("{name}.toml@{host}"), text);
                 }
                 Ok(_) => {}
-                Err(error) => left_out.push(error.to_string()),
+                Err(error) => skipped.push(error.to_string()),
             }
         }
-        for (name, file) in library::files(&dir.join(RUNBOOKS)) {
+        for (name, file) in library::files(&dir.join(RUNBOOKS_DIR)) {
             match library::load(&file) {
                 Ok(text) => drop(runbooks.insert(name, text)),
-                Err(error) => left_out.push(error.to_string()),
+                Err(error) => skipped.push(error.to_string()),
             }
         }
-        let known = lint::LintContext { runbooks: runbooks.clone(), ..lint::LintContext::default() };
+        let lint_context = lint::LintContext { runbooks: runbooks.clone(), ..lint::LintContext::default() };
         for (name, text) in runbooks {
-            if lint::has_errors(&lint::lint(&name, &text, &known).1) {
-                left_out
-                    .push(format!("runbook {name} has errors; `lifeboat runbook lint {name}` lists them"));
+            if lint::has_errors(&lint::lint(&name, &text, &lint_context).1) {
+                skipped.push(format!("runbook {name} has errors; `lifeboat runbook lint {name}` lists them"));
             } else {
                 texts.insert(name, text);
             }
         }
-        Ok(Self { host, texts, left_out })
+        Ok(Self { host, texts, skipped })
     }
 
     /// Publishes the files that are missing from `repository` or have changed.
@@ -119,9 +118,9 @@ impl SiteFiles {
 
 /// The recovery point objective of a job in the configuration that `host` has published, if it can be read.
 pub fn rpo(repository: &Repository, host: &str, job: &str) -> Option<Duration> {
-    let name = format!("{CONFIGURATION}@{host}");
-    let found = library::fetch(repository.client(), repository.keyring(), &name, None).ok()?;
-    let settings = check(&found.published.text).ok()?;
+    let name = format!("{CONFIG_NAME}@{host}");
+    let fetched = library::fetch(repository.client(), repository.keyring(), &name, None).ok()?;
+    let settings = check(&fetched.published.text).ok()?;
     settings.job.get(job)?.objectives.or(&settings.objectives).rpo
 }
 
@@ -129,7 +128,7 @@ pub fn rpo(repository: &Repository, host: &str, job: &str) -> Option<Duration> {
 pub fn mark_recovered(context: &Context) -> Result<(), Failure> {
     let state = context.state_dir()?;
     create_private_dir(&state)?;
-    Ok(atomic_write(&state.join(RECOVERED), b"")?)
+    Ok(atomic_write(&state.join(RECOVERED_MARKER), b"")?)
 }
 
 fn record_path(context: &Context) -> Result<PathBuf, Failure> {

@@ -22,7 +22,7 @@ use crate::secrets::OtherKeys;
 use crate::{Context, RepositoryChoice};
 
 /// Maximum number of repaired objects that one command names. `check` lists all.
-const NAMED_MAX: usize = 3;
+const LISTED_MAX: usize = 3;
 
 /// The canonical location of the repository at `url`, however that is spelled.
 fn canonical_location(url: &str) -> String {
@@ -58,7 +58,7 @@ pub(crate) fn observer(context: &Context, choice: &RepositoryChoice) -> RepairOb
             let mut count = count.lock().unwrap_or_else(PoisonError::into_inner);
             *count += 1;
             // The replicas give their own warning.
-            if *count <= NAMED_MAX && matches!(incident, RepairEvent::Repaired(_)) {
+            if *count <= LISTED_MAX && matches!(incident, RepairEvent::Repaired(_)) {
                 output.warning(&format!(
                     "{key} is damaged or missing, and was repaired in memory; the disk of {title} may be \
                      failing: run `lifeboat repair`"
@@ -87,18 +87,23 @@ pub fn describe_sidecar_error(error: &StoreError) -> String {
 /// since.
 pub fn pending_repairs(context: &Context, url: &str) -> RepairLog {
     let state = context.state_dir().ok().filter(|_| context.global.as_of.is_none());
-    let mut wear = state
+    let mut repair_log = state
         .map(|state| StoredRepairLog::load(&state, String::new(), disk_key(&state, url)).wear)
         .unwrap_or_default();
-    wear.retain(|_, entry| !entry.is_repaired);
-    wear
+    repair_log.retain(|_, entry| !entry.is_repaired);
+    repair_log
 }
 
 /// Saves the repair log that `status` shows for the repository `title` at `url`.
-pub fn save(context: &Context, title: &str, url: &str, wear: RepairLog) -> Result<(), Failure> {
+pub fn save(context: &Context, title: &str, url: &str, repair_log: RepairLog) -> Result<(), Failure> {
     let state = context.state_dir()?;
-    Ok(StoredRepairLog { repository: title.to_owned(), place: disk_key(&state, url), disk: None, wear }
-        .save(&state)?)
+    Ok(StoredRepairLog {
+        repository: title.to_owned(),
+        place: disk_key(&state, url),
+        disk: None,
+        wear: repair_log,
+    }
+    .save(&state)?)
 }
 
 /// The repair logs of the configured repositories under their names; without a configuration, all.
@@ -109,15 +114,16 @@ pub fn load_all(context: &Context) -> Result<Vec<StoredRepairLog>, Failure> {
     let state = context.state_dir()?;
     let mut records = StoredRepairLog::list(&state);
     records.retain_mut(|record| {
-        let named = configured.iter().find(|choice| {
-            let (place, disks) = (canonical_location(&choice.url), disks_at(&state, &choice.url).disks);
-            let disk = disks.iter().find(|disk| record.place.strip_prefix(&place) == Some(&disk.id.suffix()));
+        let matching_choice = configured.iter().find(|choice| {
+            let (location, disks) = (canonical_location(&choice.url), disks_at(&state, &choice.url).disks);
+            let disk =
+                disks.iter().find(|disk| record.place.strip_prefix(&location) == Some(&disk.id.suffix()));
             record.disk = disk.filter(|_| disks.len() > 1).map(|disk| disk.name.clone());
-            disk.map_or(place == record.place, |disk| !disk.is_removed)
+            disk.map_or(location == record.place, |disk| !disk.is_removed)
         });
-        named.iter().for_each(|choice| record.repository = choice.title());
+        matching_choice.iter().for_each(|choice| record.repository = choice.title());
         record.wear.expire(context.clock.now());
-        !record.wear.is_empty() && (named.is_some() || configured.is_empty())
+        !record.wear.is_empty() && (matching_choice.is_some() || configured.is_empty())
     });
     Ok(records)
 }

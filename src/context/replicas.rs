@@ -6,7 +6,7 @@ use std::time::Duration;
 use engine::base::error_kind::ErrorKind;
 use engine::maintain::collect;
 use engine::maintain::replicas::catch_up;
-use engine::repo::open::stores::FIRST_ANSWER_LIMIT;
+use engine::repo::open::stores::FIRST_RESPONSE_TIMEOUT;
 use engine::repo::remedy::Remedy;
 use engine::store::client::Client;
 use engine::store::replicas::status::{ReplicaSetState, ReplicaState};
@@ -20,11 +20,11 @@ use crate::{Context, RepositoryChoice};
 /// `choice`, but giving up quickly on a replica that has never responded: the others can be used instead.
 pub fn with_short_timeout(choice: &RepositoryChoice) -> RepositoryChoice {
     let mut quick = choice.clone();
-    quick.store_options.first_answer_limit = FIRST_ANSWER_LIMIT;
+    quick.store_options.first_response_timeout = FIRST_RESPONSE_TIMEOUT;
     quick
 }
 
-pub fn no_replicas() -> Failure {
+pub fn no_replicas_error() -> Failure {
     Failure::usage("this repository has one store, and no replicas")
         .hint("add more stores to the configuration: [[repository.NAME.replica]] with name and url")
 }
@@ -35,36 +35,36 @@ pub fn require_all(client: &Client) -> Result<(), Failure> {
     Ok(collect::replicas::require_all(client)?)
 }
 
-pub fn set_of(client: &Client) -> Result<&Arc<ReplicaSet>, Failure> {
-    client.store().replicas().map(ReplicatedStore::set).ok_or_else(no_replicas)
+pub fn replica_set(client: &Client) -> Result<&Arc<ReplicaSet>, Failure> {
+    client.store().replicas().map(ReplicatedStore::replica_set).ok_or_else(no_replicas_error)
 }
 
 /// Like [`catch_up::finish`], for a command that runs every few seconds: it lists nothing, and waits only briefly.
 pub fn catch_up_briefly(client: &Client, context: &Context) {
-    let briefly = Duration::from_secs(2);
-    catch_up::drain_within(client, context.interrupt_flag(), briefly, briefly);
-    let state = client.store().replicas().map(|replicas| replicas.set().state());
+    let timeout = Duration::from_secs(2);
+    catch_up::drain_within(client, context.interrupt_flag(), timeout, timeout);
+    let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
     warn(context, client, state.as_ref());
 }
 
 /// Prints one warning per replica problem, and returns the notes collected during the run.
 pub fn warn(context: &Context, client: &Client, state: Option<&ReplicaSetState>) -> Vec<String> {
     let Some(replicas) = client.store().replicas() else { return Vec::new() };
-    let notes = replicas.set().take_warnings();
+    let notes = replicas.replica_set().take_warnings();
     for note in &notes {
         context.output.warning(note);
     }
-    let state = state.cloned().unwrap_or_else(|| replicas.set().state());
+    let state = state.cloned().unwrap_or_else(|| replicas.replica_set().state());
     warn_of_gaps(context, client);
     for replica in state.replicas.iter().filter(|replica| replica.is_reachable && replica.state != "ok") {
         let error = replica.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
-        let queued = queued(replica);
+        let queued = queued_suffix(replica);
         context.output.warning(&format!("replica {} is {}{queued}{error}", replica.name, replica.state));
     }
     if state.thin_snapshots > 0 {
         context.output.warn(&format!(
             "warning: {} on fewer than {} replicas; `lifeboat replica status` lists them",
-            format::counted(state.thin_snapshots, "snapshot is", "snapshots are"),
+            format::pluralize(state.thin_snapshots, "snapshot is", "snapshots are"),
             state.write_quorum,
         ));
     }
@@ -74,14 +74,15 @@ pub fn warn(context: &Context, client: &Client, state: Option<&ReplicaSetState>)
 /// Warns about each unreachable replica, and says whether snapshots may be missing.
 pub fn warn_of_gaps(context: &Context, client: &Client) {
     let Some(replicas) = client.store().replicas() else { return };
-    let gap = if replicas.set().is_incomplete() { "; newer snapshots may be missing" } else { "" };
-    let lost = unreachable(client);
-    for replica in &lost {
+    let gap_note =
+        if replicas.replica_set().is_incomplete() { "; newer snapshots may be missing" } else { "" };
+    let unreachable_replicas = unreachable(client);
+    for replica in &unreachable_replicas {
         let error = replica.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
-        let queued = queued(replica);
-        context.output.warning(&format!("replica {} is unreachable{error}{queued}{gap}", replica.name));
+        let queued = queued_suffix(replica);
+        context.output.warning(&format!("replica {} is unreachable{error}{queued}{gap_note}", replica.name));
     }
-    if lost.is_empty() && !gap.is_empty() {
+    if unreachable_replicas.is_empty() && !gap_note.is_empty() {
         context.output.warn("warning: too few replicas responded in time; newer snapshots may be missing");
     }
 }
@@ -95,15 +96,15 @@ pub fn remedy_or_sync(client: &Client, remedy: Remedy) -> Remedy {
 }
 
 pub fn unreachable(client: &Client) -> Vec<ReplicaState> {
-    let state = client.store().replicas().map(|replicas| replicas.set().state());
+    let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
     let replicas = state.map(|state| state.replicas).unwrap_or_default();
     replicas.into_iter().filter(|replica| !replica.is_reachable).collect()
 }
 
-fn queued(replica: &ReplicaState) -> String {
+fn queued_suffix(replica: &ReplicaState) -> String {
     match replica.queued_objects {
         0 => String::new(),
-        count => format!("; {} queued for it", format::counted(count, "object is", "objects are")),
+        count => format!("; {} queued for it", format::pluralize(count, "object is", "objects are")),
     }
 }
 
@@ -119,13 +120,15 @@ pub struct WithReplicas<'a, T> {
 
 /// Ends a command that changed the repository, warning about replicas that may have missed writes.
 pub fn finish(context: &Context, client: &Client) -> CommandOutcome {
-    let state = client.store().replicas().map(|replicas| replicas.set().state());
+    let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
     warn(context, client, state.as_ref());
     // Unlike a backup, such a command does not catch up replicas that were already behind.
-    let has_missed =
+    let has_missed_writes =
         |replica: &ReplicaState| !replica.is_reachable || replica.missed_objects > 0 && replica.state != "ok";
     match state {
-        Some(state) if state.replicas.iter().any(has_missed) => CommandOutcome::Reported(ErrorKind::Degraded),
+        Some(state) if state.replicas.iter().any(has_missed_writes) => {
+            CommandOutcome::Reported(ErrorKind::Degraded)
+        }
         _ => CommandOutcome::Done,
     }
 }

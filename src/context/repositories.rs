@@ -11,7 +11,7 @@ use engine::maintain::lock::windows::LockWindows;
 use engine::repo::open::stores::StoreSelection;
 use engine::store::location;
 use engine::store::options::{NoticeCallback, RateLimits, StoreOptions};
-use engine::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaRole, ReplicaSetOptions, ReplicaSpec};
+use engine::store::replicas::spec::{PRIMARY_NAME, ReadPolicy, ReplicaRole, ReplicaSetOptions, ReplicaSpec};
 use engine::store::sidecar::ratio::ParityRatio;
 use support::schema::diagnostic::closest_match;
 
@@ -40,8 +40,9 @@ impl Context {
             };
         }
         let name = job.and_then(|job| job.repository.as_ref()).or(settings.defaults.repository.as_ref());
-        let only = || Some(settings.repository.iter().next()?).filter(|_| settings.repository.len() == 1);
-        let entry = name.map_or_else(only, |name| settings.repository.get_key_value(name));
+        let sole_repository =
+            || Some(settings.repository.iter().next()?).filter(|_| settings.repository.len() == 1);
+        let entry = name.map_or_else(sole_repository, |name| settings.repository.get_key_value(name));
         match entry {
             Some((name, repository)) => Ok(self.choice(name, repository)),
             None if settings.repository.is_empty() => Err(Failure::usage("no repository specified").hint(
@@ -56,11 +57,13 @@ impl Context {
     }
 
     /// The name of the configured repository that has the store `url` among its replicas.
-    pub(crate) fn replicated_with(&self, url: &str) -> Option<&str> {
-        let has_it =
+    pub(crate) fn repository_with_replica(&self, url: &str) -> Option<&str> {
+        let has_replica =
             |choice: RepositoryChoice| choice.replicas.iter().any(|one| location::is_same(&one.url, url));
-        let mut all = self.settings().ok()?.repository.iter();
-        all.find(|(name, repository)| has_it(self.choice(name, repository))).map(|(name, _)| name.as_str())
+        let mut repositories = self.settings().ok()?.repository.iter();
+        repositories
+            .find(|(name, repository)| has_replica(self.choice(name, repository)))
+            .map(|(name, _)| name.as_str())
     }
 
     /// The value of `--repo`, or else of `LIFEBOAT_REPO`.
@@ -74,17 +77,18 @@ impl Context {
                 variable.transpose().map_err(|_| Failure::usage("LIFEBOAT_REPO is not UTF-8 text"))?
             }
         };
-        Ok(named.map(|url| self.address(&url)))
+        Ok(named.map(|url| self.expand_address(&url)))
     }
 
     /// A second repository. Uses `keys` if given, else its configured keys, else the first repository's.
     pub fn other_repository(&self, url: &str, keys: &OtherKeys) -> Result<RepositoryChoice, Failure> {
         let settings = self.settings()?;
-        let url = self.address(url);
+        let url = self.expand_address(url);
         let mut choice = match settings.repository.get_key_value(&url) {
             Some((name, repository)) => {
                 let mut choice = self.choice(name, repository);
-                if !repository.identity_file.is_empty() || PassphraseSource::of_settings(repository).is_some()
+                if !repository.identity_file.is_empty()
+                    || PassphraseSource::from_settings(repository).is_some()
                 {
                     choice.take_keys(repository);
                 }
@@ -92,7 +96,7 @@ impl Context {
             }
             None => self.choice_at(url),
         };
-        if let Some((identity_files, passphrase)) = keys.given() {
+        if let Some((identity_files, passphrase)) = keys.key_sources() {
             (choice.identity_files, choice.passphrase) = (identity_files, passphrase);
         }
         choice.as_of = None;
@@ -100,7 +104,7 @@ impl Context {
     }
 
     /// The address of a repository as it was typed, with the home directory expanded.
-    pub fn address(&self, url: &str) -> String {
+    pub fn expand_address(&self, url: &str) -> String {
         self.environment.home().resolve_address(url, Path::new(""))
     }
 
@@ -121,7 +125,7 @@ impl Context {
     /// of a host that has joined a fleet does not count: it has few permissions, and must not gain more.
     pub fn setup_key_file(&self, url: &str) -> Option<&Path> {
         let file = self.configured_at(url)?.1.identity_file.first()?;
-        (file.ends_with(KEY_FILE) && file.exists() && self.is_made_by_setup()).then_some(file)
+        (file.ends_with(KEY_FILE) && file.exists() && self.is_created_by_setup()).then_some(file)
     }
 
     fn choice_at(&self, url: String) -> RepositoryChoice {
@@ -165,9 +169,9 @@ impl Context {
     ) -> RepositoryChoice {
         choice.store_options = self.store_options(repository);
         choice.as_of = self.global.as_of;
-        let flags = (self.global.identity.clone(), PassphraseSource::of_flags(&self.global));
+        let flags = (self.global.identity.clone(), PassphraseSource::from_flags(&self.global));
         let variable = self.environment.path("LIFEBOAT_IDENTITY_FILE");
-        let variables = (Vec::from_iter(variable), PassphraseSource::of_environment(&self.environment));
+        let variables = (Vec::from_iter(variable), PassphraseSource::from_environment(&self.environment));
         for (identity_files, passphrase) in [flags, variables] {
             if !identity_files.is_empty() || passphrase.is_some() {
                 // Use only the explicit key: a fallback would hide that it does not open the repository.
@@ -179,44 +183,44 @@ impl Context {
         }
         if choice.identity_files.is_empty() && choice.passphrase.is_none() {
             let credential = |name| Some(self.environment.path("CREDENTIALS_DIRECTORY")?.join(name));
-            let there = |name| credential(name).filter(|path| path.exists());
-            choice.identity_files.extend(there("lifeboat.identity"));
-            choice.passphrase = there("lifeboat.passphrase").map(PassphraseSource::File);
+            let existing_credential = |name| credential(name).filter(|path| path.exists());
+            choice.identity_files.extend(existing_credential("lifeboat.identity"));
+            choice.passphrase = existing_credential("lifeboat.passphrase").map(PassphraseSource::File);
         }
         choice
     }
 
     /// The options for using a store.
     pub fn store_options(&self, repository: Option<&RepositorySettings>) -> StoreOptions {
-        let (global, none) = (&self.global, RepositorySettings::default());
-        let settings = repository.unwrap_or(&none);
+        let (global, defaults) = (&self.global, RepositorySettings::default());
+        let settings = repository.unwrap_or(&defaults);
         let mut options = StoreOptions { counters: Arc::clone(&self.counters), ..StoreOptions::default() };
         options.upload_bytes_per_second =
             global.limit_upload.or(settings.limit_upload).filter(|limit| *limit > 0);
         options.download_bytes_per_second =
             global.limit_download.or(settings.limit_download).filter(|limit| *limit > 0);
-        let typed = RateLimits { upload: global.limit_upload, download: global.limit_download };
-        options.schedule = hours::timetable(&settings.hours, typed);
+        let cli_limits = RateLimits { upload: global.limit_upload, download: global.limit_download };
+        options.schedule = hours::bandwidth_schedule(&settings.hours, cli_limits);
         if let Some(connections) = global.connections.or(settings.connections) {
             options.connections_max = usize::from(connections);
         }
         if let Some(retries) = settings.retries {
-            options.attempts = retries.saturating_add(1);
+            options.attempts_max = retries.saturating_add(1);
         }
         if let Some(deadline) = settings.retry_deadline {
             options.retry_deadline = deadline;
         }
         options.ca_bundle = self.environment.path("AWS_CA_BUNDLE");
-        options.certificates =
+        options.certificates_dir =
             self.environment.path("HOME").map(|home| home.join(".aws/lifeboat-certificates"));
         options.capabilities_dir = self.cache_dir().ok().map(|cache| cache.join("habits"));
         options.uses_proxy = true;
-        options.ssh.logins = self.environment.path("HOME").map(|home| home.join(".ssh/lifeboat"));
+        options.ssh.logins_dir = self.environment.path("HOME").map(|home| home.join(".ssh/lifeboat"));
         options.ssh.may_prompt = self.output.console.is_interactive() && !self.output.json;
         options.ssh.disables_multiplexing = !options.ssh.may_prompt
             && self.state_dir().is_ok_and(|state| state.join(SCHEDULE_TRIAL_MARKER).exists());
         let output = self.output;
-        options.notice =
+        options.on_notice =
             Some(NoticeCallback(Arc::new(move |text| output.note(&format!("lifeboat: {text}")))));
         options
     }
@@ -225,14 +229,14 @@ impl Context {
     pub(crate) fn parity(&self, choice: &RepositoryChoice) -> Result<Option<ParityRatio>, Failure> {
         let variable =
             self.environment.get("LIFEBOAT_PARITY").map(|text| text.to_string_lossy().into_owned());
-        let mut all = self.settings()?.repository.iter();
-        let own = all.clone().find(|(name, _)| Some(*name) == choice.name.as_ref());
-        let own = own.or_else(|| all.find(|(_, one)| location::is_same(&one.url, &choice.url)));
+        let mut repositories = self.settings()?.repository.iter();
+        let entry = repositories.clone().find(|(name, _)| Some(*name) == choice.name.as_ref());
+        let entry = entry.or_else(|| repositories.find(|(_, one)| location::is_same(&one.url, &choice.url)));
         // The configuration was checked when it was read.
         let parse = |text: String| {
             ParityRatio::parse(&text).map_err(|why| Failure::usage(why).context("LIFEBOAT_PARITY"))
         };
-        variable.or_else(|| own?.1.parity.clone()).map(parse).transpose()
+        variable.or_else(|| entry?.1.parity.clone()).map(parse).transpose()
     }
 }
 
@@ -245,11 +249,11 @@ impl RepositoryChoice {
 
     /// Uses the configured keys. Missing files are only recorded, because another key may still work.
     fn take_keys(&mut self, repository: &RepositorySettings) {
-        let is_lost = |path: &PathBuf| matches!(path.try_exists(), Ok(false));
+        let is_missing = |path: &PathBuf| matches!(path.try_exists(), Ok(false));
         (self.missing_keys, self.identity_files) =
-            repository.identity_file.iter().cloned().partition(is_lost);
-        self.passphrase = match PassphraseSource::of_settings(repository) {
-            Some(PassphraseSource::File(path)) if is_lost(&path) => {
+            repository.identity_file.iter().cloned().partition(is_missing);
+        self.passphrase = match PassphraseSource::from_settings(repository) {
+            Some(PassphraseSource::File(path)) if is_missing(&path) => {
                 self.missing_keys.push(path);
                 None
             }
@@ -258,13 +262,13 @@ impl RepositoryChoice {
     }
 
     pub fn urls(&self) -> impl Iterator<Item = &str> {
-        let one = self.replicas.is_empty().then_some(self.url.as_str());
-        one.into_iter().chain(self.replicas.iter().map(|spec| spec.url.as_str()))
+        let single_url = self.replicas.is_empty().then_some(self.url.as_str());
+        single_url.into_iter().chain(self.replicas.iter().map(|spec| spec.url.as_str()))
     }
 
     pub fn stores(&self) -> StoreSelection<'_> {
         let Self { url, replicas, replica_options: set, store_options: options, as_of, .. } = self;
-        StoreSelection { url, replicas, set: *set, tuning: options, as_of: *as_of }
+        StoreSelection { url, replicas, replica_options: *set, store_options: options, as_of: *as_of }
     }
 }
 
@@ -274,8 +278,8 @@ fn replicas(repository: &RepositorySettings) -> Vec<ReplicaSpec> {
         return Vec::new();
     }
     let role = |word: &Option<String>| word.as_deref().and_then(ReplicaRole::parse).unwrap_or_default();
-    let first = ReplicaSpec {
-        name: repository.replica_name.clone().unwrap_or_else(|| PRIMARY.into()),
+    let primary = ReplicaSpec {
+        name: repository.replica_name.clone().unwrap_or_else(|| PRIMARY_NAME.into()),
         url: repository.url.clone(),
         zone: repository.replica_zone.clone(),
         role: role(&repository.replica_role),
@@ -288,5 +292,5 @@ fn replicas(repository: &RepositorySettings) -> Vec<ReplicaSpec> {
         role: role(&replica.role),
         weight: replica.weight.unwrap_or(1),
     });
-    std::iter::once(first).chain(others).collect()
+    std::iter::once(primary).chain(others).collect()
 }

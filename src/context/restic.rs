@@ -33,21 +33,21 @@ pub struct ResticSourceOptions {
 /// Finds restic's repository and its address, before prompting for a password.
 pub fn find(request: &ResticSourceOptions, context: &Context) -> Result<(String, LockedRestic), Failure> {
     let variable = context.environment.get("RESTIC_REPOSITORY").map(|url| url.to_string_lossy().into_owned());
-    let typed =
+    let address =
         match (request.from.clone().or(variable), context.environment.path("RESTIC_REPOSITORY_FILE")) {
             (Some(url), _) => url,
             (None, Some(file)) => {
                 let text = read_text(&file, FILE_MAX_BYTES)
-                    .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
-                text.trim_matches(text_decode::is_blank).to_owned()
+                    .map_err(|error| Failure::from_error(ErrorKind::Usage, &error))?;
+                text.trim_matches(text_decode::is_whitespace_or_invisible).to_owned()
             }
             (None, None) => {
                 return Err(Failure::usage("no restic repository specified")
                     .hint("specify its address, or set RESTIC_REPOSITORY"));
             }
         };
-    let url = context.address(&address::translate(&typed));
-    match address::in_home(&url).map(|url| find_at(&url, context)) {
+    let url = context.expand_address(&address::translate(&address));
+    match address::home_relative_url(&url).map(|url| find_at(&url, context)) {
         Some(found) if !found.as_ref().is_err_and(|failure| failure.kind() == ErrorKind::NoRepository) => {
             found
         }
@@ -56,19 +56,18 @@ pub fn find(request: &ResticSourceOptions, context: &Context) -> Result<(String,
 }
 
 fn find_at(url: &str, context: &Context) -> Result<(String, LockedRestic), Failure> {
-    let follow = |store: Arc<dyn Store>| match store::directory_of(url) {
+    let follow_links = |store: Arc<dyn Store>| match store::directory_of(url) {
         Some(_) => Arc::new(LinkedDirectory::new(store.location().into())),
         None => store,
     };
     let client = store::open(url, false, &context.store_options(None))
-        .map(follow)
+        .map(follow_links)
         .and_then(Client::new)
         .map_err(|error| match error {
-            StoreError::NoStore { location } => Failure::new(
-                ErrorKind::NoRepository,
-                format!("there is no restic repository at {location}"),
-            ),
-            error => Failure::of(error.kind(), &error).context("restic's repository"),
+            StoreError::NoStore { location } => {
+                Failure::new(ErrorKind::NoRepository, format!("there is no restic repository at {location}"))
+            }
+            error => Failure::from_error(error.kind(), &error).context("restic's repository"),
         })?;
     Ok((url.to_owned(), LockedRestic::find(client.with_interrupt(context.interrupt_flag()))?))
 }
@@ -86,24 +85,26 @@ pub fn password(request: &ResticSourceOptions, context: &Context) -> Result<Zero
         (Some(command), ..) => {
             PassphraseSource::Command(command).read_as("password", "")?.expose().trim().into()
         }
-        (_, Some(file), _) => password_in(&file)?,
+        (_, Some(file), _) => read_password_file(&file)?,
         (.., Some(password)) => password.as_bytes().to_vec(),
         _ => {
-            let typed = PassphraseSource::Terminal.read_as("password", "Password of restic's repository: ");
+            let entered_password =
+                PassphraseSource::Terminal.read_as("password", "Password of restic's repository: ");
             let hint =
                 "pass restic's password in RESTIC_PASSWORD, or with --password-file or --password-command";
-            typed.map_err(|failure| failure.hint(hint))?.expose().into()
+            entered_password.map_err(|failure| failure.hint(hint))?.expose().into()
         }
     }))
 }
 
 /// restic uses the whole file, with surrounding whitespace removed.
-fn password_in(file: &Path) -> Result<Vec<u8>, Failure> {
-    let read = read_bounded(file, FILE_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Key, &error))?;
-    let read = Zeroizing::new(read);
+fn read_password_file(file: &Path) -> Result<Vec<u8>, Failure> {
+    let contents =
+        read_bounded(file, FILE_MAX_BYTES).map_err(|error| Failure::from_error(ErrorKind::Key, &error))?;
+    let contents = Zeroizing::new(contents);
     // The file is only decoded if it has a byte order mark: a password may be any bytes.
-    let is_marked =
-        [&b"\xff\xfe"[..], b"\xfe\xff", b"\xef\xbb\xbf"].iter().any(|mark| read.starts_with(mark));
-    let plain = text_decode::bytes(&read).ok().filter(|_| is_marked).unwrap_or(read);
-    Ok(str::from_utf8(&plain).map_or(plain.trim_ascii(), |text| text.trim().as_bytes()).to_vec())
+    let has_bom =
+        [&b"\xff\xfe"[..], b"\xfe\xff", b"\xef\xbb\xbf"].iter().any(|mark| contents.starts_with(mark));
+    let decoded = text_decode::bytes(&contents).ok().filter(|_| has_bom).unwrap_or(contents);
+    Ok(str::from_utf8(&decoded).map_or(decoded.trim_ascii(), |text| text.trim().as_bytes()).to_vec())
 }

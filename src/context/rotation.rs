@@ -35,8 +35,8 @@ use crate::epochs::lock_epochs;
 use crate::exit::Failure;
 use crate::{Context, RepositoryChoice};
 
-const FILE: &str = "disks";
-const LABEL: &str = "disk";
+const ROTATION_FILE: &str = "disks";
+const LABEL_FILE: &str = "disk";
 const FILE_MAX_BYTES: u64 = 16 << 20;
 
 pub fn load(context: &Context, location: &str) -> DiskRotation {
@@ -44,26 +44,26 @@ pub fn load(context: &Context, location: &str) -> DiskRotation {
 }
 
 pub(crate) fn load_from(state: &Path, location: &str) -> DiskRotation {
-    read_json(&LocationPin::of(state, location).file(FILE), FILE_MAX_BYTES).unwrap_or_default()
+    read_json(&LocationPin::of(state, location).file(ROTATION_FILE), FILE_MAX_BYTES).unwrap_or_default()
 }
 
 /// Updates the rotation state of `location`, and returns it.
 pub fn update(context: &Context, location: &str, change: impl Fn(&mut DiskRotation)) -> DiskRotation {
-    let changed = || {
+    let apply_change = || {
         let before = load(context, location);
         let mut after = before.clone();
         change(&mut after);
         (after != before, after)
     };
-    let (is_new, rotation) = changed();
-    let Some(state) = context.state_dir().ok().filter(|_| is_new) else { return rotation };
-    let file = LocationPin::of(&state, location).file(FILE);
+    let (is_changed, rotation) = apply_change();
+    let Some(state) = context.state_dir().ok().filter(|_| is_changed) else { return rotation };
+    let file = LocationPin::of(&state, location).file(ROTATION_FILE);
     // Jobs may run concurrently. Whatever prevents the lock prevents the write too, which is reported.
     let _lock =
         file.parent().map(|dir| create_private_dir(dir).map(|()| acquire_waiting(&dir.join("disks.lock"))));
-    let (_, rotation) = changed();
+    let (_, rotation) = apply_change();
     if let Err(error) = write_json(&file, &rotation) {
-        context.listener.unusable(LocalDir::State, &chain(&error));
+        context.listener.report_unusable_dir(LocalDir::State, &chain(&error));
     }
     rotation
 }
@@ -75,7 +75,7 @@ fn replica_key(location: &str) -> String {
 
 /// The rotation state of each address of `choice`.
 pub fn rotations(context: &Context, choice: &RepositoryChoice) -> Vec<RotationStatus> {
-    let at = |(number, url): (usize, &str)| {
+    let rotation_status = |(number, url): (usize, &str)| {
         let location = location::parse(url).ok()?.location();
         let location = if choice.replicas.is_empty() { location } else { replica_key(&location) };
         Some(RotationStatus {
@@ -90,37 +90,39 @@ pub fn rotations(context: &Context, choice: &RepositoryChoice) -> Vec<RotationSt
             location,
         })
     };
-    choice.urls().enumerate().filter_map(at).collect()
+    choice.urls().enumerate().filter_map(rotation_status).collect()
 }
 
 /// The replicas of `choice`, without the unmounted mirrors whose absence `swap_within` allows. Listings show later what
 /// they have missed.
 pub(crate) fn expected_replicas(context: &Context, choice: &RepositoryChoice) -> Vec<ReplicaSpec> {
-    let is_excused = |spec: &ReplicaSpec| {
-        let limit = context
+    let may_be_absent = |spec: &ReplicaSpec| {
+        let swap_within = context
             .settings_of(choice)?
             .swap_within
             .filter(|_| spec.role == spec::ReplicaRole::Mirror && spec.url != choice.url)?;
-        let at = rotations(context, choice).into_iter().find(|at| at.replica.as_ref() == Some(&spec.name))?;
-        let newest = at.rotation.in_use().filter_map(|disk| disk.backed_up).max()?;
+        let status =
+            rotations(context, choice).into_iter().find(|at| at.replica.as_ref() == Some(&spec.name))?;
+        let last_backup = status.rotation.in_use().filter_map(|disk| disk.backed_up).max()?;
         Some(
-            (limit.is_zero() || newest.plus(limit) > context.clock.now())
+            (swap_within.is_zero() || last_backup.plus(swap_within) > context.clock.now())
                 && disks::is_disk_unmounted(context, &directory_of(&spec.url)?),
         )
     };
     choice
         .replicas
         .iter()
-        .filter(|spec| context.expects_all_replicas.get() || is_excused(spec) != Some(true))
+        .filter(|spec| context.expects_all_replicas.get() || may_be_absent(spec) != Some(true))
         .cloned()
         .collect()
 }
 
 /// Reports the disks that were not searched because they are not connected.
 pub fn report_unsearched_disks(context: &Context) {
-    let all = context.repository(None).map(|choice| rotations(context, &choice)).unwrap_or_default();
-    let away = all.iter().filter(|at| at.replica.is_none()).flat_map(|at| at.rotation.disconnected());
-    let names = Vec::from_iter(away.map(|disk| disk.name.as_str())).join(", ");
+    let statuses = context.repository(None).map(|choice| rotations(context, &choice)).unwrap_or_default();
+    let disconnected =
+        statuses.iter().filter(|at| at.replica.is_none()).flat_map(|at| at.rotation.disconnected());
+    let names = Vec::from_iter(disconnected.map(|disk| disk.name.as_str())).join(", ");
     if !names.is_empty() {
         context.output.note(&format!(
             "lifeboat: only the connected disk was searched; other backups are on {}",
@@ -156,11 +158,12 @@ fn update_replica_disks(
     (client, config): (&Client, &Config),
     change: impl Fn(&Replica, &mut RotatingDisk),
 ) -> Vec<DiskRotation> {
-    let members = client.store().replicas().map(|replicas| replicas.set().members()).unwrap_or_default();
+    let members =
+        client.store().replicas().map(|replicas| replicas.replica_set().members()).unwrap_or_default();
     let updated = members.iter().filter_map(|member| {
         let (dir, store) = directory_of(&member.spec.url).zip(member.store())?;
         let (location, now) = (replica_key(&store.location()), context.clock.now());
-        let label = label_in(&dir, load(context, &location).free_name(&member.spec.name))?;
+        let label = load_or_create_label(&dir, load(context, &location).next_unused_name(&member.spec.name))?;
         let slots = Client::new(store).ok().and_then(|own| list_slots(&own).ok()).unwrap_or_default();
         Some(update(context, &location, |all| {
             let disk = all.record_connected(config.public.id, label.clone(), now);
@@ -192,19 +195,19 @@ pub fn record_replicas(
 }
 
 /// Records the result of a check for the connected disks. The check read the replicas as one store, so any of them may
-/// hold the unrepaired objects in `wear`.
-pub fn record_check(context: &Context, disk: (&Client, &Config), is_damaged: bool, wear: &RepairLog) {
+/// hold the unrepaired objects in `repair_log`.
+pub fn record_check(context: &Context, disk: (&Client, &Config), is_damaged: bool, repair_log: &RepairLog) {
     let now = Some(context.clock.now());
     update_disk(context, disk, |disk| (disk.checked, disk.is_damaged) = (now, is_damaged));
     update_replica_disks(context, disk, |_, disk| {
-        disk.suspects = wear.unrepaired().filter(|_| is_damaged).map(str::to_owned).collect();
+        disk.suspects = repair_log.unrepaired().filter(|_| is_damaged).map(str::to_owned).collect();
         (disk.checked, disk.is_damaged) = (now, !disk.suspects.is_empty());
     });
 }
 
 /// Returns the label of the replica in `dir`, creating one with `name` if there is none.
-fn label_in(dir: &Path, name: String) -> Option<DiskLabel> {
-    let file = dir.join(RESERVED_SEGMENT).join(LABEL);
+fn load_or_create_label(dir: &Path, name: String) -> Option<DiskLabel> {
+    let file = dir.join(RESERVED_SEGMENT).join(LABEL_FILE);
     if !file.exists() {
         create_private(&file, &serde_json::to_vec(&DiskLabel::new(name)).ok()?).ok()?;
     }
@@ -212,23 +215,23 @@ fn label_in(dir: &Path, name: String) -> Option<DiskLabel> {
 }
 
 /// Lets the replica in `dir` count as a new disk.
-pub fn unlabel(dir: &Path) -> Result<(), Failure> {
-    Ok(remove_if_present(&dir.join(RESERVED_SEGMENT).join(LABEL))?)
+pub fn remove_label(dir: &Path) -> Result<(), Failure> {
+    Ok(remove_if_present(&dir.join(RESERVED_SEGMENT).join(LABEL_FILE))?)
 }
 
 /// Copies to a reconnected disk the keys that changed in its absence, before any key is tried on it.
 pub(crate) fn sync_keys_to_disk(context: &Context, choice: &RepositoryChoice, client: &Client) {
-    let known = load(context, &client.location());
+    let rotation = load(context, &client.location());
     // Over a network, reading the config again is only worthwhile if another disk is known.
     if !may_rotate(client)
-        || known.disks.is_empty()
-        || known.disks.len() == 1 && directory_of(&choice.url).is_none()
+        || rotation.disks.is_empty()
+        || rotation.disks.len() == 1 && directory_of(&choice.url).is_none()
     {
         return;
     }
     let (Ok(config), Ok(paths)) = (Config::load(client), context.local_paths()) else { return };
-    let is_alone = known.disks.iter().all(|disk| disk.id == config.disk());
-    if is_alone || check_fingerprint(client, &config, choice.fingerprint.as_deref(), &paths).is_err() {
+    let is_only_disk = rotation.disks.iter().all(|disk| disk.id == config.disk());
+    if is_only_disk || check_fingerprint(client, &config, choice.fingerprint.as_deref(), &paths).is_err() {
         return;
     }
     let is_removed =
@@ -243,41 +246,43 @@ pub(crate) fn sync_keys_to_disk(context: &Context, choice: &RepositoryChoice, cl
 
 /// Synchronises the keys on the disk with this machine's copy, and returns them.
 fn exchange_keys(context: &Context, (client, config): (&Client, &Config)) -> Result<DiskKeyCache, Failure> {
-    let known = LocationPin::of(&context.state_dir()?, &client.location());
-    let mut carried = DiskKeyCache::load(&known);
-    if update_disk(context, (client, config), |_| ()).disks.len() > 1 && carried.belongs_to(config) {
-        carried.sync_to_disk(client, &Config::load(client)?)?;
+    let pin = LocationPin::of(&context.state_dir()?, &client.location());
+    let mut key_cache = DiskKeyCache::load(&pin);
+    if update_disk(context, (client, config), |_| ()).disks.len() > 1 && key_cache.belongs_to(config) {
+        key_cache.sync_to_disk(client, &Config::load(client)?)?;
     }
-    carried.update_from_disk(client, config)?;
-    carried.save(&known).unwrap_or_else(|error| context.listener.unusable(LocalDir::State, &chain(&error)));
-    update_disk(context, (client, config), |disk| disk.slots = carried.slots());
-    Ok(carried)
+    key_cache.update_from_disk(client, config)?;
+    key_cache
+        .save(&pin)
+        .unwrap_or_else(|error| context.listener.report_unusable_dir(LocalDir::State, &chain(&error)));
+    update_disk(context, (client, config), |disk| disk.slots = key_cache.slots());
+    Ok(key_cache)
 }
 
 /// Like `exchange_keys`, and also copies key revocations. Does nothing without a restorer's key.
-pub fn carry_keys(context: &Context, repository: &Repository) -> Result<(), Failure> {
+pub fn sync_keys_and_revocations(context: &Context, repository: &Repository) -> Result<(), Failure> {
     let (client, config, keyring) = (repository.client(), repository.config(), repository.keyring());
     if !may_rotate(client) || Scheme::of(&client.location()).has_policy() || keyring.role() < Role::Restorer {
         return Ok(());
     }
-    let mut carried = exchange_keys(context, (client, config))?;
+    let mut key_cache = exchange_keys(context, (client, config))?;
     // The command itself reports a damaged record.
     let Ok(newest) = epoch_store::newest(client, keyring) else { return Ok(()) };
-    let missed: HashSet<_> =
-        carried.revoked.iter().filter(|key| !newest.epoch.revoked.contains(key)).copied().collect();
-    if !missed.is_empty() && load(context, &client.location()).disks.len() > 1 {
-        let _only_writer = lock_epochs(repository)?;
-        revoke(client, keyring, config, &missed, context.clock.now())?;
+    let missed_revocations: HashSet<_> =
+        key_cache.revoked.iter().filter(|key| !newest.epoch.revoked.contains(key)).copied().collect();
+    if !missed_revocations.is_empty() && load(context, &client.location()).disks.len() > 1 {
+        let _epoch_lock = lock_epochs(repository)?;
+        revoke(client, keyring, config, &missed_revocations, context.clock.now())?;
     }
-    carried.revoked.extend(newest.epoch.revoked);
+    key_cache.revoked.extend(newest.epoch.revoked);
     // `exchange_keys` has reported a state directory that cannot be written.
-    let _ = carried.save(&LocationPin::of(&context.state_dir()?, &client.location()));
+    let _ = key_cache.save(&LocationPin::of(&context.state_dir()?, &client.location()));
     Ok(())
 }
 
 /// To be called after keys were added, removed or rotated. Warns about the disks that still have the old keys.
-pub fn keys_changed(context: &Context, repository: &Repository) {
-    if let Err(failure) = carry_keys(context, repository) {
+pub fn on_keys_changed(context: &Context, repository: &Repository) {
+    if let Err(failure) = sync_keys_and_revocations(context, repository) {
         context
             .output
             .warning(&format!("this change reaches other disks only after a backup: {}", failure.message()));
@@ -303,9 +308,13 @@ pub(crate) fn check_connected_disk(
     is_backup: bool,
 ) -> Result<(), Failure> {
     let rotation = update_disk(context, (client, config), |_| ());
-    let Some(here) = rotation.disks.last() else { return Ok(()) };
-    if here.is_removed && is_backup {
-        let text = format!("the disk at {} is {}, which was removed with `disk remove`", client.location(), here.name);
+    let Some(connected_disk) = rotation.disks.last() else { return Ok(()) };
+    if connected_disk.is_removed && is_backup {
+        let text = format!(
+            "the disk at {} is {}, which was removed with `disk remove`",
+            client.location(),
+            connected_disk.name
+        );
         let hint = format!(
             "connect another disk, or add this one again: `{}`",
             add_command(context, &client.location())
@@ -314,26 +323,28 @@ pub(crate) fn check_connected_disk(
     }
     if !is_backup
         && context.environment.get("LIFEBOAT_TASK").is_none()
-        && let Some(RotatingDisk { name, backed_up: Some(time), .. }) = rotation.newer()
+        && let Some(RotatingDisk { name, backed_up: Some(time), .. }) = rotation.newer_disconnected()
     {
         let time = format::timestamp(*time);
-        context
-            .listener
-            .warn(&format!("the connected disk is {}; the newest backups, up to {time}, are on {name}", here.name));
+        context.listener.warn(&format!(
+            "the connected disk is {}; the newest backups, up to {time}, are on {name}",
+            connected_disk.name
+        ));
     }
     Ok(())
 }
 
 /// The command that adds the disk at `location`.
 pub(crate) fn add_command(context: &Context, location: &str) -> String {
-    let all = context.settings().map(|settings| Vec::from_iter(&settings.repository)).unwrap_or_default();
+    let repositories =
+        context.settings().map(|settings| Vec::from_iter(&settings.repository)).unwrap_or_default();
     let config = context
         .global
         .config
         .iter()
         .map(|path| format!(" --config {}", escape::shell(&path.to_string_lossy())));
-    let repo = match all.iter().find(|(_, one)| location::is_same(&one.url, location)) {
-        Some(_) if all.len() == 1 => String::new(),
+    let repo = match repositories.iter().find(|(_, one)| location::is_same(&one.url, location)) {
+        Some(_) if repositories.len() == 1 => String::new(),
         named => format!(" --repo {}", escape::shell(named.map_or(location, |(name, _)| name))),
     };
     format!("lifeboat disk add{repo}{}", String::from_iter(config))

@@ -32,14 +32,17 @@ impl TrustedArg {
 
 /// The safeguards of plans and database loads that read from `choice`.
 pub fn safeguards(choice: &RepositoryChoice, context: &Context) -> Result<Safeguards, Failure> {
-    let protected = protected(Some(choice), context)?;
+    let protected = protected_paths(Some(choice), context)?;
     let passwords =
         Arc::new(JobPasswords::new(context.settings()?.job.values().flat_map(|job| &job.database)));
     Ok(Safeguards { protected, trusts_removed_keys: context.trusts_removed_keys.get(), passwords })
 }
 
 /// The local files of `choice`, the repository in use, of the configured ones, and of Lifeboat itself.
-pub fn protected(choice: Option<&RepositoryChoice>, context: &Context) -> Result<ProtectedPaths, Failure> {
+pub fn protected_paths(
+    choice: Option<&RepositoryChoice>,
+    context: &Context,
+) -> Result<ProtectedPaths, Failure> {
     let configured = || Ok::<_, Failure>(context.settings()?.repository.values());
     let other_urls = configured()?.flat_map(|one| {
         let replicas = one.replica.iter().map(|replica| replica.url.as_str());
@@ -55,9 +58,9 @@ pub fn protected(choice: Option<&RepositoryChoice>, context: &Context) -> Result
     Ok(ProtectedPaths {
         stores: directories(choice.into_iter().flat_map(RepositoryChoice::urls)),
         other_stores: directories(other_urls),
-        local: vec![absolute(context.state_dir()?), absolute(context.cache_dir()?)],
-        keys: identities.chain(passphrase).map(absolute).collect(),
-        settings: other_keys.chain(&file).map(absolute).collect(),
+        local_dirs: vec![absolute(context.state_dir()?), absolute(context.cache_dir()?)],
+        key_files: identities.chain(passphrase).map(absolute).collect(),
+        config_files: other_keys.chain(&file).map(absolute).collect(),
     })
 }
 

@@ -22,14 +22,14 @@ pub struct ScratchDir {
 }
 
 impl ScratchDir {
-    /// Creates the directory `named`, which must not exist, or a new one for `purpose` below $TMPDIR.
-    pub fn create(named: Option<PathBuf>, purpose: &str, context: &Context) -> Result<Self, Failure> {
-        let path = named.unwrap_or_else(|| {
-            let above = context.environment.path("TMPDIR").unwrap_or_else(|| "/tmp".into());
-            above.join(format!("lifeboat-{purpose}-{}", hex::encode(&random_bytes::<6>())))
+    /// Creates the directory `explicit_path`, which must not exist, or a new one for `purpose` below $TMPDIR.
+    pub fn create(explicit_path: Option<PathBuf>, purpose: &str, context: &Context) -> Result<Self, Failure> {
+        let path = explicit_path.unwrap_or_else(|| {
+            let parent = context.environment.path("TMPDIR").unwrap_or_else(|| "/tmp".into());
+            parent.join(format!("lifeboat-{purpose}-{}", hex::encode(&random_bytes::<6>())))
         });
-        let made = DirBuilder::new().mode(0o700).create(&path).and_then(|()| fs::canonicalize(&path));
-        let path = made.map_err(|error| {
+        let created = DirBuilder::new().mode(0o700).create(&path).and_then(|()| fs::canonicalize(&path));
+        let path = created.map_err(|error| {
             let text = format!("cannot create the directory {}: {error}", escape::path(&path));
             Failure::new(ErrorKind::Failed, text)
         })?;
@@ -49,8 +49,8 @@ impl Drop for ScratchDir {
 
 /// Unlike `fs::remove_dir_all`, this also removes restored directories that are read-only.
 fn remove(path: &Path) -> SysResult<()> {
-    let Some((above, name)) = path.parent().zip(path.file_name()).filter(|_| path.exists()) else {
+    let Some((parent, name)) = path.parent().zip(path.file_name()).filter(|_| path.exists()) else {
         return Ok(());
     };
-    TargetRoot::open(above)?.root().remove_tree(name.as_encoded_bytes())
+    TargetRoot::open(parent)?.root().remove_tree(name.as_encoded_bytes())
 }

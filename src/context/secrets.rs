@@ -23,7 +23,7 @@ use crate::exit::Failure;
 
 const MAX_BYTES: usize = 4096;
 /// Number of attempts allowed at a passphrase prompt.
-pub const TRIES: usize = 3;
+pub const ATTEMPTS_MAX: usize = 3;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PassphraseSource {
@@ -59,7 +59,7 @@ pub struct OtherKeys {
 
 impl OtherKeys {
     /// The identity files and the passphrase, if any were given.
-    pub(crate) fn given(&self) -> Option<(Vec<PathBuf>, Option<PassphraseSource>)> {
+    pub(crate) fn key_sources(&self) -> Option<(Vec<PathBuf>, Option<PassphraseSource>)> {
         let file = self.other_passphrase_file.clone().map(PassphraseSource::File);
         let command = || self.other_passphrase_command.clone().map(PassphraseSource::Command);
         let passphrase = file.or_else(command);
@@ -69,21 +69,21 @@ impl OtherKeys {
 }
 
 impl PassphraseSource {
-    pub fn of_flags(global: &GlobalArgs) -> Option<Self> {
+    pub fn from_flags(global: &GlobalArgs) -> Option<Self> {
         let file = global.passphrase_file.clone().map(Self::File);
         let command = || global.passphrase_command.clone().map(Self::Command);
         file.or_else(command).or_else(|| global.passphrase_fd.map(Self::Descriptor))
     }
 
-    pub fn of_environment(environment: &ProcessEnvironment) -> Option<Self> {
+    pub fn from_environment(environment: &ProcessEnvironment) -> Option<Self> {
         let text = |name: &str| environment.get(name)?.to_str().map(str::to_owned);
-        let itself = text("LIFEBOAT_PASSPHRASE").map(|passphrase| Self::Text(SecretText::new(passphrase)));
-        itself
+        let literal = text("LIFEBOAT_PASSPHRASE").map(|passphrase| Self::Text(SecretText::new(passphrase)));
+        literal
             .or_else(|| environment.path("LIFEBOAT_PASSPHRASE_FILE").map(Self::File))
             .or_else(|| text("LIFEBOAT_PASSPHRASE_COMMAND").map(Self::Command))
     }
 
-    pub fn of_settings(repository: &RepositorySettings) -> Option<Self> {
+    pub fn from_settings(repository: &RepositorySettings) -> Option<Self> {
         let file = repository.passphrase_file.clone().map(Self::File);
         file.or_else(|| repository.passphrase_command.clone().map(Self::Command))
     }
@@ -100,26 +100,26 @@ impl PassphraseSource {
             Self::File(path) => read_file(path, kind),
             Self::Command(command) => read_command(command, kind),
             Self::Descriptor(number) => read_file(Path::new(&format!("/dev/fd/{number}")), kind),
-            Self::Terminal => ask(prompt),
+            Self::Terminal => prompt_passphrase(prompt),
         }
     }
 }
 
 /// The passphrase in `LIFEBOAT_PASSPHRASE`. The first release took all of it, not only its first line.
-fn from_variable(whole: &SecretText) -> Result<SecretText, Failure> {
-    match first_line(whole.expose().as_bytes(), "LIFEBOAT_PASSPHRASE") {
-        Ok(line) => Ok(line.with_legacy(whole.expose())),
-        Err(_) if !whole.expose().chars().all(text_decode::is_blank) => Ok(whole.clone()),
+fn from_variable(value: &SecretText) -> Result<SecretText, Failure> {
+    match first_line(value.expose().as_bytes(), "LIFEBOAT_PASSPHRASE") {
+        Ok(line) => Ok(line.with_legacy(value.expose())),
+        Err(_) if !value.expose().chars().all(text_decode::is_whitespace_or_invisible) => Ok(value.clone()),
         Err(failure) => Err(failure),
     }
 }
 
-/// Prompts twice for a new passphrase, allowing [`TRIES`] attempts for the two entries to match.
-pub fn ask_new(prompt: &str) -> Result<SecretText, Failure> {
+/// Prompts twice for a new passphrase, allowing [`ATTEMPTS_MAX`] attempts for the two entries to match.
+pub fn prompt_new(prompt: &str) -> Result<SecretText, Failure> {
     let mut prompt = prompt.to_owned();
-    for _ in 0..TRIES {
-        let passphrase = ask(&prompt)?;
-        if ask("Again: ")? == passphrase {
+    for _ in 0..ATTEMPTS_MAX {
+        let passphrase = prompt_passphrase(&prompt)?;
+        if prompt_passphrase("Again: ")? == passphrase {
             return Ok(passphrase);
         }
         prompt = format!("The passphrases do not match. {prompt}");
@@ -129,23 +129,25 @@ pub fn ask_new(prompt: &str) -> Result<SecretText, Failure> {
 
 /// Reads a secret from the first line of a file; `kind` names the secret in messages.
 pub fn read_file(path: &Path, kind: &str) -> Result<SecretText, Failure> {
-    let what = || format!("the {kind} file {}", escape::path(path));
+    let description = || format!("the {kind} file {}", escape::path(path));
     let file = SignalAwareReader::open(path)
-        .map_err(|error| Failure::new(ErrorKind::Key, format!("cannot read {}: {error}", what())))?;
-    first_line(file, &what())
+        .map_err(|error| Failure::new(ErrorKind::Key, format!("cannot read {}: {error}", description())))?;
+    first_line(file, &description())
 }
 
 /// Reads a secret from the first line of an environment variable.
 pub fn read_variable(name: &str) -> Result<SecretText, Failure> {
-    let what = format!("the variable {name}");
-    let value = named(name).ok_or_else(|| Failure::new(ErrorKind::Key, format!("{what} is not set")))?;
-    first_line(value.as_encoded_bytes(), &what)
+    let description = format!("the variable {name}");
+    let value =
+        named(name).ok_or_else(|| Failure::new(ErrorKind::Key, format!("{description} is not set")))?;
+    first_line(value.as_encoded_bytes(), &description)
 }
 
 fn read_command(command: &str, kind: &str) -> Result<SecretText, Failure> {
     let fail = |why: String| {
-        Failure::new(ErrorKind::Key, format!("the {kind} command `{command}` {why}"))
-            .hint(format!("see the command's error output above; it must print the {kind} and exit with status 0"))
+        Failure::new(ErrorKind::Key, format!("the {kind} command `{command}` {why}")).hint(format!(
+            "see the command's error output above; it must print the {kind} and exit with status 0"
+        ))
     };
     let mut child = Command::new("sh")
         .args(["-c", command])
@@ -168,11 +170,11 @@ fn read_command(command: &str, kind: &str) -> Result<SecretText, Failure> {
 }
 
 /// Reads the first line. The rest is read and ignored, so that the writer does not see a closed pipe.
-pub fn first_line(mut from: impl Read, what: &str) -> Result<SecretText, Failure> {
-    let fail = |why: &str| Failure::new(ErrorKind::Key, format!("{what}: {why}"));
+pub fn first_line(mut reader: impl Read, description: &str) -> Result<SecretText, Failure> {
+    let fail = |why: &str| Failure::new(ErrorKind::Key, format!("{description}: {why}"));
     let mut bytes = Zeroizing::new(Vec::with_capacity(MAX_BYTES + 1));
-    let read = from.by_ref().take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes);
-    read.map_err(|error| match error.kind() {
+    let result = reader.by_ref().take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes);
+    result.map_err(|error| match error.kind() {
         TERMINATED => Failure::new(ErrorKind::Interrupted, "interrupted"),
         _ => fail(&format!("cannot be read: {error}")),
     })?;
@@ -184,10 +186,11 @@ pub fn first_line(mut from: impl Read, what: &str) -> Result<SecretText, Failure
     }
     if let Some(problem) = suspicious_content(&passphrase) {
         // There is nowhere to report a failed write to standard error.
-        let _ = writeln!(std::io::stderr().lock(), "lifeboat: warning: {} {problem}", escape::text(what));
+        let _ =
+            writeln!(std::io::stderr().lock(), "lifeboat: warning: {} {problem}", escape::text(description));
     }
     // Errors after the first line do not matter.
-    let _ = std::io::copy(&mut from.take(1 << 20), &mut std::io::sink());
+    let _ = std::io::copy(&mut reader.take(1 << 20), &mut std::io::sink());
     Ok(passphrase)
 }
 
@@ -195,16 +198,18 @@ pub fn first_line(mut from: impl Read, what: &str) -> Result<SecretText, Failure
 /// encrypted with them.
 fn suspicious_content(secret: &SecretText) -> Option<&'static str> {
     if secret.expose().contains('\0') {
-        return Some("looks like UTF-16 or UTF-32; save it as UTF-8, unless it has always been in this encoding");
+        return Some(
+            "looks like UTF-16 or UTF-32; save it as UTF-8, unless it has always been in this encoding",
+        );
     }
     secret.trimmed().map(|_| "has spaces around the secret; remove them, unless they are part of it")
 }
 
 /// Asks at the terminal, even if standard input and output are redirected.
-fn ask(prompt: &str) -> Result<SecretText, Failure> {
+fn prompt_passphrase(prompt: &str) -> Result<SecretText, Failure> {
     let passphrase = terminal::read_passphrase(prompt).map_err(|error| match error.kind() {
         ErrorKind::Interrupted => Failure::new(ErrorKind::Interrupted, "interrupted"),
-        _ => Failure::of(ErrorKind::Key, &error).context("a passphrase is needed").hint(
+        _ => Failure::from_error(ErrorKind::Key, &error).context("a passphrase is needed").hint(
             "pass it with --passphrase-file, --passphrase-command, --passphrase-fd or LIFEBOAT_PASSPHRASE",
         ),
     })?;

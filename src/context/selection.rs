@@ -86,30 +86,35 @@ impl FilterArgs {
 /// Finds the snapshot called `name`; says which one it is if that is not obvious.
 pub fn choose(
     context: &Context,
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     name: &SnapshotName,
     filter: &FilterArgs,
 ) -> Result<Snapshot, Failure> {
-    choose_for(context, reading, (name, None), filter)
+    choose_for(context, browse_context, (name, None), filter)
 }
 
 /// Like [`choose`], for a command that wants only `path` of it.
 pub fn choose_for(
     context: &Context,
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     (name, path): (&SnapshotName, Option<&Path>),
     filter: &FilterArgs,
 ) -> Result<Snapshot, Failure> {
-    let repository = reading.repository.repository();
+    let repository = browse_context.repository.repository();
+    let chosen = select::choose(
+        browse_context,
+        name,
+        &filter.preferring_this_machine(repository),
+        context.clock.now(),
+    )?;
     let chosen =
-        select::choose(reading, name, &filter.preferring_this_machine(repository), context.clock.now())?;
-    let chosen = fall_back_to_other_job(context, reading, (name, path), filter, print_notes(context, chosen));
-    let wanted = path_of(path).ok().filter(|_| path.is_some_and(|path| path != Path::new("/")));
-    let has_it = |one: &Snapshot| match &wanted {
-        Some(path) => root_of(one).is_ok_and(|root| look_up(reading, &root, path).is_ok()),
+        fall_back_to_other_job(context, browse_context, (name, path), filter, print_notes(context, chosen));
+    let wanted_path = path_of(path).ok().filter(|_| path.is_some_and(|path| path != Path::new("/")));
+    let is_candidate = |one: &Snapshot| match &wanted_path {
+        Some(path) => root_of(one).is_ok_and(|root| look_up(browse_context, &root, path).is_ok()),
         None => shares_source(one, &chosen),
     };
-    warn_of_other_host(context, repository, (name, filter), &chosen, has_it)?;
+    warn_of_other_host(context, repository, (name, filter), &chosen, is_candidate)?;
     Ok(chosen)
 }
 
@@ -117,32 +122,38 @@ pub fn choose_for(
 /// want, but not which job backs it up.
 fn fall_back_to_other_job(
     context: &Context,
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     (name, path): (&SnapshotName, Option<&Path>),
     filter: &FilterArgs,
     chosen: Snapshot,
 ) -> Snapshot {
-    let is_open =
+    let allows_any_job =
         name.job.is_none() && filter.job.is_empty() && !matches!(name.base, SnapshotSelector::Id(_));
-    let Some(path) = path.and_then(|path| path_of(Some(path)).ok()).filter(|_| is_open) else {
+    let Some(path) = path.and_then(|path| path_of(Some(path)).ok()).filter(|_| allows_any_job) else {
         return chosen;
     };
-    let has_it = |one: &Snapshot| root_of(one).is_ok_and(|root| look_up(reading, &root, &path).is_ok());
-    if chosen.job.is_none() || has_it(&chosen) {
+    let has_path =
+        |one: &Snapshot| root_of(one).is_ok_and(|root| look_up(browse_context, &root, &path).is_ok());
+    if chosen.job.is_none() || has_path(&chosen) {
         return chosen;
     }
-    let (repository, now) = (reading.repository.repository(), context.clock.now());
-    let own = std::slice::from_ref(&chosen.host);
-    let Ok(all) = SnapshotList::read_hosts(repository.client(), repository.keyring(), own) else {
+    let (repository, now) = (browse_context.repository.repository(), context.clock.now());
+    let hosts = std::slice::from_ref(&chosen.host);
+    let Ok(snapshot_list) = SnapshotList::read_hosts(repository.client(), repository.keyring(), hosts) else {
         return chosen;
     };
-    let jobs = all.snapshots.iter().filter(|one| one.host == chosen.host && one.job != chosen.job);
-    let of_job = |job: &String| {
+    let jobs = snapshot_list.snapshots.iter().filter(|one| one.host == chosen.host && one.job != chosen.job);
+    let snapshot_of_job = |job: &String| {
         let name = SnapshotName { host: Some(chosen.host.clone()), job: Some(job.clone()), ..name.clone() };
-        all.choose(&name, &filter.preferring_this_machine(repository), now).ok().map(|found| found.snapshot)
+        snapshot_list
+            .choose(&name, &filter.preferring_this_machine(repository), now)
+            .ok()
+            .map(|found| found.snapshot)
     };
     let jobs: BTreeSet<&String> = jobs.filter_map(|one| one.job.as_ref()).collect();
-    let Some(other) = jobs.into_iter().filter_map(of_job).filter(has_it).max_by_key(|one| one.time) else {
+    let Some(other) =
+        jobs.into_iter().filter_map(snapshot_of_job).filter(has_path).max_by_key(|one| one.time)
+    else {
         return chosen;
     };
     context.output.note(&format!("{path} is in {}", escape::text(&choose::describe(&other))));
@@ -152,15 +163,23 @@ fn fall_back_to_other_job(
 /// Like `choose`, for overwriting local files: a name without a host matches only this machine's snapshots.
 pub fn choose_own(
     context: &Context,
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     (name, path): (&SnapshotName, Option<&Path>),
     filter: &FilterArgs,
 ) -> Result<Snapshot, Failure> {
-    let (own, preferring) =
-        (own_hosts(context)?, filter.preferring_this_machine(reading.repository.repository()));
-    let chosen =
-        print_notes(context, select::choose_own(reading, name, &preferring, &own, context.clock.now())?);
-    Ok(fall_back_to_other_job(context, reading, (name, path), filter, chosen))
+    let (local_hosts, machine_filter) =
+        (own_hosts(context)?, filter.preferring_this_machine(browse_context.repository.repository()));
+    let chosen = print_notes(
+        context,
+        select::choose_for_this_host(
+            browse_context,
+            name,
+            &machine_filter,
+            &local_hosts,
+            context.clock.now(),
+        )?,
+    );
+    Ok(fall_back_to_other_job(context, browse_context, (name, path), filter, chosen))
 }
 
 /// Resolves `name` among the snapshots with a complete dump of the database `dump` (any database if empty).
@@ -168,43 +187,55 @@ pub fn choose_own(
 /// snapshots.
 pub fn choose_dump(
     context: &Context,
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     name: &SnapshotName,
     filter: &FilterArgs,
     (dump, is_own): (&str, bool),
 ) -> Result<Snapshot, Failure> {
     let choose = |filter: &SnapshotFilter| {
         if is_own {
-            Ok(select::choose_own(reading, name, filter, &own_hosts(context)?, context.clock.now())?)
+            Ok(select::choose_for_this_host(
+                browse_context,
+                name,
+                filter,
+                &own_hosts(context)?,
+                context.clock.now(),
+            )?)
         } else {
-            Ok(select::choose(reading, name, filter, context.clock.now())?)
+            Ok(select::choose(browse_context, name, filter, context.clock.now())?)
         }
     };
-    let any = filter.preferring_this_machine(reading.repository.repository());
+    let base_filter = filter.preferring_this_machine(browse_context.repository.repository());
     // Ignore `dump` for an id or if nothing matches, so the caller can say which snapshot lacks it.
     let chosen = match name.base {
-        SnapshotSelector::Id(_) => choose(&any),
-        _ => choose(&SnapshotFilter { dump: Some(dump.to_owned()), ..any.clone() })
-            .or_else(|_: Failure| choose(&any)),
+        SnapshotSelector::Id(_) => choose(&base_filter),
+        _ => choose(&SnapshotFilter { dump: Some(dump.to_owned()), ..base_filter.clone() })
+            .or_else(|_: Failure| choose(&base_filter)),
     };
     // A replacement machine may be named differently from the machine that made the backup.
-    let elsewhere = |failure: Failure| {
+    let add_other_host_hint = |failure: Failure| {
         let name = SnapshotName { host: None, ..name.clone() };
-        let filter = SnapshotFilter { dump: Some(dump.to_owned()), ..any.clone() };
-        let Ok(other) = select::choose(reading, &name, &filter, context.clock.now()) else {
+        let filter = SnapshotFilter { dump: Some(dump.to_owned()), ..base_filter.clone() };
+        let Ok(other) = select::choose(browse_context, &name, &filter, context.clock.now()) else {
             return failure;
         };
         let (host, id) = (escape::text(&other.snapshot.host), other.snapshot.id.short());
         failure.add_hint(&format!("the host {host} has such a snapshot, {id}: specify that host to use it"))
     };
-    let chosen = print_notes(context, chosen.map_err(elsewhere)?);
-    let has = |one: &Snapshot, name: &str| {
+    let chosen = print_notes(context, chosen.map_err(add_other_host_hint)?);
+    let has_dump = |one: &Snapshot, name: &str| {
         one.attachments.iter().any(|own| own.kind == KIND_DATABASE && own.name == name)
     };
-    let has_it = |one: &Snapshot| {
-        chosen.attachments.iter().any(|own| (dump.is_empty() || own.name == dump) && has(one, &own.name))
+    let has_same_dump = |one: &Snapshot| {
+        chosen.attachments.iter().any(|own| (dump.is_empty() || own.name == dump) && has_dump(one, &own.name))
     };
-    warn_of_other_host(context, reading.repository.repository(), (name, filter), &chosen, has_it)?;
+    warn_of_other_host(
+        context,
+        browse_context.repository.repository(),
+        (name, filter),
+        &chosen,
+        has_same_dump,
+    )?;
     Ok(chosen)
 }
 
@@ -234,17 +265,17 @@ pub fn select(
     filter: &FilterArgs,
 ) -> Result<SnapshotList, Failure> {
     let mut snapshot_list = SnapshotList::read_for(repository.client(), repository.keyring(), names)?;
-    let (typed, filter) = (filter, filter.preferring_this_machine(repository));
+    let (filter_args, filter) = (filter, filter.preferring_this_machine(repository));
     if names.is_empty() {
-        if let Some(damage) = snapshot_list.damage(|host| filter.matches_host(host)) {
+        if let Some(damage) = snapshot_list.damage_warning(|host| filter.matches_host(host)) {
             context.report_skipped(&damage);
         }
         let revoked =
-            snapshot_list.revoked.iter().map(String::as_str).filter(|host| filter.matches_host(host));
+            snapshot_list.revoked_hosts.iter().map(String::as_str).filter(|host| filter.matches_host(host));
         if let Some(text) = describe_revoked(&revoked.collect::<Vec<_>>()) {
             context.output.note(&text);
         }
-        if let Some(text) = explain_no_match(&typed.filter(), &snapshot_list.snapshots) {
+        if let Some(text) = explain_no_match(&filter_args.filter(), &snapshot_list.snapshots) {
             context.output.note(&escape::text(&text));
         }
         snapshot_list.snapshots.retain(|snapshot| filter.matches(snapshot));
@@ -253,13 +284,15 @@ pub fn select(
     }
     let choose = |name| {
         let chosen = print_notes(context, snapshot_list.choose(name, &filter, context.clock.now())?);
-        warn_of_other_host(context, repository, (name, typed), &chosen, |one| shares_source(one, &chosen))?;
+        warn_of_other_host(context, repository, (name, filter_args), &chosen, |one| {
+            shares_source(one, &chosen)
+        })?;
         Ok(chosen)
     };
-    let mut named: Vec<Snapshot> = names.iter().map(choose).collect::<Result<_, Failure>>()?;
-    named.sort_by_key(|snapshot| (snapshot.time, snapshot.sequence, snapshot.id));
-    named.dedup_by_key(|snapshot| snapshot.id);
-    snapshot_list.snapshots = named;
+    let mut snapshots: Vec<Snapshot> = names.iter().map(choose).collect::<Result<_, Failure>>()?;
+    snapshots.sort_by_key(|snapshot| (snapshot.time, snapshot.sequence, snapshot.id));
+    snapshots.dedup_by_key(|snapshot| snapshot.id);
+    snapshot_list.snapshots = snapshots;
     Ok(snapshot_list)
 }
 
@@ -271,25 +304,25 @@ pub fn time_options(options: [(&str, Option<Timestamp>); 2]) -> String {
         .collect()
 }
 
-/// Names the options of `filter` that match none of `all`; `None` if some snapshot matches, or `all` is empty.
-fn explain_no_match(filter: &SnapshotFilter, all: &[Snapshot]) -> Option<String> {
-    let leaves_none = |filter: &SnapshotFilter| !all.iter().any(|snapshot| filter.matches(snapshot));
-    if all.is_empty() || !leaves_none(filter) {
+/// Names the options of `filter` that match none of `snapshots`; `None` if some snapshot matches, or `snapshots` is empty.
+fn explain_no_match(filter: &SnapshotFilter, snapshots: &[Snapshot]) -> Option<String> {
+    let matches_none = |filter: &SnapshotFilter| !snapshots.iter().any(|snapshot| filter.matches(snapshot));
+    if snapshots.is_empty() || !matches_none(filter) {
         return None;
     }
     let SnapshotFilter { hosts, jobs, tags, paths, .. } = filter.clone();
-    let alone = [
+    let single_filters = [
         SnapshotFilter { hosts, ..SnapshotFilter::default() },
         SnapshotFilter { jobs, ..SnapshotFilter::default() },
         SnapshotFilter { tags, ..SnapshotFilter::default() },
         SnapshotFilter { paths, ..SnapshotFilter::default() },
     ];
     let options: String =
-        alone.iter().filter(|one| leaves_none(one)).map(SnapshotFilter::to_string).collect();
+        single_filters.iter().filter(|one| matches_none(one)).map(SnapshotFilter::to_string).collect();
     let options = if options.is_empty() { format!("{filter} together") } else { options };
-    let series: BTreeSet<String> = all.iter().map(choose::series).collect();
-    let there = Vec::from_iter(series.into_iter().take(SERIES_LISTED_MAX)).join("; ");
-    Some(format!("no snapshot matches{options}; there are snapshots of {there}"))
+    let series: BTreeSet<String> = snapshots.iter().map(choose::series).collect();
+    let available = Vec::from_iter(series.into_iter().take(SERIES_LISTED_MAX)).join("; ");
+    Some(format!("no snapshot matches{options}; there are snapshots of {available}"))
 }
 
 /// Prints any notes and warnings about the selection, and returns the snapshot.
@@ -317,9 +350,9 @@ pub fn read_named(repository: &Repository, names: &[String]) -> Result<SnapshotL
         };
         // Any host may have begun a job of this name.
         let may_be_job = |name: &String| {
-            let is_its = |one: &Snapshot| [&one.host, one.current_host()].contains(&host_in(name));
-            !newest.iter().any(is_its)
-                || newest.iter().any(|one| one.job.as_ref() == Some(name) && !is_its(one))
+            let is_from_host = |one: &Snapshot| [&one.host, one.current_host()].contains(&host_in(name));
+            !newest.iter().any(is_from_host)
+                || newest.iter().any(|one| one.job.as_ref() == Some(name) && !is_from_host(one))
         };
         let needs_newest = needs_all || names.iter().any(may_be_job);
         newest.retain(|one| needs_all || names.iter().any(|name| is_named(one, name)));
@@ -361,51 +394,54 @@ pub fn follow_renames(
     // Only a warning: hosts must remain restorable under their old names.
     if let Err(error) = info::annotate_renames(repository, &mut snapshot_list.snapshots, &revoked, is_wanted)
     {
-        context.output.warning(&format!("cannot determine which hosts were renamed: {}", Failure::from(error).message()));
+        context.output.warning(&format!(
+            "cannot determine which hosts were renamed: {}",
+            Failure::from(error).message()
+        ));
     }
 }
 
-pub fn shares_source(one: &Snapshot, other: &Snapshot) -> bool {
-    one.sources.iter().any(|source| other.sources.contains(source))
+pub fn shares_source(first: &Snapshot, second: &Snapshot) -> bool {
+    first.sources.iter().any(|source| second.sources.contains(source))
 }
 
 /// Warns if `name` has picked the snapshot `chosen` of another host, although a snapshot of this machine also satisfies
-/// `has_it`.
+/// `is_candidate`.
 pub fn warn_of_other_host(
     context: &Context,
     repository: &Repository,
     (name, filter): (&SnapshotName, &FilterArgs),
     chosen: &Snapshot,
-    has_it: impl Fn(&Snapshot) -> bool,
+    is_candidate: impl Fn(&Snapshot) -> bool,
 ) -> Result<(), Failure> {
     if matches!(name.base, SnapshotSelector::Id(_)) || name.host.is_some() || !filter.host.is_empty() {
         return Ok(());
     }
     // A configuration that cannot be read does not matter to this command.
-    let own = own_hosts(context).unwrap_or_default();
-    if own.is_empty() || own.contains(&chosen.host) {
+    let local_hosts = own_hosts(context).unwrap_or_default();
+    if local_hosts.is_empty() || local_hosts.contains(&chosen.host) {
         return Ok(());
     }
-    let of_own = SnapshotFilter { hosts: own.clone(), ..SnapshotFilter::default() };
+    let local_filter = SnapshotFilter { hosts: local_hosts.clone(), ..SnapshotFilter::default() };
     let snapshot_list = SnapshotList::read_to_choose(
         repository.client(),
         repository.keyring(),
         name,
-        &of_own,
+        &local_filter,
         context.clock.now(),
     )?;
-    let jobs = snapshot_list.snapshots.iter().filter(|one| own.contains(&one.host));
+    let jobs = snapshot_list.snapshots.iter().filter(|one| local_hosts.contains(&one.host));
     let jobs: BTreeSet<(&String, &Option<String>)> = jobs.map(|one| (&one.host, &one.job)).collect();
-    let of_job = |(host, job): &(&String, &Option<String>)| {
+    let candidate_of_job = |(host, job): &(&String, &Option<String>)| {
         let job = name.job.clone().or((*job).clone().filter(|_| jobs.len() > 1));
         let name = SnapshotName { host: Some((*host).clone()), job, ..name.clone() };
         let found = snapshot_list
             .choose(&name, &filter.preferring_this_machine(repository), context.clock.now())
             .ok()?;
-        has_it(&found.snapshot).then_some((found.snapshot.time, name.to_string()))
+        is_candidate(&found.snapshot).then_some((found.snapshot.time, name.to_string()))
     };
-    if let Some((_, instead)) = jobs.iter().filter_map(of_job).max() {
-        let command = command_with_snapshot(&name.to_string(), &instead);
+    if let Some((_, replacement)) = jobs.iter().filter_map(candidate_of_job).max() {
+        let command = command_with_snapshot(&name.to_string(), &replacement);
         context.output.warning(&format!(
             "{name} is a snapshot of {}; for the snapshot of this machine: {command}",
             chosen.host
@@ -414,15 +450,15 @@ pub fn warn_of_other_host(
     Ok(())
 }
 
-/// The command line of this process, with the snapshot `instead` in the place of `name`.
-fn command_with_snapshot(name: &str, instead: &str) -> String {
+/// The command line of this process, with the snapshot `replacement` in the place of `name`.
+fn command_with_snapshot(name: &str, replacement: &str) -> String {
     let mut words: Vec<String> = environment::command_line_args().skip(1).collect();
-    let is_it = |word: &&mut String| {
+    let is_snapshot_arg = |word: &&mut String| {
         word.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))
     };
-    match words.iter_mut().find(is_it) {
-        Some(word) => word.replace_range(..name.len(), instead),
-        None => words.push(instead.to_owned()),
+    match words.iter_mut().find(is_snapshot_arg) {
+        Some(word) => word.replace_range(..name.len(), replacement),
+        None => words.push(replacement.to_owned()),
     }
     CommandLine::new(["lifeboat"].into_iter().chain(words.iter().map(String::as_str))).display()
 }
@@ -436,59 +472,68 @@ pub fn path_of(path: Option<&Path>) -> Result<SnapPath, Failure> {
 /// Checks that `snapshot` contains the given path. If not, the error suggests similar paths, another snapshot
 /// that contains the path, and a command built from `verb` and `options`.
 pub fn expect_path(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     snapshot: &Snapshot,
-    typed: Option<&Path>,
+    path_arg: Option<&Path>,
     (verb, options): (&str, &[&str]),
 ) -> Result<SnapPath, Failure> {
-    let path = path_of(typed)?;
-    let missing = match look_up(reading, &root_of(snapshot)?, &path) {
+    let path = path_of(path_arg)?;
+    let missing = match look_up(browse_context, &root_of(snapshot)?, &path) {
         Ok(_) => return Ok(path),
         Err(error @ (BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. })) => error,
         Err(error) => return Err(error.into()),
     };
     let failure = Failure::from(missing);
-    let repository = reading.repository.repository();
+    let repository = browse_context.repository.repository();
     // If the snapshots cannot be listed, return the original error without a suggestion.
-    let own = |_| vec![snapshot.host.clone()];
-    let Ok(snapshot_list) =
-        SnapshotList::read_selected(repository.client(), repository.keyring(), SystemClock.now(), own)
-    else {
+    let select_hosts = |_| vec![snapshot.host.clone()];
+    let Ok(snapshot_list) = SnapshotList::read_selected(
+        repository.client(),
+        repository.keyring(),
+        SystemClock.now(),
+        select_hosts,
+    ) else {
         return Err(failure);
     };
-    Err(match find_other_with_path(reading, &snapshot_list, snapshot, &path) {
+    Err(match find_other_with_path(browse_context, &snapshot_list, snapshot, &path) {
         None => failure,
         Some(other) => {
-            let place = format!("{}:{path}", snapshot_list.name_of(other));
-            let words = ["lifeboat", verb, &place].into_iter().chain(options.iter().copied());
+            let snapshot_path = format!("{}:{path}", snapshot_list.name_of(other));
+            let words = ["lifeboat", verb, &snapshot_path].into_iter().chain(options.iter().copied());
             let command = CommandLine::new(words).display();
             failure.hint(format!("{} has it: {command}", choose::describe(other)))
         }
     })
 }
 
-/// Builds a hint that names the newest snapshot for which `has` is true.
-pub(crate) fn suggest_other(repository: &Repository, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
+/// Builds a hint that names the newest snapshot for which `predicate` is true.
+pub(crate) fn suggest_other(
+    repository: &Repository,
+    predicate: impl Fn(&Snapshot) -> bool,
+) -> Option<String> {
     let snapshot_list = SnapshotList::read(repository.client(), repository.keyring()).ok()?;
-    let found = snapshot_list.snapshots.iter().rfind(|snapshot| has(snapshot))?;
+    let found = snapshot_list.snapshots.iter().rfind(|snapshot| predicate(snapshot))?;
     Some(format!("{} has one; refer to it as {}", choose::describe(found), snapshot_list.name_of(found)))
 }
 
 /// Finds another snapshot that contains `path`. Tries the newest of this host's other jobs, then older
 /// snapshots of the same job, then the newest of other hosts.
 fn find_other_with_path<'a>(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     snapshot_list: &'a SnapshotList,
     chosen: &Snapshot,
     path: &SnapPath,
 ) -> Option<&'a Snapshot> {
-    let (host, own) = (choose::host_of(chosen), choose::series(chosen));
-    let older = snapshot_list.snapshots.iter().rev().filter(|snapshot| choose::series(snapshot) == own);
-    let has_path =
-        |snapshot: &&Snapshot| root_of(snapshot).is_ok_and(|root| look_up(reading, &root, path).is_ok());
+    let (host, chosen_series) = (choose::host_of(chosen), choose::series(chosen));
+    let older =
+        snapshot_list.snapshots.iter().rev().filter(|snapshot| choose::series(snapshot) == chosen_series);
+    let has_path = |snapshot: &&Snapshot| {
+        root_of(snapshot).is_ok_and(|root| look_up(browse_context, &root, path).is_ok())
+    };
     let newest = snapshot_list.newest_of_each(SystemClock.now()).into_iter();
-    let (here, others): (Vec<_>, Vec<_>) = newest.partition(|snapshot| choose::host_of(snapshot) == host);
-    here.into_iter().chain(older.take(SEARCHED_MAX)).chain(others).find(has_path)
+    let (same_host, other_hosts): (Vec<_>, Vec<_>) =
+        newest.partition(|snapshot| choose::host_of(snapshot) == host);
+    same_host.into_iter().chain(older.take(SEARCHED_MAX)).chain(other_hosts).find(has_path)
 }
 
 /// The name of this machine in events.

@@ -54,34 +54,34 @@ pub fn parse_state(text: OsString) -> Result<SystemStateSource, String> {
         Ok(name) => Ok(SystemStateSource::Snapshot(name)),
         Err(_) if word.contains('/') || word.ends_with(".json") => Ok(SystemStateSource::File(word.into())),
         Err(error) => {
-            let what = "a state is `live`, `live:DIR`, a file (write ./NAME), or a snapshot";
-            Err(format!("{what}; {error}"))
+            let message = "a state is `live`, `live:DIR`, a file (write ./NAME), or a snapshot";
+            Err(format!("{message}; {error}"))
         }
     }
 }
 
 /// Reads or captures the state, and returns it with a label such as `snapshot 1f3a9c7e of web1`.
 pub fn load(
-    name: &SystemStateSource,
+    source: &SystemStateSource,
     filter: &FilterArgs,
     context: &Context,
 ) -> Result<(SystemState, String), Failure> {
-    match name {
-        SystemStateSource::Snapshot(name) => of_snapshot(name, filter, context),
-        SystemStateSource::File(path) => Ok((of_file(path)?, path.to_string_lossy().into_owned())),
+    match source {
+        SystemStateSource::Snapshot(name) => from_snapshot(name, filter, context),
+        SystemStateSource::File(path) => Ok((from_file(path)?, path.to_string_lossy().into_owned())),
         SystemStateSource::Live(root) => {
-            let captured = live(root, None, false, context)?;
-            let what =
+            let captured = capture_live(root, None, false, context)?;
+            let label =
                 if root == Path::new("/") { "live".to_owned() } else { format!("live:{}", root.display()) };
-            Ok((captured.state, what))
+            Ok((captured.state, label))
         }
     }
 }
 
 /// Captures the system below `root`.
-pub fn live(
+pub fn capture_live(
     root: &Path,
-    limit: Option<Duration>,
+    timeout: Option<Duration>,
     keeps_luks_headers: bool,
     context: &Context,
 ) -> Result<SystemCapture, Failure> {
@@ -90,7 +90,7 @@ pub fn live(
         keeps_luks_headers,
         ..CaptureOptions::new(context.clock.now())
     };
-    options.time_limit = limit.unwrap_or(options.time_limit);
+    options.timeout = timeout.unwrap_or(options.timeout);
     let progress = context.output.progress();
     let captured = capture(&options, context.interrupt()?, &*progress)?;
     progress.finish();
@@ -102,17 +102,17 @@ pub fn live(
 }
 
 /// Reads a state file; `path` may also be a directory written by `system capture`.
-fn of_file(path: &Path) -> Result<SystemState, Failure> {
-    let inside = path.join(FILE_NAME);
-    let path = if path.is_dir() { inside.as_path() } else { path };
+fn from_file(path: &Path) -> Result<SystemState, Failure> {
+    let state_file = path.join(FILE_NAME);
+    let path = if path.is_dir() { state_file.as_path() } else { path };
     let text = read_text(path, limits::SYSTEM_STATE_MAX_BYTES).map_err(|error| {
-        Failure::of(ErrorKind::Usage, &error).hint("create one with `lifeboat system capture`")
+        Failure::from_error(ErrorKind::Usage, &error).hint("create one with `lifeboat system capture`")
     })?;
     SystemState::from_json(text.as_bytes(), &escape::path(path)).map_err(Failure::from)
 }
 
 /// Reads the state that `backup --system` stored in a snapshot.
-fn of_snapshot(
+fn from_snapshot(
     name: &SnapshotName,
     filter: &FilterArgs,
     context: &Context,
@@ -120,52 +120,53 @@ fn of_snapshot(
     let repository = opening::with_role(context, None, Role::Restorer, "reading the system's state")?;
     let indexed = repository.load_for_reading(OpenPurpose::Other)?;
     let progress = context.output.progress();
-    let reading = BrowseContext {
+    let browse_context = BrowseContext {
         repository: &indexed,
         monitor: &*progress,
         interrupt: context.interrupt()?,
-        threads: parallel::workers(0),
+        threads: parallel::worker_count(0),
     };
-    let snapshot = selection::choose(context, &reading, name, filter)?;
-    let state = read(&reading, &snapshot);
+    let snapshot = selection::choose(context, &browse_context, name, filter)?;
+    let state = read(&browse_context, &snapshot);
     progress.finish();
     let id = snapshot.id.to_string();
-    let what = format!("snapshot {} of {}", id.get(..8).unwrap_or(&id), snapshot.host);
-    Ok((state?, what))
+    let label = format!("snapshot {} of {}", id.get(..8).unwrap_or(&id), snapshot.host);
+    Ok((state?, label))
 }
 
-fn read(reading: &BrowseContext<'_>, snapshot: &Snapshot) -> Result<SystemState, Failure> {
+fn read(browse_context: &BrowseContext<'_>, snapshot: &Snapshot) -> Result<SystemState, Failure> {
     let id = snapshot.id.to_string();
-    let Some(attached) = snapshot.attachments.iter().find(|one| one.kind == KIND_SYSTEM) else {
-        let what = format!("snapshot {id} has no system state");
+    let Some(attachment) = snapshot.attachments.iter().find(|one| one.kind == KIND_SYSTEM) else {
+        let message = format!("snapshot {id} has no system state");
         let has_state = |other: &Snapshot| other.attachments.iter().any(|one| one.kind == KIND_SYSTEM);
-        let hint =
-            selection::suggest_other(reading.repository.repository(), has_state).unwrap_or_else(|| {
+        let hint = selection::suggest_other(browse_context.repository.repository(), has_state)
+            .unwrap_or_else(|| {
                 "it is captured by `backup --system`, or with `system = true` in the job".to_owned()
             });
-        return Err(Failure::new(ErrorKind::Failed, what).hint(hint));
+        return Err(Failure::new(ErrorKind::Failed, message).hint(hint));
     };
-    if let Some(fault) = &attached.fault {
-        let what = format!("snapshot {id} has no complete system state: {fault}");
-        return Err(Failure::new(ErrorKind::Failed, what).hint("choose another snapshot"));
+    if let Some(fault) = &attachment.fault {
+        let message = format!("snapshot {id} has no complete system state: {fault}");
+        return Err(Failure::new(ErrorKind::Failed, message).hint("choose another snapshot"));
     }
-    let place = format!("{}/{FILE_NAME}", attached.path);
-    let path = SnapPath::parse(place.as_bytes())?;
-    let mut bytes = BoundedWriter { bytes: Vec::new(), left: limits::SYSTEM_STATE_MAX_BYTES as usize };
-    cat(reading, snapshot, &path, &mut bytes)?;
-    SystemState::from_json(&bytes.bytes, &format!("{id}:{place}")).map_err(Failure::from)
+    let state_path = format!("{}/{FILE_NAME}", attachment.path);
+    let path = SnapPath::parse(state_path.as_bytes())?;
+    let mut bytes =
+        BoundedWriter { bytes: Vec::new(), remaining_bytes: limits::SYSTEM_STATE_MAX_BYTES as usize };
+    cat(browse_context, snapshot, &path, &mut bytes)?;
+    SystemState::from_json(&bytes.bytes, &format!("{id}:{state_path}")).map_err(Failure::from)
 }
 
 /// An in-memory writer with a size limit.
 struct BoundedWriter {
     bytes: Vec<u8>,
-    left: usize,
+    remaining_bytes: usize,
 }
 
 impl Write for BoundedWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.left = self
-            .left
+        self.remaining_bytes = self
+            .remaining_bytes
             .checked_sub(bytes.len())
             .ok_or_else(|| io::Error::other("it exceeds the size limit for a system state"))?;
         self.bytes.extend_from_slice(bytes);
@@ -179,24 +180,24 @@ impl Write for BoundedWriter {
 
 /// Writes the document and the captured files into an empty directory.
 pub fn write_directory(path: &Path, captured: &mut SystemCapture) -> Result<(), Failure> {
-    let failed = |what: &str, path: &Path, error: &std::io::Error| {
+    let io_failure = |what: &str, path: &Path, error: &std::io::Error| {
         Failure::new(ErrorKind::Failed, format!("cannot {what} {}: {error}", escape::path(path)))
     };
-    let make = |path: &Path| {
-        let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-        made.map_err(|error| failed("create the directory", path, &error))
+    let create_dir = |path: &Path| {
+        let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+        created.map_err(|error| io_failure("create the directory", path, &error))
     };
-    make(path)?;
-    let mut entries = fs::read_dir(path).map_err(|error| failed("list", path, &error))?;
+    create_dir(path)?;
+    let mut entries = fs::read_dir(path).map_err(|error| io_failure("list", path, &error))?;
     if entries.next().is_some() {
         return Err(Failure::usage(format!("{} is not empty", escape::path(path)))
             .hint("specify a new directory, so that it contains only one capture"));
     }
     captured.state.files = captured.files.iter().map(|kept| kept.file.clone()).collect();
-    for kept in &captured.files {
-        let place = path.join(&kept.file.path);
-        make(place.parent().unwrap_or(path))?;
-        atomic_write(&place, &kept.bytes)?;
+    for captured_file in &captured.files {
+        let destination = path.join(&captured_file.file.path);
+        create_dir(destination.parent().unwrap_or(path))?;
+        atomic_write(&destination, &captured_file.bytes)?;
     }
     // Write the state file last, so that its presence means the directory is complete.
     Ok(atomic_write(&path.join(FILE_NAME), &captured.state.to_json()?)?)

@@ -30,10 +30,10 @@ pub fn resolve_incomplete(
     }
     let indexed = repository.clone().load_index()?;
     let (monitor, interrupt, threads) =
-        (&*context.output.progress(), context.interrupt()?, parallel::workers(0));
-    let reading = BrowseContext { repository: &indexed, monitor, interrupt, threads };
-    let remaking = remake::RemakeContext::of(&reading, context.clock);
-    let mut salvager = Salvager::new(&reading, &valid, &remaking);
+        (&*context.output.progress(), context.interrupt()?, parallel::worker_count(0));
+    let browse_context = BrowseContext { repository: &indexed, monitor, interrupt, threads };
+    let remake_context = remake::RemakeContext::of(&browse_context, context.clock);
+    let mut salvager = Salvager::new(&browse_context, &valid, &remake_context);
     let protected = protections::in_force(repository, &visibility, context.clock.now());
     let note = |text: String| {
         context.output.note(&format!("{}{text}", if is_dry_run { "would be done: " } else { "" }))
@@ -41,15 +41,17 @@ pub fn resolve_incomplete(
     for worse in valid.iter().filter(|one| visibility.is_visible(one) && one.is_incomplete_version()) {
         let Some((better, is_readable)) = salvager.better_version(worse, &visibility)? else { continue };
         let is_safe = is_dry_run || salvager.undelete(better)?;
-        let (short, other) = (worse.id.short(), better.id.short());
+        let (worse_id, better_id) = (worse.id.short(), better.id.short());
         if !visibility.is_visible(better) {
-            note(format!("snapshot {other}, whose data is fully or partly available again, is no longer forgotten"));
+            note(format!(
+                "snapshot {better_id}, whose data is fully or partly available again, is no longer forgotten"
+            ));
         }
         if is_safe && is_readable && better.tags == worse.tags && !protected.contains_key(&worse.id) {
             if !is_dry_run {
                 salvager.forget(worse)?;
             }
-            note(format!("the incomplete snapshot {short} is forgotten in favour of {other}"));
+            note(format!("the incomplete snapshot {worse_id} is forgotten in favour of {better_id}"));
         }
     }
     Ok(())

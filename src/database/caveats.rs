@@ -9,20 +9,25 @@ use engine::repo::snapshot::attachment::{Attachment, AttachmentSink};
 const KEY_PREFIX: &str = "caveat ";
 const LISTED_MAX: usize = 10;
 
-/// Records and reports the caveat `what` for the objects in `names`. Does nothing if there are none.
-pub(super) fn record(into: &mut Attachment, sink: &mut dyn AttachmentSink, what: &str, names: &[String]) {
+/// Records and reports the caveat `description` for the objects in `names`. Does nothing if there are none.
+pub(super) fn record(
+    attachment: &mut Attachment,
+    sink: &mut dyn AttachmentSink,
+    description: &str,
+    names: &[String],
+) {
     if names.is_empty() {
         return;
     }
-    let (first, rest) = names.split_at(names.len().min(LISTED_MAX));
-    let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
-    let text = format!("database {}: {what}: {}{more}", into.name, first.join(", "));
+    let (listed, unlisted) = names.split_at(names.len().min(LISTED_MAX));
+    let more = if unlisted.is_empty() { String::new() } else { format!(" and {} more", unlisted.len()) };
+    let text = format!("database {}: {description}: {}{more}", attachment.name, listed.join(", "));
     sink.warn(&text);
-    let key = format!("{KEY_PREFIX}{}", of(into).count() + 1);
-    into.details.insert(key, text);
+    let key = format!("{KEY_PREFIX}{}", list(attachment).count() + 1);
+    attachment.details.insert(key, text);
 }
 
 /// The caveats of `dump`, as sentences.
-pub fn of(dump: &Attachment) -> impl Iterator<Item = &String> {
+pub fn list(dump: &Attachment) -> impl Iterator<Item = &String> {
     dump.details.iter().filter(|(key, _)| key.starts_with(KEY_PREFIX)).map(|(_, text)| text)
 }

@@ -24,8 +24,8 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(300);
 const OUTPUT_MAX_BYTES: usize = 16 << 20;
 
 /// An error that names the failed operation.
-pub(crate) fn io_context(what: impl AsRef<str>) -> impl Fn(io::Error) -> ContributeError {
-    move |error| ContributeError(format!("{}: {error}", what.as_ref()))
+pub(crate) fn io_context(operation: impl AsRef<str>) -> impl Fn(io::Error) -> ContributeError {
+    move |error| ContributeError(format!("{}: {error}", operation.as_ref()))
 }
 
 impl ServerConnection {
@@ -38,10 +38,10 @@ impl ServerConnection {
             Some(dir) if !program.contains('/') => dir.join(program).into_os_string(),
             _ => program.into(),
         };
-        let mut invocation = Invocation::new(program, arguments).variable("LC_ALL", "C").without_secrets();
+        let mut invocation = Invocation::new(program, arguments).with_env("LC_ALL", "C").without_secrets();
         if let Some((name, account)) = &self.run_as {
             invocation.user = Some((account.uid, account.gid));
-            invocation = invocation.variable("HOME", &account.home).variable("USER", name);
+            invocation = invocation.with_env("HOME", &account.home).with_env("USER", name);
             // The account may not be able to enter the current directory.
             invocation.environment.directory = Some("/".into());
         }
@@ -72,7 +72,7 @@ impl DumpSource {
     ) -> Result<String, ContributeError> {
         let program = Path::new(&invocation.program).display().to_string();
         invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
-        invocation.time_limit = invocation.time_limit.or(Some(QUERY_TIMEOUT));
+        invocation.timeout = invocation.timeout.or(Some(QUERY_TIMEOUT));
         let input = if input.is_empty() { ChildInput::Nothing } else { ChildInput::Bytes(input.as_bytes()) };
         let finished = self
             .spec
@@ -99,21 +99,21 @@ impl DumpSource {
         &self,
         programs: &[&'p str],
     ) -> Result<(&'p str, String), ContributeError> {
-        let mut first = None;
+        let mut first_error = None;
         for program in programs {
             match self.version_of(program) {
                 Ok(version) => return Ok((program, version)),
                 Err(error) => {
-                    first.get_or_insert(error);
+                    first_error.get_or_insert(error);
                 }
             }
         }
-        Err(first.unwrap_or_else(|| ContributeError("no program was specified".into())))
+        Err(first_error.unwrap_or_else(|| ContributeError("no program was specified".into())))
     }
 
     /// Starts a program, subject to the dump's time limit.
     pub(crate) fn start(&self, mut invocation: Invocation) -> Result<ChildSession, ContributeError> {
-        invocation.time_limit = self.spec.time_limit;
+        invocation.timeout = self.spec.timeout;
         ChildSession::start(&self.spec.server.wrap_for_container(invocation), &self.interrupt)
             .map_err(spawn_error)
     }
@@ -123,9 +123,9 @@ impl DumpSource {
         &self,
         invocation: Invocation,
     ) -> Result<ChildSession, ContributeError> {
-        let mut dialogue = self.start(invocation)?;
-        dialogue.close_stdin();
-        Ok(dialogue)
+        let mut session = self.start(invocation)?;
+        session.close_stdin();
+        Ok(session)
     }
 
     /// Streams the output of `invocation` into `sink`; fails if the program does.
@@ -146,6 +146,6 @@ fn spawn_error(error: SysError) -> ContributeError {
 }
 
 /// An attachment's file, before its length is known.
-pub(crate) fn file(path: impl Into<String>, role: &str, subject: &str) -> AttachedFile {
+pub(crate) fn attached_file(path: impl Into<String>, role: &str, subject: &str) -> AttachedFile {
     AttachedFile { path: path.into(), bytes: 0, role: role.into(), subject: subject.into() }
 }

@@ -24,11 +24,11 @@ pub trait DatabaseDriver: Sync {
     fn dump(
         &self,
         source: &DumpSource,
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError>;
     /// The actions that load a dump, in order.
-    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError>;
+    fn load(&self, planner: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError>;
     fn properties(&self) -> EngineProperties;
     /// Its server, if a restore needs one.
     fn server_control(&self) -> Option<&dyn ServerControl> {
@@ -61,11 +61,11 @@ pub struct EngineProperties {
     /// The databases that every server has.
     pub default_databases: &'static [&'static str],
     /// The query for the number of tables, which is the only manifest query that is not a row count.
-    pub table_count: &'static str,
+    pub table_count_query: &'static str,
     /// The SQL dialect as plans name it, and how the client prints "true".
     pub dialect: Option<(DatabaseEngine, &'static str)>,
     /// The state of a database whose load was cut off after its first change, if repeating the load fixes it.
-    pub half_loaded: Option<&'static str>,
+    pub partial_load_state: Option<&'static str>,
     pub probe: Option<ConnectionProbe>,
 }
 
@@ -78,7 +78,7 @@ pub struct ConnectionProbe {
     pub query: &'static [&'static str],
     pub expected_output: &'static str,
     /// The user to try if the client's own is refused.
-    pub other_user: Option<&'static str>,
+    pub fallback_user: Option<&'static str>,
 }
 
 pub struct SqlQuery<'a> {
@@ -101,21 +101,21 @@ pub trait ServerControl {
     /// Whether `dir` has the server's programs.
     fn is_installed_in(&self, dir: &Path) -> bool;
     /// The directory of a server that can load dumps of the version `major`; `Some(None)` if it is in `PATH`.
-    fn find(&self, major: Option<u32>) -> Option<Option<String>>;
+    fn find_bin_dir(&self, major: Option<u32>) -> Option<Option<String>>;
     /// Prints 1 if the server has `database`.
-    fn has_database_command(&self, restore: &LoadPlanner<'_>, database: &str) -> CommandLine;
+    fn has_database_command(&self, planner: &LoadPlanner<'_>, database: &str) -> CommandLine;
     /// Succeeds if the temporary server responds.
-    fn ping(&self, socket: &str, port: &str) -> CommandLine;
+    fn ping_command(&self, socket: &str, port: &str) -> CommandLine;
     /// The command that starts this machine's server, and the address that the connection error `message` names.
-    fn how_to_start<'m>(&self, message: &'m str) -> (Option<String>, Option<&'m str>);
+    fn start_hint<'m>(&self, message: &'m str) -> (Option<String>, Option<&'m str>);
     /// The start command, if the unreachable server in `message` is the packaged one and has no data.
-    fn start_if_empty(&self, message: &str) -> Option<String>;
-    /// The last arguments of `ServerDefaults::start`: what a temporary server inherits from the server that made `dump`.
+    fn start_command_if_empty(&self, message: &str) -> Option<String>;
+    /// The last arguments of `ServerDefaults::start_script`: what a temporary server inherits from the server that made `dump`.
     fn settings(&self, _dump: &Attachment) -> Vec<String> {
         Vec::new()
     }
-    /// How a rebuild starts the server of `dump`, with its socket in the directory `place`.
-    fn launch<'a>(&self, dump: &'a Attachment, place: &str) -> ServerLaunch<'a>;
+    /// How a rebuild starts the server of `dump`, with its socket in the directory `socket_dir`.
+    fn launch<'a>(&self, dump: &'a Attachment, socket_dir: &str) -> ServerLaunch<'a>;
 }
 
 /// A server as its package sets it up, and a temporary one like it.
@@ -127,13 +127,13 @@ pub struct ServerDefaults {
     /// The directory with the data of the package's servers.
     pub data_root: &'static str,
     /// An `awk -F /` condition that matches the path of a user table.
-    pub is_table: &'static str,
+    pub table_path_condition: &'static str,
     /// The programs that a dump needs, for a message.
-    pub programs: &'static str,
+    pub required_programs: &'static str,
     /// What clients add to the directory of a temporary server's socket.
-    pub socket: &'static str,
+    pub socket_suffix: &'static str,
     /// The parts of the script that starts a temporary server.
-    pub start: &'static [&'static str],
+    pub start_script: &'static [&'static str],
 }
 
 pub struct ServerLaunch<'a> {
@@ -141,7 +141,7 @@ pub struct ServerLaunch<'a> {
     /// The script's arguments, after the common ones.
     pub arguments: Vec<&'a str>,
     /// The signal that stops the server.
-    pub signal: &'static str,
+    pub stop_signal: &'static str,
     pub socket: String,
     pub port: Option<&'static str>,
     pub user: &'a str,

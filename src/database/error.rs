@@ -15,21 +15,21 @@ use machine::action::task::FailureCause;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoadError {
     pub kind: ErrorKind,
-    pub why: String,
+    pub message: String,
     pub cause: Option<FailureCause>,
 }
 
 impl LoadError {
-    pub fn new(kind: ErrorKind, why: impl Into<String>) -> Self {
-        Self { kind, why: why.into(), cause: None }
+    pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
+        Self { kind, message: message.into(), cause: None }
     }
 
-    pub fn failed(why: impl Into<String>) -> Self {
-        Self::new(ErrorKind::Failed, why)
+    pub fn failed(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Failed, message)
     }
 
-    pub fn usage(why: impl Into<String>) -> Self {
-        Self::new(ErrorKind::Usage, why)
+    pub fn usage(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Usage, message)
     }
 
     pub fn with_cause(self, cause: impl Into<Option<FailureCause>>) -> Self {
@@ -37,10 +37,10 @@ impl LoadError {
     }
 }
 
-/// The error of trying to `act` on `path`.
-pub(crate) fn cannot(act: &'static str, path: &Path) -> impl Fn(io::Error) -> LoadError + use<> {
+/// The error of trying to `verb` on `path`.
+pub(crate) fn cannot(verb: &'static str, path: &Path) -> impl Fn(io::Error) -> LoadError + use<> {
     let path = escape::path(path).to_string();
-    move |error| LoadError::failed(format!("cannot {act} {path}: {error}"))
+    move |error| LoadError::failed(format!("cannot {verb} {path}: {error}"))
 }
 
 macro_rules! from_errors {

@@ -6,25 +6,25 @@ use std::io::{self, Read};
 pub(crate) struct GeneratorReader<F> {
     produce: F,
     buffer: Vec<u8>,
-    at: usize,
+    offset: usize,
     has_ended: bool,
 }
 
 impl<F: FnMut(&mut Vec<u8>) -> io::Result<bool>> GeneratorReader<F> {
     pub(crate) fn new(produce: F) -> Self {
-        Self { produce, buffer: Vec::new(), at: 0, has_ended: false }
+        Self { produce, buffer: Vec::new(), offset: 0, has_ended: false }
     }
 }
 
 impl<F: FnMut(&mut Vec<u8>) -> io::Result<bool>> Read for GeneratorReader<F> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        while self.at == self.buffer.len() && !self.has_ended {
+    fn read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
+        while self.offset == self.buffer.len() && !self.has_ended {
             self.buffer.clear();
-            self.at = 0;
+            self.offset = 0;
             self.has_ended = !(self.produce)(&mut self.buffer)?;
         }
-        let len = (&self.buffer[self.at..]).read(into)?;
-        self.at += len;
+        let len = (&self.buffer[self.offset..]).read(buf)?;
+        self.offset += len;
         Ok(len)
     }
 }

@@ -57,11 +57,11 @@ impl Contributor for DumpSource {
 
     fn contribute(
         &mut self,
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        let dumped = engines::driver(self.spec.engine).dump(self, into, sink);
-        self.spec.server.container.iter().for_each(|found| found.record_in(into));
-        dumped
+        let result = engines::driver(self.spec.engine).dump(self, attachment, sink);
+        self.spec.server.container.iter().for_each(|found| found.record_in(attachment));
+        result
     }
 }

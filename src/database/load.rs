@@ -38,11 +38,21 @@ pub fn actions(
         ));
     };
     let target = target.with_recorded_defaults(attachment, engine);
-    let EngineProperties { default_databases: common, table_count, capabilities: abilities, .. } =
-        engines::properties(engine);
-    let restore =
-        LoadPlanner { attachment, manifest, target: &target, engine, default_databases: common, table_count };
-    if !target.databases.is_empty() && !abilities.contains(&RestoreCapability::Only) {
+    let EngineProperties {
+        default_databases: defaults,
+        table_count_query: table_count,
+        capabilities: supported,
+        ..
+    } = engines::properties(engine);
+    let planner = LoadPlanner {
+        attachment,
+        manifest,
+        target: &target,
+        engine,
+        default_databases: defaults,
+        table_count_query: table_count,
+    };
+    if !target.databases.is_empty() && !supported.contains(&RestoreCapability::Only) {
         return invalid_request(format!(
             "a dump of {name} can only be restored as a whole: omit the database names"
         ));
@@ -52,8 +62,8 @@ pub fn actions(
             "a dump of {name} is restored as files: specify their location on this machine with --to"
         ));
     }
-    restore.validate_request()?;
-    let actions = engines::driver(engine).load(&restore);
+    planner.validate_request()?;
+    let actions = engines::driver(engine).load(&planner);
     Ok(actions?.into_iter().map(|action| target.in_container(action)).collect())
 }
 
@@ -71,39 +81,41 @@ pub fn presence_checks(attachment: &Attachment, target: &LoadTarget) -> Vec<Pres
     let engine = attachment.engine();
     let Some((engine, server)) = engine.zip(engines::server(engine)) else { return Vec::new() };
     let target = target.with_recorded_defaults(attachment, engine);
-    let EngineProperties { default_databases: common, table_count, .. } = engines::properties(engine);
-    let restore = LoadPlanner {
+    let EngineProperties { default_databases: defaults, table_count_query: table_count, .. } =
+        engines::properties(engine);
+    let planner = LoadPlanner {
         attachment,
         manifest: None,
         target: &target,
         engine,
-        default_databases: common,
-        table_count,
+        default_databases: defaults,
+        table_count_query: table_count,
     };
-    let ask = |file: &AttachedFile| {
+    let presence_check = |file: &AttachedFile| {
         let (database, command) =
-            (file.subject.clone(), server.has_database_command(&restore, &file.subject));
+            (file.subject.clone(), server.has_database_command(&planner, &file.subject));
         let title = format!("look for the database {database}");
-        let action = restore.action(LoadTask::Find(database.clone()), title, &[], vec![command.clone()]);
+        let action =
+            planner.action(LoadTask::CheckExists(database.clone()), title, &[], vec![command.clone()]);
         let action = PlanAction { check: Some(DoneCheck::Prints { command, text: "1".into() }), ..action };
         PresenceCheck {
-            is_default_database: restore.default_databases.contains(&database.as_str()),
+            is_default_database: planner.default_databases.contains(&database.as_str()),
             database,
             action: target.in_container(action),
         }
     };
-    restore.files("dump").map(ask).collect()
+    planner.files("dump").map(presence_check).collect()
 }
 
 /// True if `action` would feed `dump` to the user's own program, and nobody has allowed replacing data.
 /// Unlike the built-in engines, such a program cannot be asked whether its database is empty.
 pub fn may_replace_without_consent(action: &PlanAction, dump: &Attachment) -> bool {
     let ActionOperation::Run { commands } = &action.operation else { return false };
-    let reads = |command: &CommandLine| match &command.stdin {
+    let reads_dump = |command: &CommandLine| match &command.stdin {
         StdinSource::Entry(path) => Path::new(path).starts_with(&dump.path),
         _ => false,
     };
-    dump.engine() == Some(DatabaseEngine::Command) && !action.repeatable && commands.iter().any(reads)
+    dump.engine() == Some(DatabaseEngine::Command) && !action.repeatable && commands.iter().any(reads_dump)
 }
 
 /// True if `task` does not change existing data.
@@ -115,7 +127,7 @@ pub fn leaves_data_unchanged(task: &LoadTask) -> bool {
         | LoadTask::Tablespaces
         | LoadTask::Verify(_)
         | LoadTask::Wait
-        | LoadTask::Trial(_) => true,
+        | LoadTask::TrialCreate(_) => true,
         LoadTask::Load(name) => !is_default_database(name),
         _ => false,
     }
@@ -123,11 +135,11 @@ pub fn leaves_data_unchanged(task: &LoadTask) -> bool {
 
 /// The database whose restore is complete once `task`, one of the tasks in `actions`, is done.
 pub fn completed_database<'t>(task: &'t LoadTask, actions: &[PlanAction]) -> Option<&'t str> {
-    let is_placed =
+    let has_finalize_task =
         |name: &String| actions.iter().any(|one| one.task() == Some(&LoadTask::Finalize(name.clone())));
     match task {
         LoadTask::Finalize(name) => Some(name),
-        LoadTask::Load(name) if is_default_database(name) && !is_placed(name) => Some(name),
+        LoadTask::Load(name) if is_default_database(name) && !has_finalize_task(name) => Some(name),
         _ => None,
     }
 }
@@ -140,9 +152,11 @@ impl LoadTarget {
         }
         target.container = self.container_for(attachment);
         // Addresses and accounts inside a container mean nothing outside, and the other way round.
-        let fits = target.container.is_some() == attachment.details.contains_key("container");
-        let recorded = |name: &str| attachment.details.get(name).filter(|_| fits || name == "path").cloned();
-        let is_inside = target.container.is_some();
+        let has_same_location = target.container.is_some() == attachment.details.contains_key("container");
+        let recorded = |name: &str| {
+            attachment.details.get(name).filter(|_| has_same_location || name == "path").cloned()
+        };
+        let is_in_container = target.container.is_some();
         // Take the whole address from either the target or the attachment: one host's port means nothing on
         // another host.
         if target.host.is_none() && target.socket.is_none() && target.port.is_none() {
@@ -151,13 +165,13 @@ impl LoadTarget {
         }
         target.user = target.user.or_else(|| recorded("user"));
         // A cluster belongs to the owner of its files, whoever has made the backup.
-        let is_owner =
+        let uses_recorded_account =
             !engine.is_base_backup() || !attachment.files.iter().any(|file| file.role == DIRECTORY_ROLE);
-        target.run_as = target.run_as.or_else(|| recorded("run_as").filter(|_| is_owner));
+        target.run_as = target.run_as.or_else(|| recorded("run_as").filter(|_| uses_recorded_account));
         target.credentials_file = target.credentials_file.or_else(|| recorded("credentials_file"));
         target.bin_dir = target
             .bin_dir
-            .or_else(|| recorded("bin_dir").filter(|dir| is_inside || self.has_client(dir, engine)));
+            .or_else(|| recorded("bin_dir").filter(|dir| is_in_container || self.has_client(dir, engine)));
         if engine.is_file() {
             target.path = target.path.or_else(|| recorded("path"));
         }
@@ -167,12 +181,13 @@ impl LoadTarget {
     /// Whether `dir`, where the backup found its programs, has the programs for a load on this machine.
     fn has_client(&self, dir: &str, engine: DatabaseEngine) -> bool {
         let root = self.chroot.as_deref().unwrap_or_default();
-        let EngineProperties { clients, probe: greeting, .. } = engines::properties(engine);
+        let EngineProperties { clients, probe: login_probe, .. } = engines::properties(engine);
         // An engine that prefers the machine's own programs falls back to these if the machine has none.
-        let usual = greeting.filter(|_| engine.loads_by_client()).map(|it| it.clients).unwrap_or_default();
+        let fallback_clients =
+            login_probe.filter(|_| engine.loads_by_client()).map(|it| it.clients).unwrap_or_default();
         clients
             .iter()
-            .chain(usual.iter().filter(|program| find_program(program).is_none()))
+            .chain(fallback_clients.iter().filter(|program| find_program(program).is_none()))
             .any(|program| Path::new(&format!("{root}{dir}/{program}")).is_file())
     }
 }
@@ -181,17 +196,17 @@ impl LoadPlanner<'_> {
     /// Refuses an option that the engine would otherwise ignore.
     fn validate_request(&self) -> Result<(), LoadRequestError> {
         let (target, engine) = (self.target, self.engine.name());
-        for (is_asked, ability, what) in [
+        for (is_requested, capability, what) in [
             (
                 target.rename.is_some(),
                 RestoreCapability::Rename,
                 "under another name (--as); use --to to restore it elsewhere",
             ),
             (!target.tables.is_empty(), RestoreCapability::Tables, "table by table (--table)"),
-            (target.accept, RestoreCapability::Accept, "with errors (--accept)"),
+            (target.accept_errors, RestoreCapability::Accept, "with errors (--accept)"),
             (target.jobs.is_some(), RestoreCapability::Jobs, "over several connections (--jobs)"),
         ] {
-            if is_asked && !engines::properties(self.engine).capabilities.contains(&ability) {
+            if is_requested && !engines::properties(self.engine).capabilities.contains(&capability) {
                 return invalid_request(format!("a dump of engine {engine} cannot be loaded {what}"));
             }
         }
@@ -211,9 +226,9 @@ impl LoadPlanner<'_> {
                     "{name:?} is not a valid database name: use 1 to {NAME_MAX_BYTES} bytes of text"
                 ))
             }
-            Some(name) if is_unfinished(name) => invalid_request(format!(
-                "{name:?} is reserved for unfinished loads, which backups skip"
-            )),
+            Some(name) if is_unfinished(name) => {
+                invalid_request(format!("{name:?} is reserved for unfinished loads, which backups skip"))
+            }
             _ => Ok(()),
         }
     }

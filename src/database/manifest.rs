@@ -8,7 +8,7 @@ use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeE
 use machine::action::checksums::DatabaseChecksums;
 use serde::{Deserialize, Serialize};
 
-use crate::client::{file, io_context};
+use crate::client::{attached_file, io_context};
 use crate::manifest::layout::ClusterLayout;
 
 pub(crate) const FILE: &str = "manifest.json";
@@ -16,7 +16,7 @@ const SCHEMA: &str = "lifeboat.database/1";
 /// The manifest's role among the attachment's files.
 pub const ROLE: &str = "manifest";
 /// The detail with the directories of tablespaces, one on each line.
-pub const OUTER_DIRECTORIES: &str = "tablespace_directories";
+pub const TABLESPACE_DIRS_KEY: &str = "tablespace_directories";
 
 /// The origin of a dump, and the expected results of queries on a restored database.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -54,9 +54,9 @@ pub struct DatabaseEntry {
 }
 
 impl DatabaseEntry {
-    /// The total row count of all tables, excluding the result of the query `table_count`.
-    pub(crate) fn rows(&self, table_count: &str) -> u64 {
-        let counts = self.expect.iter().filter(|(query, _)| *query != table_count);
+    /// The total row count of all tables, excluding the result of the query `table_count_query`.
+    pub(crate) fn total_rows(&self, table_count_query: &str) -> u64 {
+        let counts = self.expect.iter().filter(|(query, _)| *query != table_count_query);
         counts.filter_map(|(_, count)| count.parse().ok()).fold(0, u64::saturating_add)
     }
 }
@@ -77,6 +77,6 @@ impl DumpManifest {
         let mut text =
             serde_json::to_vec_pretty(self).map_err(|error| ContributeError(format!("{FILE}: {error}")))?;
         text.push(b'\n');
-        sink.put(file(FILE, ROLE, ""), &mut text.as_slice()).map(drop).map_err(io_context(FILE))
+        sink.put(attached_file(FILE, ROLE, ""), &mut text.as_slice()).map(drop).map_err(io_context(FILE))
     }
 }

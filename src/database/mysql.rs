@@ -48,24 +48,24 @@ use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::sys::command::Invocation;
 
 use crate::caveats;
-use crate::client::{DumpSource, file, io_context};
+use crate::client::{DumpSource, attached_file, io_context};
 use crate::manifest::{DatabaseEntry, DumpManifest};
 use crate::mysql::exact::ConsistentRead;
 use crate::mysql::schema::MysqlSchema;
-use crate::mysql::script::unescaped;
+use crate::mysql::script::unescape;
 use crate::mysql::session::MysqlSession;
 use crate::mysql::split::{DumpMetadata, DumpSplitter};
 pub(crate) use crate::mysql::table::quoted;
 use crate::spec::{ServerConnection, file_name};
 
 /// Counts MySQL's tables in the current database, excluding the marker table created by a load.
-const MYSQL_TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables \
+const MYSQL_TABLE_COUNT_QUERY: &str = "SELECT COUNT(*) FROM information_schema.tables \
     WHERE table_schema = DATABASE() \
     AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') \
     AND table_name <> 'lifeboat_loaded'";
 
 /// Options common to all table and program dumps.
-const SETTINGS: [&str; 6] = [
+const DUMP_OPTIONS: [&str; 6] = [
     "--single-transaction",
     "--quick",
     "--hex-blob",
@@ -89,8 +89,8 @@ const ROW_NEUTRAL_OPTIONS: [&str; 10] = [
     "--triggers",
 ];
 
-fn starts_with_any(option: &str, starts: &[&str]) -> bool {
-    starts.iter().any(|start| option.starts_with(start))
+fn starts_with_any(option: &str, prefixes: &[&str]) -> bool {
+    prefixes.iter().any(|start| option.starts_with(start))
 }
 
 /// A server that is being dumped, and the programs for it.
@@ -116,22 +116,23 @@ impl DumpEnvironment<'_> {
 }
 
 impl DumpSource {
-    pub(super) fn rows(&self, client: &str, sql: &str) -> Result<Vec<Vec<String>>, ContributeError> {
-        let answer = self.output_of(client_of(&self.spec.server, client), sql)?;
-        Ok(answer.lines().map(fields).collect())
+    pub(super) fn query_rows(&self, client: &str, sql: &str) -> Result<Vec<Vec<String>>, ContributeError> {
+        let output = self.output_of(client_invocation(&self.spec.server, client), sql)?;
+        Ok(output.lines().map(fields).collect())
     }
 
     /// Builds an invocation of the dump program.
     fn dump_invocation<'w>(
         &'w self,
         environment: &DumpEnvironment<'_>,
-        more: impl IntoIterator<Item = &'w str>,
+        extra_args: impl IntoIterator<Item = &'w str>,
     ) -> Invocation {
         let options = self.spec.server.options.iter().map(String::as_str);
-        let foreign = (environment.has_vendor_mismatch() && environment.is_mariadb())
+        let compat_option = (environment.has_vendor_mismatch() && environment.is_mariadb())
             .then_some("--loose-skip-column-statistics");
-        let words: Vec<&str> = SETTINGS.into_iter().chain(foreign).chain(options).chain(more).collect();
-        with_server(&self.spec.server, environment.dump, &words)
+        let args: Vec<&str> =
+            DUMP_OPTIONS.into_iter().chain(compat_option).chain(options).chain(extra_args).collect();
+        server_invocation(&self.spec.server, environment.dump, &args)
     }
 
     /// Starts the dump of all databases' tables, as one stream.
@@ -139,63 +140,74 @@ impl DumpSource {
         &self,
         environment: &DumpEnvironment<'_>,
         schemas: &[MysqlSchema],
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<Box<dyn Read>, ContributeError> {
         let (lossy, options) = (self.lossy_columns(environment.client, schemas)?, &self.spec.server.options);
-        let obstacle = options.iter().find(|it| {
+        let blocking_option = options.iter().find(|it| {
             !starts_with_any(it, &CONNECTION_OPTIONS) && !starts_with_any(it, &ROW_NEUTRAL_OPTIONS)
         });
-        let is_exact = (lossy.is_any() || environment.has_vendor_mismatch()) && obstacle.is_none();
-        if let Some(option) = obstacle {
-            let why = format!("with the option {option}, rows are read by the dump program, which");
-            caveats::record(into, sink, &format!("{why} rounds FLOAT to six digits"), &lossy.rounded);
-            let what = format!("{why} changes characters that have no Unicode equivalent");
-            caveats::record(into, sink, &what, &lossy.converted);
+        let is_exact = (lossy.has_any() || environment.has_vendor_mismatch()) && blocking_option.is_none();
+        if let Some(option) = blocking_option {
+            let reason = format!("with the option {option}, rows are read by the dump program, which");
+            caveats::record(
+                attachment,
+                sink,
+                &format!("{reason} rounds FLOAT to six digits"),
+                &lossy.rounded,
+            );
+            let description = format!("{reason} changes characters that have no Unicode equivalent");
+            caveats::record(attachment, sink, &description, &lossy.converted);
             if environment.has_vendor_mismatch() && !environment.is_mariadb() {
-                let what = format!(
-                    "{why} is MariaDB's, so MySQL will reject rows with these generated columns"
+                let description =
+                    format!("{reason} is MariaDB's, so MySQL will reject rows with these generated columns");
+                caveats::record(
+                    attachment,
+                    sink,
+                    &description,
+                    &self.generated_columns(environment.client, schemas)?,
                 );
-                caveats::record(into, sink, &what, &self.generated_columns(environment.client, schemas)?);
             }
         }
-        let mut words = vec!["--skip-triggers", "--skip-routines", "--skip-events", "--no-create-db"];
-        let has_log = environment.has_binlog && !environment.has_vendor_mismatch();
+        let mut args = vec!["--skip-triggers", "--skip-routines", "--skip-events", "--no-create-db"];
+        let dumps_binlog_position = environment.has_binlog && !environment.has_vendor_mismatch();
         match (is_exact, environment.has_mariadb_tools) {
-            (true, true) => words.push("--no-data"),
-            (true, false) => words.extend(["--no-data", "--set-gtid-purged=OFF"]),
+            (true, true) => args.push("--no-data"),
+            (true, false) => args.extend(["--no-data", "--set-gtid-purged=OFF"]),
             (false, true) => {
-                words.extend(has_log.then_some("--master-data=2"));
+                args.extend(dumps_binlog_position.then_some("--master-data=2"));
                 // Include the history of system-versioned tables. Older versions only warn about this option.
-                words.extend((!lossy.has_transaction_history).then_some("--loose-dump-history"));
+                args.extend((!lossy.has_transaction_history).then_some("--loose-dump-history"));
             }
             (false, false) => {
-                words.extend(has_log.then_some("--source-data=2"));
+                args.extend(dumps_binlog_position.then_some("--source-data=2"));
                 // Otherwise the dump would overwrite the record of executed transactions on the target server.
-                let has_gtids =
-                    has_log && self.rows(environment.client, "SELECT @@gtid_mode")?.concat() == ["ON"];
-                words.push(if has_gtids { "--set-gtid-purged=COMMENTED" } else { "--set-gtid-purged=OFF" });
+                let has_gtids = dumps_binlog_position
+                    && self.query_rows(environment.client, "SELECT @@gtid_mode")?.concat() == ["ON"];
+                args.push(if has_gtids { "--set-gtid-purged=COMMENTED" } else { "--set-gtid-purged=OFF" });
             }
         }
         let ignored: Vec<String> = schemas
             .iter()
-            .flat_map(|it| it.left_out().map(move |name| ignore_table_option(it, name)))
+            .flat_map(|it| it.excluded().map(move |name| ignore_table_option(it, name)))
             .collect();
-        words.extend(ignored.iter().map(String::as_str).chain(["--databases"]));
-        words.extend(schemas.iter().map(|schema| schema.name.as_str()));
-        let dumping = self.dump_invocation(environment, words);
+        args.extend(ignored.iter().map(String::as_str).chain(["--databases"]));
+        args.extend(schemas.iter().map(|schema| schema.name.as_str()));
+        let invocation = self.dump_invocation(environment, args);
         if !is_exact {
-            return Ok(Box::new(self.start_without_stdin(dumping)?));
+            return Ok(Box::new(self.start_without_stdin(invocation)?));
         }
-        let mut client = client_of(&self.spec.server, environment.client);
-        let connecting =
+        let mut client = client_invocation(&self.spec.server, environment.client);
+        let connection_options =
             options.iter().map(String::as_str).filter(|it| starts_with_any(it, &CONNECTION_OPTIONS));
-        client.arguments.extend(connecting.chain(session::OPTIONS).map(Into::into));
-        let begun = MysqlSession::open(self.start(client)?)
+        client.arguments.extend(connection_options.chain(session::OPTIONS).map(Into::into));
+        let transaction = MysqlSession::open(self.start(client)?)
             .and_then(|it| ConsistentRead::begin(it, environment.version, environment.has_binlog));
         // The definitions come second, so that their counters are not behind the rows.
-        let (snapshot, mut definitions) = (begun.map_err(io_context("the dump"))?, Vec::new());
-        self.start_without_stdin(dumping)?.read_to_end(&mut definitions).map_err(io_context("the dump"))?;
+        let (snapshot, mut definitions) = (transaction.map_err(io_context("the dump"))?, Vec::new());
+        self.start_without_stdin(invocation)?
+            .read_to_end(&mut definitions)
+            .map_err(io_context("the dump"))?;
         Ok(Box::new(snapshot.insert_rows(definitions)))
     }
 
@@ -204,40 +216,44 @@ impl DumpSource {
         &self,
         environment: &DumpEnvironment<'_>,
         schemas: &[MysqlSchema],
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<BTreeMap<String, DumpMetadata>, ContributeError> {
-        let output = self.stream_tables(environment, schemas, into, sink)?;
-        let failed = io_context("the dump");
-        let mut split = DumpSplitter::new(output).map_err(&failed)?;
-        let preamble = std::mem::take(&mut split.preamble);
-        let mut all: BTreeMap<String, DumpMetadata> = BTreeMap::new();
-        while let Some(name) = split.next_database().map_err(&failed)? {
+        let output = self.stream_tables(environment, schemas, attachment, sink)?;
+        let dump_error = io_context("the dump");
+        let mut splitter = DumpSplitter::new(output).map_err(&dump_error)?;
+        let preamble = std::mem::take(&mut splitter.preamble);
+        let mut metadata_by_database: BTreeMap<String, DumpMetadata> = BTreeMap::new();
+        while let Some(name) = splitter.next_database().map_err(&dump_error)? {
             let Some(schema) = schemas.iter().find(|schema| schema.name == name) else {
                 return Err(ContributeError(format!(
                     "the dump contains a database {name:?} that was not requested"
                 )));
             };
             let head = [&preamble[..], schema.character_set.as_bytes()].concat();
-            let about = file(format!("{}.sql", file_name(&name)), "dump", &name);
-            sink.put(about, &mut head.chain(&mut split)).map_err(io_context(&name))?;
-            all.insert(name, std::mem::take(&mut split.contents));
+            let attached = attached_file(format!("{}.sql", file_name(&name)), "dump", &name);
+            sink.put(attached, &mut head.chain(&mut splitter)).map_err(io_context(&name))?;
+            metadata_by_database.insert(name, std::mem::take(&mut splitter.metadata));
         }
-        let named = |pick: fn(&DumpMetadata) -> &BTreeSet<String>| -> Vec<String> {
-            all.iter()
+        let qualified_names = |pick: fn(&DumpMetadata) -> &BTreeSet<String>| -> Vec<String> {
+            metadata_by_database
+                .iter()
                 .flat_map(|(name, its)| pick(its).iter().map(move |one| format!("{name}.{one}")))
                 .collect()
         };
-        let what = "these tables store their rows elsewhere, so only their definitions are dumped";
-        caveats::record(into, sink, what, &named(|its| &its.indirect));
-        let what = "the history of these tables cannot be loaded, so only their current rows are dumped";
-        caveats::record(into, sink, what, &named(|its| &its.lacks_history));
-        hazards::report_name_collisions(schemas, &all, sink);
-        hazards::record_ignored(schemas, &all, into);
-        into.position = position(&preamble, &split.tail);
-        match schemas.iter().find(|schema| !all.contains_key(&schema.name)) {
-            Some(schema) => Err(ContributeError(format!("the dump is missing the database {:?}", schema.name))),
-            None => Ok(all),
+        let description = "these tables store their rows elsewhere, so only their definitions are dumped";
+        caveats::record(attachment, sink, description, &qualified_names(|its| &its.indirect));
+        let description =
+            "the history of these tables cannot be loaded, so only their current rows are dumped";
+        caveats::record(attachment, sink, description, &qualified_names(|its| &its.missing_history));
+        hazards::report_name_collisions(schemas, &metadata_by_database, sink);
+        hazards::record_ignored(schemas, &metadata_by_database, attachment);
+        attachment.position = parse_position(&preamble, &splitter.tail);
+        match schemas.iter().find(|schema| !metadata_by_database.contains_key(&schema.name)) {
+            Some(schema) => {
+                Err(ContributeError(format!("the dump is missing the database {:?}", schema.name)))
+            }
+            None => Ok(metadata_by_database),
         }
     }
 
@@ -247,82 +263,88 @@ impl DumpSource {
         environment: &DumpEnvironment<'_>,
         schema: &MysqlSchema,
         defaults: &str,
-        record: &Attachment,
+        attachment: &Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         // mysqldump inspects every view, whatever it is dumping, and fails at the first broken view.
-        let broken = schema.broken().map(|name| ignore_table_option(schema, name));
+        let ignore_options = schema.broken_objects().map(|name| ignore_table_option(schema, name));
         // The dump would otherwise claim transactions that the target server has not seen.
-        let broken =
-            broken.chain((!environment.has_mariadb_tools).then(|| "--set-gtid-purged=OFF".to_owned()));
-        let general: Vec<String> = broken.chain(["--no-tablespaces".into()]).collect();
-        let general = || general.iter().map(String::as_str);
-        let bare = ["--no-data", "--no-create-info", "--no-create-db", "--add-drop-trigger"].into_iter();
+        let extra_options = ignore_options
+            .chain((!environment.has_mariadb_tools).then(|| "--set-gtid-purged=OFF".to_owned()));
+        let common_options: Vec<String> = extra_options.chain(["--no-tablespaces".into()]).collect();
+        let common_options = || common_options.iter().map(String::as_str);
+        let program_options =
+            ["--no-data", "--no-create-info", "--no-create-db", "--add-drop-trigger"].into_iter();
         let option = |kind| {
             format!(
                 "--{}{kind}",
-                if privileges::was_hidden(record, &schema.name, kind) { "skip-" } else { "" }
+                if privileges::was_hidden(attachment, &schema.name, kind) { "skip-" } else { "" }
             )
         };
         let kinds = ["routines", "triggers", "events"].map(option);
-        let bare = bare.chain(kinds.iter().map(String::as_str)).chain(general());
+        let program_options = program_options.chain(kinds.iter().map(String::as_str)).chain(common_options());
         // Read to its end first: it could wait behind a statement that waits for the dump of the views.
         let (what, mut programs) =
             (format!("views, routines, triggers and events of {}", schema.name), Vec::new());
-        let mut output =
-            self.start_without_stdin(self.dump_invocation(environment, bare.chain([schema.name.as_str()])))?;
+        let mut output = self.start_without_stdin(
+            self.dump_invocation(environment, program_options.chain([schema.name.as_str()])),
+        )?;
         output.read_to_end(&mut programs).map_err(io_context(&what))?;
-        let about = file(format!("{}.programs.sql", file_name(&schema.name)), "programs", &schema.name);
+        let attached =
+            attached_file(format!("{}.programs.sql", file_name(&schema.name)), "programs", &schema.name);
         let head = [schema.character_set.as_str(), schema.properties.as_str(), defaults].concat();
         let mut text = head.as_bytes().chain(programs.as_slice());
         // Views come last, because they may call functions.
-        let put = if schema.views.is_empty() {
-            sink.put(about, &mut text)
+        let result = if schema.views.is_empty() {
+            sink.put(attached, &mut text)
         } else {
-            let words = ["--no-data", "--skip-triggers"].into_iter().chain(general()).chain([&*schema.name]);
-            let words = words.chain(schema.views.iter().map(String::as_str));
-            let views = self.start_without_stdin(self.dump_invocation(environment, words))?;
-            sink.put(about, &mut text.chain(views))
+            let args =
+                ["--no-data", "--skip-triggers"].into_iter().chain(common_options()).chain([&*schema.name]);
+            let args = args.chain(schema.views.iter().map(String::as_str));
+            let views = self.start_without_stdin(self.dump_invocation(environment, args))?;
+            sink.put(attached, &mut text.chain(views))
         };
-        put.map(drop).map_err(io_context(what))
+        result.map(drop).map_err(io_context(what))
     }
 
     pub(super) fn dump_mysql(
         &self,
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let (dumpers, clients) = tool_names(self.spec.engine);
-        let (dump, tool) = self.first_available(dumpers)?;
+        let (dump, tool_version) = self.first_available(dumpers)?;
         let (client, _) = self.first_available(clients)?;
-        let has_mariadb_tools = tool.contains("MariaDB");
-        into.tool = Some(tool);
-        let facts = self.rows(client, "SELECT VERSION(), @@log_bin, @@datadir")?;
-        let [version, log, directory] = facts.first().map(Vec::as_slice).unwrap_or_default() else {
+        let has_mariadb_tools = tool_version.contains("MariaDB");
+        attachment.tool = Some(tool_version);
+        let facts = self.query_rows(client, "SELECT VERSION(), @@log_bin, @@datadir")?;
+        let [version, log_bin, directory] = facts.first().map(Vec::as_slice).unwrap_or_default() else {
             return Err(ContributeError(format!("unexpected output from {client}: {facts:?}")));
         };
-        into.version = Some(version.clone());
-        into.details.insert("data_directory".into(), directory.trim_end_matches('/').to_owned());
+        attachment.version = Some(version.clone());
+        attachment.details.insert("data_directory".into(), directory.trim_end_matches('/').to_owned());
         let mut environment = DumpEnvironment { dump, client, version, has_binlog: false, has_mariadb_tools };
         let mut schemas = self.schemas(client, sink)?;
-        self.check_privileges(client, version, &schemas, into, sink)?;
+        self.check_privileges(client, version, &schemas, attachment, sink)?;
         self.warn_nontransactional_tables(client, &schemas, sink)?;
         let has_users = self.spec.globals && self.may_read_users(client);
         if self.spec.globals && !has_users {
-            let lacking = ["users and grants (`globals = false` silences this warning)".to_owned()];
+            let omitted = ["users and grants (`globals = false` silences this warning)".to_owned()];
             caveats::record(
-                into,
+                attachment,
                 sink,
                 "the job's account may not read the database mysql, so the dump lacks",
-                &lacking,
+                &omitted,
             );
         }
         if has_users {
-            let id = self.rows(client, needed_users::server_id_query(environment.is_mariadb()));
-            into.details
-                .extend(id.ok().map(|rows| (needed_users::SERVER_ID.to_owned(), rows.concat().concat())));
+            let id = self.query_rows(client, needed_users::server_id_query(environment.is_mariadb()));
+            attachment
+                .details
+                .extend(id.ok().map(|rows| (needed_users::SERVER_ID_KEY.to_owned(), rows.concat().concat())));
             self.dump_users(&environment, sink).map_err(|error| {
-                let hint = "dumping users needs an account that can read them; set `globals = false` to skip them";
+                let hint =
+                    "dumping users needs an account that can read them; set `globals = false` to skip them";
                 ContributeError(format!("{error} ({hint})"))
             })?;
         }
@@ -331,15 +353,15 @@ impl DumpSource {
             return Ok(());
         }
         self.classify_tables(client, &mut schemas, sink)?;
-        self.record_dependent_views(client, &schemas, into, sink)?;
-        self.record_read_only(client, &schemas, into, sink)?;
+        self.record_dependent_views(client, &schemas, attachment, sink)?;
+        self.record_read_only(client, &schemas, attachment, sink)?;
         environment.has_binlog =
-            log == "1" && (environment.is_mariadb() || self.may_read_binlog_position(client)?);
-        let contents = self.dump_tables(&environment, &schemas, into, sink)?;
-        let mut manifest = DumpManifest::of(into);
+            log_bin == "1" && (environment.is_mariadb() || self.may_read_binlog_position(client)?);
+        let contents = self.dump_tables(&environment, &schemas, attachment, sink)?;
+        let mut manifest = DumpManifest::of(attachment);
         for schema in &schemas {
             let contents = &contents[&schema.name];
-            self.dump_stored_programs(&environment, schema, &contents.defaults, into, sink)?;
+            self.dump_stored_programs(&environment, schema, &contents.defaults, attachment, sink)?;
             let (name, file) = (quoted(&schema.name), file_name(&schema.name));
             manifest.restore.push(format!("{client} -e 'CREATE DATABASE {name}'"));
             manifest.restore.push(format!("{client} {:?} < {file:?}.sql", schema.name));
@@ -348,10 +370,13 @@ impl DumpSource {
                 (format!("SELECT COUNT(*) FROM {}{history}", quoted(table)), rows.to_string())
             };
             // Also compare the table count, so that a database without tables is still verified.
-            let tables = (MYSQL_TABLES.to_owned(), contents.rows.len().to_string());
-            let own = contents.rows.iter().filter(|(table, _)| !contents.indirect.contains(*table));
-            let expect =
-                if self.spec.verify { own.map(count).chain([tables]).collect() } else { BTreeMap::new() };
+            let tables = (MYSQL_TABLE_COUNT_QUERY.to_owned(), contents.rows.len().to_string());
+            let direct_tables = contents.rows.iter().filter(|(table, _)| !contents.indirect.contains(*table));
+            let expect = if self.spec.verify {
+                direct_tables.map(count).chain([tables]).collect()
+            } else {
+                BTreeMap::new()
+            };
             let file = format!("{file}.sql");
             manifest.databases.push(DatabaseEntry {
                 name: schema.name.clone(),
@@ -377,7 +402,7 @@ fn ignore_table_option(schema: &MysqlSchema, table: &str) -> String {
 
 /// The values in a line that the client prints.
 fn fields(line: &str) -> Vec<String> {
-    line.split('\t').map(|value| String::from_utf8_lossy(&unescaped(value.as_bytes())).into_owned()).collect()
+    line.split('\t').map(|value| String::from_utf8_lossy(&unescape(value.as_bytes())).into_owned()).collect()
 }
 
 /// Quotes `text` as an SQL literal.
@@ -394,42 +419,43 @@ fn tool_names(engine: DatabaseEngine) -> (&'static [&'static str], &'static [&'s
 }
 
 /// Builds an invocation of `program`, with the connection options before `arguments`.
-fn with_server(server: &ServerConnection, program: &str, arguments: &[&str]) -> Invocation {
-    let mut words: Vec<String> = Vec::new();
+fn server_invocation(server: &ServerConnection, program: &str, arguments: &[&str]) -> Invocation {
+    let mut args: Vec<String> = Vec::new();
     // `--defaults-extra-file` must be the first option.
-    words.extend(
+    args.extend(
         server.credentials_file.as_ref().map(|file| format!("--defaults-extra-file={}", file.display())),
     );
-    words.extend(server.socket.as_ref().map(|socket| format!("--socket={}", socket.display())));
-    words.extend(server.host.as_ref().map(|host| format!("--host={host}")));
-    words.extend(server.port.map(|port| format!("--port={port}")));
-    words.extend(server.user.as_ref().map(|user| format!("--user={user}")));
-    words.extend(arguments.iter().map(|word| (*word).to_owned()));
-    let invocation = server.invocation(program, words);
+    args.extend(server.socket.as_ref().map(|socket| format!("--socket={}", socket.display())));
+    args.extend(server.host.as_ref().map(|host| format!("--host={host}")));
+    args.extend(server.port.map(|port| format!("--port={port}")));
+    args.extend(server.user.as_ref().map(|user| format!("--user={user}")));
+    args.extend(arguments.iter().map(|word| (*word).to_owned()));
+    let invocation = server.invocation(program, args);
     match &server.password {
-        Some(password) => invocation.variable("MYSQL_PWD", password.expose()),
+        Some(password) => invocation.with_env("MYSQL_PWD", password.expose()),
         None => invocation,
     }
 }
 
 /// Builds an invocation of the client that prints plain, tab-separated rows.
-fn client_of(server: &ServerConnection, client: &str) -> Invocation {
-    with_server(server, client, &["--batch", "--skip-column-names", "--default-character-set=utf8mb4"])
+fn client_invocation(server: &ServerConnection, client: &str) -> Invocation {
+    server_invocation(server, client, &["--batch", "--skip-column-names", "--default-character-set=utf8mb4"])
 }
 
 /// The GTID and binary log position recorded in a dump, where present.
-fn position(head: &[u8], tail: &[u8]) -> Option<String> {
+fn parse_position(head: &[u8], tail: &[u8]) -> Option<String> {
     let (head, tail) = (String::from_utf8_lossy(head), String::from_utf8_lossy(tail));
-    let between = |text: &str, mark: &str| {
+    let value_after = |text: &str, mark: &str| {
         let rest = text.split_once(mark)?.1.trim_start_matches(['=', ' ', '\'']);
         let end = rest.find(['\'', ';', ',']).unwrap_or(rest.len());
         Some(rest[..end].replace('\n', "")).filter(|text| !text.is_empty())
     };
-    let either =
-        |marks: &[&str]| marks.iter().find_map(|mark| between(&head, mark).or_else(|| between(&tail, mark)));
-    let gtid = either(&["gtid_slave_pos", "GTID_PURGED=/*!80000 '+'*/", "GTID_PURGED"]);
-    let log =
-        either(&["MASTER_LOG_FILE", "SOURCE_LOG_FILE"]).zip(either(&["MASTER_LOG_POS", "SOURCE_LOG_POS"]));
+    let first_value = |marks: &[&str]| {
+        marks.iter().find_map(|mark| value_after(&head, mark).or_else(|| value_after(&tail, mark)))
+    };
+    let gtid = first_value(&["gtid_slave_pos", "GTID_PURGED=/*!80000 '+'*/", "GTID_PURGED"]);
+    let log = first_value(&["MASTER_LOG_FILE", "SOURCE_LOG_FILE"])
+        .zip(first_value(&["MASTER_LOG_POS", "SOURCE_LOG_POS"]));
     match (gtid, log) {
         (None, None) => None,
         (gtid, log) => {
@@ -448,11 +474,11 @@ mod tests {
     fn a_dump_tells_its_position_as_mariadb_and_as_mysql_write_it() {
         let head = b"-- x\n-- CHANGE MASTER TO MASTER_LOG_FILE='bin.000001', MASTER_LOG_POS=1645;\n";
         let tail = b"--\n-- SET GLOBAL gtid_slave_pos='0-1-8';\n-- Dump completed";
-        assert_eq!(position(head, tail).as_deref(), Some("GTID 0-1-8, bin.000001:1645"));
+        assert_eq!(parse_position(head, tail).as_deref(), Some("GTID 0-1-8, bin.000001:1645"));
         let mysql = b"/* SET @@GLOBAL.GTID_PURGED=/*!80000 '+'*/ '3E11FA47-71CA:1-5,\nA:1';*/\n\
             -- CHANGE REPLICATION SOURCE TO SOURCE_LOG_FILE='binlog.000002', SOURCE_LOG_POS=157;\n";
-        assert_eq!(position(mysql, b"").as_deref(), Some("GTID 3E11FA47-71CA:1-5, binlog.000002:157"));
-        assert_eq!(position(b"-- MariaDB dump", b""), None);
+        assert_eq!(parse_position(mysql, b"").as_deref(), Some("GTID 3E11FA47-71CA:1-5, binlog.000002:157"));
+        assert_eq!(parse_position(b"-- MariaDB dump", b""), None);
     }
 
     #[test]
@@ -468,7 +494,7 @@ mod tests {
             user: Some("backup".into()),
             ..ServerConnection::default()
         };
-        let shown = client_of(&server, "mariadb").display();
+        let shown = client_invocation(&server, "mariadb").display();
         assert!(shown.starts_with("mariadb --defaults-extra-file=/etc/my.cnf --user=backup"), "{shown}");
         assert!(!shown.contains("hunter2"));
     }

@@ -34,8 +34,8 @@ use engine::sys::command::Invocation;
 use serde::Deserialize;
 
 use crate::caveats;
-use crate::client::{DumpSource, file, io_context};
-use crate::manifest::{DatabaseEntry, DumpManifest, OUTER_DIRECTORIES};
+use crate::client::{DumpSource, attached_file, io_context};
+use crate::manifest::{DatabaseEntry, DumpManifest, TABLESPACE_DIRS_KEY};
 use crate::postgres::daemon::{CLUSTER_FACTS, LOAD_SETTINGS};
 use crate::postgres::records::PgCaveats;
 use crate::postgres::roles::PgGlobals;
@@ -100,9 +100,9 @@ struct ExportedSnapshot {
 
 impl DumpSource {
     fn session(&self, database: &str) -> Result<PsqlSession, ContributeError> {
-        let dialogue =
-            self.start(psql(&self.spec.server, database).variable("PGCLIENTENCODING", RAW_ENCODING))?;
-        Ok(PsqlSession::new(dialogue, database))
+        let child =
+            self.start(psql(&self.spec.server, database).with_env("PGCLIENTENCODING", RAW_ENCODING))?;
+        Ok(PsqlSession::new(child, database))
     }
 
     /// A session that may sit idle for as long as a backup takes.
@@ -113,10 +113,10 @@ impl DumpSource {
     }
 
     fn server_info(&self) -> Result<PgServerInfo, ContributeError> {
-        let first = self.spec.databases.first().map_or("postgres", String::as_str);
-        let mut session = self.session(first)?;
-        self.ensure_no_pooler(&mut session, first).map_err(|error| self.with_hint(error))?;
-        let asked = session.query(
+        let initial_database = self.spec.databases.first().map_or("postgres", String::as_str);
+        let mut session = self.session(initial_database)?;
+        self.ensure_no_pooler(&mut session, initial_database).map_err(|error| self.with_hint(error))?;
+        let result = session.query(
             "SELECT json_build_object('version', current_setting('server_version'), \
              'system', (SELECT system_identifier::text FROM pg_control_system()), \
              'encoding', getdatabaseencoding(), 'directory', \
@@ -134,40 +134,41 @@ impl DumpSource {
              'databases', (SELECT json_agg(json_build_object('name', datname, 'is_template', datistemplate, \
              'is_open', datallowconn AND datconnlimit <> -2) ORDER BY datname) FROM pg_database))::text",
         );
-        let answer = asked.map_err(|error| self.with_hint(error))?;
+        let output = result.map_err(|error| self.with_hint(error))?;
         session.close()?;
-        let cluster: PgServerInfo = serde_json::from_str(&answer)
+        let cluster: PgServerInfo = serde_json::from_str(&output)
             .map_err(|error| ContributeError(format!("unexpected output from psql: {error}")))?;
-        let there: Vec<&str> = cluster.databases.iter().map(|one| one.name.as_str()).collect();
-        match self.spec.databases.iter().find(|name| !there.contains(&name.as_str())) {
-            Some(name) => {
-                Err(ContributeError(format!("there is no database {name:?}; the server has {}", there.join(", "))))
-            }
+        let available: Vec<&str> = cluster.databases.iter().map(|one| one.name.as_str()).collect();
+        match self.spec.databases.iter().find(|name| !available.contains(&name.as_str())) {
+            Some(name) => Err(ContributeError(format!(
+                "there is no database {name:?}; the server has {}",
+                available.join(", ")
+            ))),
             None => Ok(cluster),
         }
     }
 
     /// The databases to dump, in groups that are snapshotted together. Reports any that refuse connections.
-    fn groups(
+    fn database_groups(
         &self,
-        all: Vec<PgDatabase>,
+        databases: Vec<PgDatabase>,
         sink: &mut dyn AttachmentSink,
     ) -> Result<Vec<Vec<String>>, ContributeError> {
         let is_named = |name: &str| self.spec.databases.iter().any(|one| one == name);
-        let selected = all.into_iter().filter(|one| self.spec.is_selected(&one.name));
+        let selected = databases.into_iter().filter(|one| self.spec.is_selected(&one.name));
         let selected =
             selected.filter(|one| !SYSTEM_DATABASES.contains(&one.name.as_str()) || is_named(&one.name));
-        let (garbled, selected): (Vec<PgDatabase>, Vec<PgDatabase>) =
+        let (non_utf8, selected): (Vec<PgDatabase>, Vec<PgDatabase>) =
             selected.partition(|one| one.name.contains(char::REPLACEMENT_CHARACTER));
-        for PgDatabase { name, .. } in garbled {
+        for PgDatabase { name, .. } in non_utf8 {
             sink.report_omission(&format!(
                 "not dumped, because its name is not UTF-8: {name} (ALTER DATABASE … RENAME)"
             ));
         }
-        let (open, closed): (Vec<PgDatabase>, Vec<PgDatabase>) =
+        let (connectable, unconnectable): (Vec<PgDatabase>, Vec<PgDatabase>) =
             selected.into_iter().partition(|one| one.is_open);
-        if !closed.is_empty() {
-            let names: Vec<&str> = closed.iter().map(|one| one.name.as_str()).collect();
+        if !unconnectable.is_empty() {
+            let names: Vec<&str> = unconnectable.iter().map(|one| one.name.as_str()).collect();
             sink.report_omission(&format!(
                 "not dumped, because the server allows no connections to them: {} (ALTER DATABASE … \
                  ALLOW_CONNECTIONS true, or list them in `exclude`)",
@@ -175,7 +176,7 @@ impl DumpSource {
             ));
         }
         let (templates, others): (Vec<PgDatabase>, Vec<PgDatabase>) =
-            open.into_iter().partition(|one| one.is_template);
+            connectable.into_iter().partition(|one| one.is_template);
         if others.len() > DATABASES_MAX {
             sink.warn(&format!(
                 "database {}: {} databases are dumped from snapshots taken at different times, {DATABASES_MAX} \
@@ -197,7 +198,7 @@ impl DumpSource {
     /// True if a dump of `database` would create anything.
     fn has_contents(&self, database: &str) -> Result<bool, ContributeError> {
         let mut arguments: Vec<String> = ["--schema-only", "--no-password"].map(String::from).into();
-        arguments.extend(connection(&self.spec.server));
+        arguments.extend(connection_args(&self.spec.server));
         arguments.push(format!("--dbname={}", conninfo(database)));
         Ok(self.output_of(self.invocation("pg_dump", arguments), "")?.contains("\n-- Name: "))
     }
@@ -230,7 +231,7 @@ impl DumpSource {
             ["--format=custom", "--compress=0", "--no-password"].map(String::from).into();
         arguments.push(format!("--snapshot={}", exported.snapshot));
         arguments.push(format!("--encoding={}", exported.encoding));
-        arguments.extend(connection(&self.spec.server));
+        arguments.extend(connection_args(&self.spec.server));
         arguments.extend(self.spec.server.options.iter().cloned());
         arguments.push(format!("--dbname={}", conninfo(&exported.database)));
         self.invocation("pg_dump", arguments)
@@ -243,45 +244,48 @@ impl DumpSource {
         exported: &mut ExportedSnapshot,
         sink: &mut dyn AttachmentSink,
     ) -> Result<DatabaseEntry, ContributeError> {
-        let (name, whose) = (exported.database.clone(), &self.spec.name);
+        let (name, dump_name) = (exported.database.clone(), &self.spec.name);
         let file_name = format!("{}.dump", file_name(&name));
         let mut database = DatabaseEntry { name: name.clone(), file: file_name, ..DatabaseEntry::default() };
-        let (is_whole, mut attempts) = (records::dumps_all_rows(&self.spec.server.options), 1);
-        let (output, first, is_locked, emptied) = loop {
+        let (has_all_rows, mut attempts) = (records::dumps_all_rows(&self.spec.server.options), 1);
+        let (output, first_byte, is_locked, rewritten) = loop {
             // It writes nothing until it has all its locks.
-            let (mut output, mut first) = (self.start_without_stdin(self.pg_dump(exported))?, [0]);
-            let begun = output.read_exact(&mut first);
-            let is_locked =
-                begun.is_ok() && self.spec.verify && is_whole && records::lock(&mut exported.session)?;
-            let emptied = records::rewritten_tables(&mut exported.session)?;
-            if emptied.is_empty() || attempts == ATTEMPTS_MAX {
-                begun.map_err(io_context(&name))?;
-                break (output, first, is_locked, emptied);
+            let (mut output, mut first_byte) = (self.start_without_stdin(self.pg_dump(exported))?, [0]);
+            let first_read = output.read_exact(&mut first_byte);
+            let is_locked = first_read.is_ok()
+                && self.spec.verify
+                && has_all_rows
+                && records::lock_tables(&mut exported.session)?;
+            let rewritten = records::rewritten_tables(&mut exported.session)?;
+            if rewritten.is_empty() || attempts == ATTEMPTS_MAX {
+                first_read.map_err(io_context(&name))?;
+                break (output, first_byte, is_locked, rewritten);
             }
             drop(output);
             exported.session.query("ROLLBACK")?;
             (*exported, attempts) = (self.export_snapshot(&name)?, attempts + 1);
         };
-        if !emptied.is_empty() {
+        if !rewritten.is_empty() {
             let text = format!(
-                "database {whose}: each time the dump of {name} began, tables were truncated, rewritten or renamed; these \
+                "database {dump_name}: each time the dump of {name} began, tables were truncated, rewritten or renamed; these \
                  tables may be empty in the dump: {}",
-                emptied.join(", ")
+                rewritten.join(", ")
             );
             // The options may leave them out anyway.
-            if is_whole { sink.report_omission(&text) } else { sink.warn(&text) }
-        } else if self.spec.verify && is_whole && !is_locked {
-            sink.warn(&format!("database {whose}: a statement was waiting for a lock on a table in {name}, so no checksums are recorded"));
+            if has_all_rows { sink.report_omission(&text) } else { sink.warn(&text) }
+        } else if self.spec.verify && has_all_rows && !is_locked {
+            sink.warn(&format!("database {dump_name}: a statement was waiting for a lock on a table in {name}, so no checksums are recorded"));
         }
-        let stored = file(&database.file, "dump", &name);
-        let dump =
-            || sink.put(stored, &mut first.as_slice().chain(output)).map(drop).map_err(io_context(&name));
+        let attached = attached_file(&database.file, "dump", &name);
+        let dump = || {
+            sink.put(attached, &mut first_byte.as_slice().chain(output)).map(drop).map_err(io_context(&name))
+        };
         if !is_locked {
             dump()?;
         } else if let Err(error) = records::dump_with_checksums(&mut exported.session, &mut database, dump)? {
             self.warn_not_recorded("checksums", &name, error, sink)?;
-            if let Ok(later) = self.export_snapshot(&name) {
-                exported.session = later.session;
+            if let Ok(later_snapshot) = self.export_snapshot(&name) {
+                exported.session = later_snapshot.session;
             }
         }
         Ok(database)
@@ -305,7 +309,7 @@ impl DumpSource {
         Ok(())
     }
 
-    fn bytes_of(&self, invocation: Invocation) -> Result<Vec<u8>, ContributeError> {
+    fn output_bytes(&self, invocation: Invocation) -> Result<Vec<u8>, ContributeError> {
         let mut bytes = Vec::new();
         self.start_without_stdin(invocation)?
             .read_to_end(&mut bytes)
@@ -319,27 +323,28 @@ impl DumpSource {
         with_passwords: bool,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        let first = self.spec.databases.first().map_or("postgres", String::as_str);
+        let initial_database = self.spec.databases.first().map_or("postgres", String::as_str);
         let mut arguments: Vec<String> = ["--globals-only", "--no-password"].map(String::from).into();
-        arguments.extend(connection(&self.spec.server));
-        arguments.push(format!("--database={first}"));
+        arguments.extend(connection_args(&self.spec.server));
+        arguments.push(format!("--database={initial_database}"));
         arguments.extend((!with_passwords).then(|| "--no-role-passwords".into()));
-        let mut text = self.bytes_of(self.invocation("pg_dumpall", arguments)).map_err(|error| {
+        let mut text = self.output_bytes(self.invocation("pg_dumpall", arguments)).map_err(|error| {
             ContributeError(format!("{error} (`globals = false` skips roles and tablespaces)"))
         })?;
         // `pg_dumpall` omits `ALTER ROLE ALL` settings. Lists are stored quoted; other values need quoting.
-        let for_all = "SELECT format('ALTER ROLE ALL SET %I TO %s;', name, CASE WHEN name IN ('search_path', \
+        let all_roles_query = "SELECT format('ALTER ROLE ALL SET %I TO %s;', name, CASE WHEN name IN ('search_path', \
              'temp_tablespaces', 'local_preload_libraries', 'session_preload_libraries') \
              THEN value ELSE quote_literal(value) END) \
              FROM pg_db_role_setting, unnest(setconfig) AS its, split_part(its, '=', 1) AS name, \
              substr(its, length(name) + 2) AS value WHERE setdatabase = 0 AND setrole = 0";
-        let mut asking = psql(&self.spec.server, first).variable("PGCLIENTENCODING", RAW_ENCODING);
-        asking.arguments.push(format!("--command={for_all}").into());
+        let mut invocation =
+            psql(&self.spec.server, initial_database).with_env("PGCLIENTENCODING", RAW_ENCODING);
+        invocation.arguments.push(format!("--command={all_roles_query}").into());
         text.push(b'\n');
-        text.extend(self.bytes_of(asking)?);
+        text.extend(self.output_bytes(invocation)?);
         let [roles, tablespaces] = split_globals(text, encoding);
         let mut put = |name: &str, role: &str, mut text: &[u8]| {
-            sink.put(file(name, role, "roles"), &mut text).map(drop).map_err(io_context(name))
+            sink.put(attached_file(name, role, "roles"), &mut text).map(drop).map_err(io_context(name))
         };
         put("globals.sql", "globals", &roles)?;
         if tablespaces.is_empty() { Ok(()) } else { put("tablespaces.sql", "tablespaces", &tablespaces) }
@@ -347,43 +352,44 @@ impl DumpSource {
 
     fn invocation(&self, program: &str, arguments: Vec<String>) -> Invocation {
         with_secrets(&self.spec.server, self.spec.server.invocation(program, arguments))
-            .variable("PGCLIENTENCODING", RAW_ENCODING)
+            .with_env("PGCLIENTENCODING", RAW_ENCODING)
     }
 
     pub(super) fn dump_postgres(
         &self,
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        into.tool = Some(self.version_of("pg_dump")?);
+        attachment.tool = Some(self.version_of("pg_dump")?);
         let cluster = self.server_info()?;
-        into.version = Some(cluster.version);
-        into.details.insert("system_identifier".into(), cluster.system);
-        into.details.extend(cluster.directory.map(|path| ("data_directory".to_owned(), path)));
-        let facts = CLUSTER_FACTS.into_iter().zip(cluster.facts).chain([(OUTER_DIRECTORIES, cluster.spaces)]);
+        attachment.version = Some(cluster.version);
+        attachment.details.insert("system_identifier".into(), cluster.system);
+        attachment.details.extend(cluster.directory.map(|path| ("data_directory".to_owned(), path)));
+        let facts =
+            CLUSTER_FACTS.into_iter().zip(cluster.facts).chain([(TABLESPACE_DIRS_KEY, cluster.spaces)]);
         let facts = facts.chain(LOAD_SETTINGS.into_iter().zip(cluster.settings));
-        into.details.extend(facts.filter_map(|(name, value)| Some((name.to_owned(), value?))));
-        into.details.extend(
+        attachment.details.extend(facts.filter_map(|(name, value)| Some((name.to_owned(), value?))));
+        attachment.details.extend(
             records::is_selective(&self.spec.server.options)
-                .then(|| (records::SELECTIVE.into(), "true".into())),
+                .then(|| (records::SELECTIVE_KEY.into(), "true".into())),
         );
-        let groups = self.groups(cluster.databases, sink)?;
+        let groups = self.database_groups(cluster.databases, sink)?;
         // The roles of a server that this account neither administers nor backs up may be those of other customers.
         let has_globals = self.spec.globals && (cluster.reads_passwords || cluster.makes_roles);
         if has_globals {
             self.dump_globals(&cluster.encoding, cluster.reads_passwords, sink)?;
         }
         if self.spec.globals && !cluster.reads_passwords {
-            let lacking = if has_globals {
+            let omitted = if has_globals {
                 "the passwords of roles"
             } else {
                 "roles (`globals = false` silences this warning)"
             };
             caveats::record(
-                into,
+                attachment,
                 sink,
                 "the job's account is not a superuser, so the dump lacks",
-                &[lacking.into()],
+                &[omitted.into()],
             );
         }
         let mut databases = Vec::new();
@@ -398,7 +404,7 @@ impl DumpSource {
                 let dumped = self.dump_database(&mut exported, sink);
                 databases
                     .push(dumped.map_err(|error| self.with_missing_privileges(&exported.database, error))?);
-                into.details.insert(format!("lsn {}", exported.database), exported.position.clone());
+                attachment.details.insert(format!("lsn {}", exported.database), exported.position.clone());
                 positions.push(exported.position.clone());
                 let ExportedSnapshot { mut session, database, .. } = exported;
                 let collected = caveats.collect(&mut session, &self.spec.server.options);
@@ -409,15 +415,17 @@ impl DumpSource {
                 }
             }
         }
-        caveats.record(into, sink);
+        caveats.record(attachment, sink);
         positions.sort_by_key(|position| position.parse::<Lsn>().ok());
-        into.position = match (positions.first(), positions.last()) {
+        attachment.position = match (positions.first(), positions.last()) {
             (Some(first), Some(last)) if first != last => Some(format!("{first} to {last}")),
             (first, _) => first.cloned(),
         };
-        let mut manifest = DumpManifest { counts_in_order: true, ..DumpManifest::of(into) };
+        let mut manifest = DumpManifest { counts_in_order: true, ..DumpManifest::of(attachment) };
         if has_globals {
-            manifest.restore.push("psql -d postgres -f globals.sql   # do the same for tablespaces.sql".into());
+            manifest
+                .restore
+                .push("psql -d postgres -f globals.sql   # do the same for tablespaces.sql".into());
         }
         manifest.restore.extend(databases.iter().map(|database| match database.name.as_str() {
             name @ ("postgres" | "template1") => {
@@ -453,7 +461,7 @@ fn split_globals(bytes: Vec<u8>, encoding: &str) -> [Vec<u8>; 2] {
 }
 
 /// The server's address as arguments for all PostgreSQL programs.
-pub(crate) fn connection(server: &ServerConnection) -> Vec<String> {
+pub(crate) fn connection_args(server: &ServerConnection) -> Vec<String> {
     let socket = server.socket.as_ref().map(|dir| dir.to_string_lossy().into_owned());
     let host = socket.or_else(|| server.host.clone());
     [
@@ -469,12 +477,12 @@ pub(crate) fn connection(server: &ServerConnection) -> Vec<String> {
 /// Adds the variables in which libpq finds passwords.
 pub(crate) fn with_secrets(server: &ServerConnection, mut invocation: Invocation) -> Invocation {
     if let Some(file) = &server.credentials_file {
-        invocation = invocation.variable("PGPASSFILE", file);
+        invocation = invocation.with_env("PGPASSFILE", file);
     }
     if let Some(password) = &server.password {
-        invocation = invocation.variable("PGPASSWORD", password.expose());
+        invocation = invocation.with_env("PGPASSWORD", password.expose());
     }
-    invocation.variable("PGAPPNAME", "lifeboat").variable("PGCLIENTENCODING", "UTF8")
+    invocation.with_env("PGAPPNAME", "lifeboat").with_env("PGCLIENTENCODING", "UTF8")
 }
 
 /// `psql` on `database`, quiet, unaligned, and stopping at the first error.
@@ -483,7 +491,7 @@ pub(crate) fn psql(server: &ServerConnection, database: &str) -> Invocation {
         ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--no-password", "--set=ON_ERROR_STOP=1"]
             .map(String::from)
             .into();
-    arguments.extend(connection(server));
+    arguments.extend(connection_args(server));
     arguments.push(format!("--dbname={}", conninfo(database)));
     with_secrets(server, server.invocation("psql", arguments))
 }

@@ -12,53 +12,53 @@ use machine::action::{CommandLine, PlanAction, RestoreStage, StdinSource};
 
 use crate::driver::{ServerControl, ServerLaunch};
 use crate::engines;
-use crate::manifest::OUTER_DIRECTORIES;
+use crate::manifest::TABLESPACE_DIRS_KEY;
 use crate::restore::LoadTarget;
 
 /// What a data directory may hold besides data.
-const SETTINGS: [&str; 5] = ["*.conf", "conf.d", "*.crt", "*.key", "*.pem"];
+const CONFIG_PATTERNS: [&str; 5] = ["*.conf", "conf.d", "*.crt", "*.key", "*.pem"];
 
-const BARE: &str = include_str!("resident/bare.sh");
+const EXIT_UNLESS_EMPTY: &str = include_str!("resident/bare.sh");
 const BEGIN: &str = include_str!("resident/begin.sh");
 const STOP: &str = include_str!("resident/stop.sh");
 
 pub struct ResidentServer<'a> {
     dump: &'a Attachment,
     daemon: &'static dyn ServerControl,
-    data: &'a str,
+    data_dir: &'a str,
     root: &'a str,
 }
 
 /// The data directory of the server that `dump` came from, if that ran on the machine itself.
 pub fn directory(dump: &Attachment) -> Option<&str> {
     let host = dump.details.get("host").map_or("localhost", String::as_str);
-    let is_here = host.starts_with('/') || ["localhost", "127.0.0.1", "::1"].contains(&host);
+    let is_local = host.starts_with('/') || ["localhost", "127.0.0.1", "::1"].contains(&host);
     let directory = dump.details.get("data_directory").filter(|directory| directory.starts_with('/'))?;
-    (is_here && !dump.details.contains_key("container")).then_some(directory)
+    (is_local && !dump.details.contains_key("container")).then_some(directory)
 }
 
 /// Patterns of the files that the server of `dump` was writing to. Its settings and certificates are not among them.
 pub fn inconsistent_files(dump: &Attachment) -> Vec<String> {
     let Some(data) = directory(dump).map(escape::glob) else { return Vec::new() };
-    let spaces = dump.details.get(OUTER_DIRECTORIES).into_iter().flat_map(|all| all.lines());
-    unusable_files(&data).into_iter().chain(spaces.map(escape::glob)).collect()
+    let tablespace_dirs = dump.details.get(TABLESPACE_DIRS_KEY).into_iter().flat_map(|all| all.lines());
+    unusable_files(&data).into_iter().chain(tablespace_dirs.map(escape::glob)).collect()
 }
 
 /// Patterns for everything except the settings in the data directory that matches the pattern `data`.
 pub fn unusable_files(data: &str) -> Vec<String> {
-    let kept = SETTINGS.map(|pattern| format!("!{data}/{pattern}"));
+    let kept = CONFIG_PATTERNS.map(|pattern| format!("!{data}/{pattern}"));
     [format!("{data}/*")].into_iter().chain(kept).collect()
 }
 
 impl<'a> ResidentServer<'a> {
     /// The server of `dump`, in the machine below `root`.
     pub fn of(dump: &'a Attachment, root: &'a str) -> Option<Self> {
-        Some(Self { dump, daemon: engines::server(dump.engine())?, data: directory(dump)?, root })
+        Some(Self { dump, daemon: engines::server(dump.engine())?, data_dir: directory(dump)?, root })
     }
 
     /// The socket directory, as seen inside the root. Several dumps of one server share it.
     fn socket_dir(&self) -> String {
-        format!("/tmp/.lifeboat-{}", hex::encode(&blake3::hash(self.data.as_bytes()).as_bytes()[..6]))
+        format!("/tmp/.lifeboat-{}", hex::encode(&blake3::hash(self.data_dir.as_bytes()).as_bytes()[..6]))
     }
 
     fn detail(&self, name: &str) -> &'a str {
@@ -80,10 +80,10 @@ impl<'a> ResidentServer<'a> {
         }
     }
 
-    fn script(&self, parts: &[&str], words: &[&str]) -> CommandLine {
+    fn script(&self, parts: &[&str], args: &[&str]) -> CommandLine {
         let lines = parts.iter().flat_map(|part| part.lines());
         let script: Vec<&str> = lines.filter(|line| !line.trim_start().starts_with('#')).collect();
-        CommandLine::new(["sh", "-c", &script.join("\n"), "sh"].iter().chain(words).copied())
+        CommandLine::new(["sh", "-c", &script.join("\n"), "sh"].iter().chain(args).copied())
             .with_chroot(self.root)
     }
 
@@ -98,25 +98,31 @@ impl<'a> ResidentServer<'a> {
     /// The command that initialises an empty server on the running system, if its data directory has none. A package does so
     /// only in the usual place, and the restored settings may name another.
     pub fn init_command(&self) -> Vec<String> {
-        let (place, version) = (self.socket_dir(), self.dump.version.as_deref().unwrap_or_default());
-        let ServerLaunch { script, arguments: words, signal, .. } = self.daemon.launch(self.dump, &place);
-        let settings = SETTINGS.map(|name| format!("! -name {name}")).join(" ");
-        let bare = vec![self.daemon.defaults().unit, self.data, STOP, signal, &settings];
-        let words = [bare, vec![self.data, &place, self.detail("bin_dir"), version], words].concat();
-        self.script(&[BARE, BEGIN, script], &words).argv
+        let (socket_dir, version) = (self.socket_dir(), self.dump.version.as_deref().unwrap_or_default());
+        let ServerLaunch { script, arguments: launch_args, stop_signal: signal, .. } =
+            self.daemon.launch(self.dump, &socket_dir);
+        let settings = CONFIG_PATTERNS.map(|name| format!("! -name {name}")).join(" ");
+        let empty_check_args = vec![self.daemon.defaults().unit, self.data_dir, STOP, signal, &settings];
+        let args = [
+            empty_check_args,
+            vec![self.data_dir, &socket_dir, self.detail("bin_dir"), version],
+            launch_args,
+        ]
+        .concat();
+        self.script(&[EXIT_UNLESS_EMPTY, BEGIN, script], &args).argv
     }
 
-    /// Puts the start of the server before `loading`, the actions that load its dump.
-    pub fn with_server_start(&self, mut loading: Vec<PlanAction>) -> Vec<PlanAction> {
-        let (place, version) = (self.socket_dir(), self.dump.version.as_deref().unwrap_or_default());
-        let ServerLaunch { script, arguments: words, signal, socket, login, .. } =
-            self.daemon.launch(self.dump, &place);
-        let words = [vec![self.data, &place, self.detail("bin_dir"), version], words].concat();
-        let title = format!("start the machine's own server in {}, without a network", self.data);
+    /// Puts the start of the server before `load_actions`, the actions that load its dump.
+    pub fn with_server_start(&self, mut load_actions: Vec<PlanAction>) -> Vec<PlanAction> {
+        let (socket_dir, version) = (self.socket_dir(), self.dump.version.as_deref().unwrap_or_default());
+        let ServerLaunch { script, arguments: launch_args, stop_signal: signal, socket, login, .. } =
+            self.daemon.launch(self.dump, &socket_dir);
+        let args = [vec![self.data_dir, &socket_dir, self.detail("bin_dir"), version], launch_args].concat();
+        let title = format!("start the machine's own server in {}, without a network", self.data_dir);
         let start = PlanAction {
             volatile: true,
-            release: vec![self.script(&[STOP], &[&place, signal])],
-            ..self.action(LoadTask::StartServer, &title, self.script(&[BEGIN, script], &words))
+            release: vec![self.script(&[STOP], &[&socket_dir, signal])],
+            ..self.action(LoadTask::StartServer, &title, self.script(&[BEGIN, script], &args))
         };
         if let Some((users, (script, client))) =
             self.dump.files.iter().find(|file| file.role == "globals").zip(login)
@@ -125,15 +131,15 @@ impl<'a> ResidentServer<'a> {
             let stdin = StdinSource::Entry(format!("{}/{}", self.dump.path, users.path));
             let login =
                 self.action(LoadTask::CompareRoles, "give root its login", CommandLine { stdin, ..command });
-            loading.push(PlanAction {
-                after: loading.iter().map(|action| action.id.clone()).collect(),
+            load_actions.push(PlanAction {
+                after: load_actions.iter().map(|action| action.id.clone()).collect(),
                 ..login
             });
         }
-        loading
+        load_actions
             .iter_mut()
             .filter(|one| one.needs.is_empty())
             .for_each(|one| one.needs.push(start.id.clone()));
-        [start].into_iter().chain(loading).collect()
+        [start].into_iter().chain(load_actions).collect()
     }
 }

@@ -21,7 +21,7 @@ use machine::script;
 use crate::manifest::{DatabaseEntry, DumpManifest};
 
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
-const STAGED_MAX_BYTES: usize = 44;
+const STAGED_NAME_MAX_BYTES: usize = 44;
 /// Dumps below this size are not worth loading in parallel.
 const PARALLEL_MIN_BYTES: u64 = 32 << 20;
 
@@ -45,19 +45,19 @@ pub struct LoadTarget {
     /// Only these databases; all if empty.
     pub databases: Vec<String>,
     /// Databases to leave out. The roles and users of the dump are restored even if no database is left.
-    pub without: Vec<String>,
+    pub excluded_databases: Vec<String>,
     /// The name that the one chosen database gets, in place of its own.
     pub rename: Option<String>,
     /// Only these tables of the one chosen database; all if empty.
     pub tables: Vec<String>,
     pub replace: bool,
     /// Put a database in place although its load has known errors, or differs from the dump.
-    pub accept: bool,
+    pub accept_errors: bool,
     /// The number of connections that load a database; `None` leaves it to the engine.
     pub jobs: Option<u16>,
     /// True if an interrupted run may already have moved the databases into place. Existing databases are
     /// then compared with the dump and kept.
-    pub resumes: bool,
+    pub is_resuming: bool,
     /// The snapshot's short id, which lets a retry find the data loaded by an earlier attempt.
     pub snapshot: String,
     /// True if the server was started for this run, so that the addresses in the attachment do not apply.
@@ -76,18 +76,18 @@ pub struct LoadTarget {
 #[error("{0}")]
 pub struct LoadRequestError(pub String);
 
-pub(crate) fn invalid_request<T>(what: impl Into<String>) -> Result<T, LoadRequestError> {
-    Err(LoadRequestError(what.into()))
+pub(crate) fn invalid_request<T>(message: impl Into<String>) -> Result<T, LoadRequestError> {
+    Err(LoadRequestError(message.into()))
 }
 
 impl LoadTarget {
     /// The container that `attachment` is loaded in: the chosen one, or its own if no other address is given.
     pub fn container_for(&self, attachment: &Attachment) -> Option<ContainerExec> {
         let has_client = attachment.engine().is_some_and(DatabaseEngine::loads_by_client);
-        let is_elsewhere = self.host.is_some() || self.socket.is_some() || self.port.is_some();
-        let own = || (has_client && !is_elsewhere).then(|| ContainerExec::from_dump(attachment))?;
-        let inside = self.container.clone().or_else(own)?;
-        Some(ContainerExec { account: self.run_as.clone().or(inside.account), ..inside })
+        let has_address = self.host.is_some() || self.socket.is_some() || self.port.is_some();
+        let dump_container = || (has_client && !has_address).then(|| ContainerExec::from_dump(attachment))?;
+        let container = self.container.clone().or_else(dump_container)?;
+        Some(ContainerExec { account: self.run_as.clone().or(container.account), ..container })
     }
 
     pub(crate) fn is_drill(&self) -> bool {
@@ -100,13 +100,13 @@ impl LoadTarget {
     }
 
     /// Builds a command that runs `program` with the target's account and paths.
-    pub(crate) fn command<'w>(&self, program: &str, words: impl IntoIterator<Item = &'w str>) -> CommandLine {
+    pub(crate) fn command<'w>(&self, program: &str, args: impl IntoIterator<Item = &'w str>) -> CommandLine {
         let program = match &self.bin_dir {
             Some(dir) => format!("{}/{program}", dir.trim_end_matches('/')),
             None => program.to_owned(),
         };
-        let words = words.into_iter().map(str::to_owned);
-        let mut command = CommandLine::new(std::iter::once(program).chain(words)).variable("LC_ALL", "C");
+        let args = args.into_iter().map(str::to_owned);
+        let mut command = CommandLine::new(std::iter::once(program).chain(args)).with_env("LC_ALL", "C");
         command.user = self.run_as.clone();
         command.chroot = self.chroot.clone();
         command
@@ -120,21 +120,21 @@ impl LoadTarget {
             && dirs.split(':').any(|dir| Path::new(dir).join(program).is_file())
     }
 
-    /// A short shell script; `words` are its parameters, never inserted into its text.
-    pub(crate) fn script(&self, script: &str, words: &[&str]) -> CommandLine {
+    /// A short shell script; `args` are its parameters, never inserted into its text.
+    pub(crate) fn script(&self, script: &str, args: &[&str]) -> CommandLine {
         let mut command =
-            CommandLine::new(["sh", "-c", script, "sh"].into_iter().chain(words.iter().copied()));
+            CommandLine::new(["sh", "-c", script, "sh"].into_iter().chain(args.iter().copied()));
         command.chroot = self.chroot.clone();
         command
     }
 
     /// Fails unless `command`, which reads no input, prints exactly `text`.
-    pub(crate) fn must_print(&self, command: &CommandLine, text: &str) -> CommandLine {
+    pub(crate) fn expect_output(&self, command: &CommandLine, text: &str) -> CommandLine {
         let script = script!("restore/expect.sh");
-        let words: Vec<&str> = std::iter::once(text).chain(command.argv.iter().map(String::as_str)).collect();
-        let mut whole = self.script(script, &words);
-        (whole.user, whole.env) = (command.user.clone(), command.env.clone());
-        whole
+        let args: Vec<&str> = std::iter::once(text).chain(command.argv.iter().map(String::as_str)).collect();
+        let mut wrapper = self.script(script, &args);
+        (wrapper.user, wrapper.env) = (command.user.clone(), command.env.clone());
+        wrapper
     }
 
     /// `--flag=value` for each value that is set.
@@ -152,11 +152,11 @@ pub struct LoadPlanner<'a> {
     pub engine: DatabaseEngine,
     /// The databases that every server of the engine has.
     pub default_databases: &'a [&'a str],
-    pub table_count: &'static str,
+    pub table_count_query: &'static str,
 }
 
 impl LoadPlanner<'_> {
-    pub(crate) fn entry(&self, file: &str) -> StdinSource {
+    pub(crate) fn stdin_from(&self, file: &str) -> StdinSource {
         StdinSource::Entry(format!("{}/{file}", self.attachment.path))
     }
 
@@ -167,9 +167,10 @@ impl LoadPlanner<'_> {
     pub(crate) fn file(&self, role: &str) -> Result<&str, LoadRequestError> {
         match self.files(role).next() {
             Some(file) => Ok(&file.path),
-            None => {
-                invalid_request(format!("{} contains no {role}: the dump is incomplete", self.attachment.name))
-            }
+            None => invalid_request(format!(
+                "{} contains no {role}: the dump is incomplete",
+                self.attachment.name
+            )),
         }
     }
 
@@ -193,11 +194,11 @@ impl LoadPlanner<'_> {
             recorded,
             replaces: self.replaced_by(&task),
             connects_as_job: self.connects_as_job(),
-            accepts_errors: self.target.accept,
+            accepts_errors: self.target.accept_errors,
             programs: self.target.bin_dir.clone(),
             // A partial load would block a retry, unless it may be replaced or used a temporary name.
             repeatable: self.target.replace || self.engine.has_server(),
-            rows: compared.map(|database| database.rows(self.table_count)),
+            rows: compared.map(|database| database.total_rows(self.table_count_query)),
             needs: needs.iter().map(|need| need.id(name)).collect(),
             dump: Some(DumpTask { name: name.clone(), task: task.clone() }),
             ..PlanAction::new(task.id(name), title, RestoreStage::Databases, commands)
@@ -268,17 +269,17 @@ impl LoadPlanner<'_> {
         title: String,
         commands: Vec<CommandLine>,
     ) -> PlanAction {
-        let writes = self.target.chroot.is_none().then(|| path.to_owned());
+        let written_path = self.target.chroot.is_none().then(|| path.to_owned());
         let inode = self.target.script(r#"echo "file $(stat -c %i -- "$1" 2> /dev/null)""#, &[path]);
         PlanAction {
-            writes,
-            overwrites: self.overwrite(Some(inode)),
+            writes: written_path,
+            overwrites: self.overwrite_guard(Some(inode)),
             ..self.action(LoadTask::LoadWhole, title, &[], commands)
         }
     }
 
     /// The guard for the action that replaces live data, if the restore may replace any.
-    pub(crate) fn overwrite(&self, generation: Option<CommandLine>) -> Option<OverwriteGuard> {
+    pub(crate) fn overwrite_guard(&self, generation: Option<CommandLine>) -> Option<OverwriteGuard> {
         self.target.replace.then_some(OverwriteGuard { generation })
     }
 
@@ -315,20 +316,21 @@ pub(crate) struct StagingNames {
 impl LoadPlanner<'_> {
     pub(crate) fn staging_names(&self, source: &str) -> StagingNames {
         let name = self.target.rename.as_deref().unwrap_or(source);
-        let short = if name.len() <= STAGED_MAX_BYTES {
+        let short_name = if name.len() <= STAGED_NAME_MAX_BYTES {
             name.to_owned()
         } else {
             hex::encode(&blake3::hash(name.as_bytes()).as_bytes()[..16])
         };
         // A load of some tables must never be mistaken for a load of the whole, nor one database for another.
-        let short = if self.target.tables.is_empty() && name == source {
-            short
+        let short_name = if self.target.tables.is_empty() && name == source {
+            short_name
         } else {
             let request = format!("{source:?} {name:?} {:?}", self.target.tables);
-            let start: String = short.chars().filter(char::is_ascii_alphanumeric).take(30).collect();
-            format!("{start}_{}", hex::encode(&blake3::hash(request.as_bytes()).as_bytes()[..4]))
+            let name_prefix: String =
+                short_name.chars().filter(char::is_ascii_alphanumeric).take(30).collect();
+            format!("{name_prefix}_{}", hex::encode(&blake3::hash(request.as_bytes()).as_bytes()[..4]))
         };
-        let prefix = format!("{short}_lifeboat_");
+        let prefix = format!("{short_name}_lifeboat_");
         let loaded = format!("{prefix}{}", self.target.snapshot);
         let flawed = format!("{prefix}x{}", self.target.snapshot);
         let (loading, old) = (format!("{prefix}loading"), format!("{prefix}old"));
@@ -356,6 +358,6 @@ pub struct ClusterRequest {
     pub is_standby: bool,
     /// Write only what differs into the cluster that is replaced.
     pub is_delta: bool,
-    pub map: BTreeMap<String, String>,
+    pub directory_map: BTreeMap<String, String>,
     pub settings: BTreeMap<String, String>,
 }

@@ -22,12 +22,12 @@ use crate::spec::ServerConnection;
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The flags of a listening socket in `/proc/net/unix`, and its state in `/proc/net/tcp`.
-const LISTENS: (&str, &str) = ("00010000", "0A");
+const LISTENING_STATES: (&str, &str) = ("00010000", "0A");
 
 #[derive(Clone)]
 pub struct RunningServer {
     /// One of its processes.
-    pub process: u32,
+    pub pid: u32,
     pub engine: DatabaseEngine,
     /// The data directory on this machine; `None` if it is only inside a container.
     pub directory: Option<PathBuf>,
@@ -40,10 +40,10 @@ pub fn servers() -> Vec<RunningServer> {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
     let found = processes.filter_map(|process| {
         let name = fs::read_to_string(process.join("comm")).ok()?;
-        let is_it = |probe: ConnectionProbe| probe.processes.contains(&name.trim_end());
+        let matches_process = |probe: ConnectionProbe| probe.processes.contains(&name.trim_end());
         let engine = DatabaseEngine::ALL
             .into_iter()
-            .find(|engine| engines::properties(*engine).probe.is_some_and(is_it))?;
+            .find(|engine| engines::properties(*engine).probe.is_some_and(matches_process))?;
         let directory = identity(process.join("cwd"))?;
         seen.insert((engine.name(), directory)).then(|| describe(engine, &process, directory))?
     });
@@ -51,8 +51,9 @@ pub fn servers() -> Vec<RunningServer> {
 }
 
 fn describe(engine: DatabaseEngine, process: &Path, directory: (u64, u64)) -> Option<RunningServer> {
-    let (path, id) = (fs::read_link(process.join("cwd")).ok()?, process.file_name()?.to_str()?.parse().ok()?);
-    if let Some((inside, container)) =
+    let (path, pid) =
+        (fs::read_link(process.join("cwd")).ok()?, process.file_name()?.to_str()?.parse().ok()?);
+    if let Some((container_exec, container)) =
         container_id(process).and_then(|id| ContainerExec::find(&id, None).ok())
     {
         // This container belongs to a drill.
@@ -61,18 +62,17 @@ fn describe(engine: DatabaseEngine, process: &Path, directory: (u64, u64)) -> Op
         }
         let directory = container.host_path(&path);
         let server = ServerConnection {
-            container: Some(DatabaseContainer { exec: inside, container }),
+            container: Some(DatabaseContainer { exec: container_exec, container }),
             ..ServerConnection::default()
         };
-        return Some(RunningServer { process: id, engine, directory, server });
+        return Some(RunningServer { pid, engine, directory, server });
     }
     // Otherwise it runs in a mount namespace that we cannot enter.
     identity(&path).filter(|found| *found == directory)?;
     let mut server = ServerConnection::default();
-    let programs = fs::read_link(process.join("exe")).ok()?.parent()?.to_owned();
+    let bin_dir = fs::read_link(process.join("exe")).ok()?.parent()?.to_owned();
     // Debian's PostgreSQL has wrappers in /usr/bin, which choose the version.
-    server.bin_dir =
-        (!programs.starts_with("/usr") || programs.starts_with("/usr/local")).then_some(programs);
+    server.bin_dir = (!bin_dir.starts_with("/usr") || bin_dir.starts_with("/usr/local")).then_some(bin_dir);
     if let Some(address) = engines::driver(engine).address_in(&path) {
         (server.socket, server.port) = address.ok()?;
         server.host = server.socket.is_none().then(|| "localhost".to_owned());
@@ -82,20 +82,20 @@ fn describe(engine: DatabaseEngine, process: &Path, directory: (u64, u64)) -> Op
         (server.socket, server.port) = listener(process);
         server.host = server.port.map(|_| "127.0.0.1".to_owned());
     }
-    Some(RunningServer { process: id, engine, directory: Some(path), server })
+    Some(RunningServer { pid, engine, directory: Some(path), server })
 }
 
 /// The socket on which `process` listens, or else its lowest port.
 fn listener(process: &Path) -> (Option<PathBuf>, Option<u16>) {
     let files = fs::read_dir(process.join("fd")).into_iter().flatten().flatten();
-    let own: HashSet<PathBuf> = files.filter_map(|file| fs::read_link(file.path()).ok()).collect();
-    let is_own = |inode: &str| own.contains(Path::new(&format!("socket:[{inode}]")));
+    let open_files: HashSet<PathBuf> = files.filter_map(|file| fs::read_link(file.path()).ok()).collect();
+    let is_own = |inode: &str| open_files.contains(Path::new(&format!("socket:[{inode}]")));
     let table = |name: &str| fs::read_to_string(process.join("net").join(name)).unwrap_or_default();
     let socket =
         table("unix").lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
             // MySQL's second socket speaks another protocol.
             [_, _, _, flags, _, _, inode, path]
-                if flags == LISTENS.0 && is_own(inode) && !path.ends_with("mysqlx.sock") =>
+                if flags == LISTENING_STATES.0 && is_own(inode) && !path.ends_with("mysqlx.sock") =>
             {
                 Some(PathBuf::from(path))
             }
@@ -103,7 +103,7 @@ fn listener(process: &Path) -> (Option<PathBuf>, Option<u16>) {
         });
     let ports = table("tcp") + &table("tcp6");
     let ports = ports.lines().filter_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [_, address, _, state, _, _, _, _, _, inode, ..] if state == LISTENS.1 && is_own(inode) => {
+        [_, address, _, state, _, _, _, _, _, inode, ..] if state == LISTENING_STATES.1 && is_own(inode) => {
             u16::from_str_radix(address.rsplit(':').next()?, 16).ok()
         }
         _ => None,
@@ -117,26 +117,26 @@ impl RunningServer {
     pub fn find_user(&mut self) -> bool {
         let Some(probe) = engines::properties(self.engine).probe else { return false };
         self.accepts_login(&probe) || {
-            self.server.user = probe.other_user.map(str::to_owned);
+            self.server.user = probe.fallback_user.map(str::to_owned);
             self.server.user.is_some() && self.accepts_login(&probe)
         }
     }
 
     fn accepts_login(&self, probe: &ConnectionProbe) -> bool {
-        let ConnectionProbe { clients, flags, query: question, expected_output: answer, .. } = *probe;
+        let ConnectionProbe { clients, flags, query: query_args, expected_output: expected, .. } = *probe;
         let server = &self.server;
         let socket = server.socket.iter().map(|socket| (flags[0], socket.to_string_lossy().into_owned()));
         let host = server.host.iter().map(|host| ("-h", host.clone()));
-        let place = socket.chain(host).chain(server.port.map(|port| (flags[1], port.to_string())));
-        let place = place.chain(server.user.clone().map(|user| ("-U", user)));
-        let words = place.flat_map(|(flag, value)| [flag.to_owned(), value]);
-        let words: Vec<String> = words.chain(question.iter().map(|word| (*word).to_owned())).collect();
+        let options = socket.chain(host).chain(server.port.map(|port| (flags[1], port.to_string())));
+        let options = options.chain(server.user.clone().map(|user| ("-U", user)));
+        let args = options.flat_map(|(flag, value)| [flag.to_owned(), value]);
+        let args: Vec<String> = args.chain(query_args.iter().map(|word| (*word).to_owned())).collect();
         clients.iter().any(|client| {
-            let asked = server
-                .wrap_for_container(server.invocation(client, &words))
+            let result = server
+                .wrap_for_container(server.invocation(client, &args))
                 .with_timeout(PROBE_TIMEOUT)
                 .run(ChildInput::Nothing, None);
-            asked.is_ok_and(|finished| finished.text().trim() == answer)
+            result.is_ok_and(|finished| finished.text().trim() == expected)
         })
     }
 }

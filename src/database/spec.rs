@@ -18,9 +18,9 @@ pub struct DatabaseSpec {
     pub engine: DatabaseEngine,
     /// The effect of a failure on the backup.
     pub necessity: Necessity,
-    pub time_limit: Option<Duration>,
+    pub timeout: Option<Duration>,
     /// For a base backup: the point-in-time recovery window.
-    pub point_in_time: Option<Duration>,
+    pub recovery_window: Option<Duration>,
     /// The addresses of the job's repository and its replicas, which must all receive the WAL.
     pub stores: Vec<String>,
     pub server: ServerConnection,
@@ -33,12 +33,12 @@ pub struct DatabaseSpec {
     pub verify: bool,
     pub path: PathBuf,
     /// The directory for the temporary copy of a SQLite file.
-    pub scratch: PathBuf,
+    pub scratch_dir: PathBuf,
     /// Let Redis write its file itself (BGSAVE) and read that, for servers that refuse SYNC.
     pub bgsave: bool,
     pub program: Vec<String>,
     /// The program that loads the dump, with its arguments.
-    pub restore: Vec<String>,
+    pub restore_command: Vec<String>,
     pub file: String,
 }
 
@@ -69,8 +69,8 @@ impl DatabaseSpec {
             name: name.into(),
             engine,
             necessity: Necessity::Required,
-            time_limit: None,
-            point_in_time: None,
+            timeout: None,
+            recovery_window: None,
             stores: Vec::new(),
             server: ServerConnection::default(),
             databases: Vec::new(),
@@ -78,10 +78,10 @@ impl DatabaseSpec {
             globals: true,
             verify: true,
             path: PathBuf::new(),
-            scratch: "/var/tmp".into(),
+            scratch_dir: "/var/tmp".into(),
             bgsave: false,
             program: Vec::new(),
-            restore: Vec::new(),
+            restore_command: Vec::new(),
             file: "dump".into(),
         }
     }
@@ -110,10 +110,10 @@ impl DatabaseSpec {
         if self.engine.is_embedded() {
             attachment.details.insert("path".into(), text(&self.path));
         }
-        if !self.restore.is_empty() {
+        if !self.restore_command.is_empty() {
             // Serialising a list of strings cannot fail.
-            let words = serde_json::to_string(&self.restore).unwrap_or_default();
-            attachment.details.insert("restore".into(), words);
+            let restore_json = serde_json::to_string(&self.restore_command).unwrap_or_default();
+            attachment.details.insert("restore".into(), restore_json);
         }
         for (name, value) in facts {
             attachment.details.extend(value.map(|value| (name.to_owned(), value)));
@@ -123,8 +123,10 @@ impl DatabaseSpec {
 
     /// True if the database `name` is to be dumped.
     pub(crate) fn is_selected(&self, name: &str) -> bool {
-        let named = |list: &[String]| list.iter().any(|one| one == name);
-        (self.databases.is_empty() || named(&self.databases)) && !named(&self.exclude) && !is_unfinished(name)
+        let is_listed = |list: &[String]| list.iter().any(|one| one == name);
+        (self.databases.is_empty() || is_listed(&self.databases))
+            && !is_listed(&self.exclude)
+            && !is_unfinished(name)
     }
 }
 
@@ -136,8 +138,8 @@ pub(crate) fn is_unfinished(name: &str) -> bool {
 
 /// True for the name of a loaded database or table that is not in place yet.
 pub(crate) fn is_temporary(name: &str) -> bool {
-    let end = name.rsplit_once("_lifeboat_").map(|(_, end)| end.strip_prefix('x').unwrap_or(end));
-    end.is_some_and(|end| end.len() == 8 && end.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    let suffix = name.rsplit_once("_lifeboat_").map(|(_, end)| end.strip_prefix('x').unwrap_or(end));
+    suffix.is_some_and(|end| end.len() == 8 && end.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
 /// Converts `name` to a file name, encoding unsafe characters as `%XX`.

@@ -24,7 +24,7 @@ use engine::base::hex::percent_encode_except;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeError};
 use engine::repo::snapshot::engine::DatabaseEngine;
-use engine::repo::tree::sqlite::{LOGS, torn_of};
+use engine::repo::tree::sqlite::{LOG_FORMATS, torn_paths};
 use engine::sys::meta::owners::OwnerCache;
 use engine::sys::space::free;
 use engine::text::{escape, format};
@@ -32,7 +32,7 @@ use machine::action::{CommandLine, PlanAction};
 use machine::script;
 
 use crate::caveats;
-use crate::client::{DumpSource, file, io_context};
+use crate::client::{DumpSource, attached_file, io_context};
 use crate::driver::{DatabaseDriver, EngineProperties, RestoreCapability, SqlQuery};
 use crate::manifest::{DatabaseEntry, DumpManifest};
 use crate::restore::{LoadPlanner, LoadRequestError};
@@ -43,7 +43,7 @@ const COPY_ROLE: &str = "copy";
 /// Finds all damage that SQLite can recognise.
 const INTEGRITY_CHECK: &str = "PRAGMA integrity_check";
 /// Separates the integrity check's results from the database copy in the script's output.
-const MARK: &str = "--lifeboat-copy-follows--";
+const COPY_MARKER: &str = "--lifeboat-copy-follows--";
 
 /// Uses the program `$1` to copy the database `$2` into the directory `$3`, and runs the query `$4` on the
 /// copy. Prints the query's results, a marker, and then the copy. Also removes the leftovers of killed runs.
@@ -56,35 +56,40 @@ const SCRIPT: &str = script!("sqlite/script.sh");
 impl DumpSource {
     pub(super) fn dump_sqlite(
         &self,
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let (server, path) = (&self.spec.server, &self.spec.path);
         let version = self.version_of("sqlite3")?;
-        into.tool = Some(format!("sqlite3 {}", version.split_whitespace().next().unwrap_or_default()));
-        let shown = path.display().to_string();
-        let about = fs::metadata(path).map_err(io_context(&shown))?;
+        attachment.tool = Some(format!("sqlite3 {}", version.split_whitespace().next().unwrap_or_default()));
+        let display_path = path.display().to_string();
+        let metadata = fs::metadata(path).map_err(io_context(&display_path))?;
         let owners = OwnerCache::new();
-        let user = owners.user_name(about.uid()).unwrap_or_else(|| about.uid().to_string().into());
-        let group = owners.group_name(about.gid()).unwrap_or_else(|| about.gid().to_string().into());
-        into.details.insert("owner".into(), format!("{user}:{group}"));
-        into.details.insert("mode".into(), format!("{:o}", about.mode() & 0o777));
-        self.check_scratch_space(about.len())?;
-        if let Ok(real) = fs::read_link(path) {
-            let what = "its path is a symbolic link, and is restored as a regular file (specify the link's target instead)";
-            caveats::record(into, sink, what, &[format!("{shown} -> {}", real.display())]);
+        let user = owners.user_name(metadata.uid()).unwrap_or_else(|| metadata.uid().to_string().into());
+        let group = owners.group_name(metadata.gid()).unwrap_or_else(|| metadata.gid().to_string().into());
+        attachment.details.insert("owner".into(), format!("{user}:{group}"));
+        attachment.details.insert("mode".into(), format!("{:o}", metadata.mode() & 0o777));
+        self.check_scratch_space(metadata.len())?;
+        if let Ok(link_target) = fs::read_link(path) {
+            let description = "its path is a symbolic link, and is restored as a regular file (specify the link's target instead)";
+            caveats::record(
+                attachment,
+                sink,
+                description,
+                &[format!("{display_path} -> {}", link_target.display())],
+            );
         }
 
         let program = server.invocation("sqlite3", [""]).program;
         let query = if self.spec.verify { INTEGRITY_CHECK } else { "" };
-        let words = ["-c", SCRIPT, "sh"].map(OsString::from).into_iter();
-        let words = words.chain([program, uri(path), self.spec.scratch.clone().into()]);
-        let words = words.chain([query, MARK].map(OsString::from));
-        let mut dialogue = self.start_without_stdin(server.invocation("/bin/sh", words))?;
+        let args = ["-c", SCRIPT, "sh"].map(OsString::from).into_iter();
+        let args = args.chain([program, uri(path), self.spec.scratch_dir.clone().into()]);
+        let args = args.chain([query, COPY_MARKER].map(OsString::from));
+        let mut session = self.start_without_stdin(server.invocation("/bin/sh", args))?;
         let mut findings = Vec::new();
         loop {
-            match dialogue.next_line().map_err(io_context(&shown))? {
-                line if line == MARK => break,
+            match session.next_line().map_err(io_context(&display_path))? {
+                line if line == COPY_MARKER => break,
                 // Skip the indented lines with which newer versions point to an error in the query.
                 line if line.starts_with(' ') => {}
                 line => findings.push(line),
@@ -92,16 +97,16 @@ impl DumpSource {
         }
         let stem = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
         let name = file_name(&stem);
-        sink.put(file(&name, COPY_ROLE, &stem), &mut dialogue).map_err(io_context(&shown))?;
+        sink.put(attached_file(&name, COPY_ROLE, &stem), &mut session).map_err(io_context(&display_path))?;
         let is_intact = findings == ["ok"];
         if !is_intact && !findings.is_empty() {
-            let text = format!("{shown}: {INTEGRITY_CHECK} reports: {}", findings.join("; "));
+            let text = format!("{display_path}: {INTEGRITY_CHECK} reports: {}", findings.join("; "));
             if !findings.iter().all(|line| is_benign_finding(line)) {
                 return Err(ContributeError(format!("the database is damaged: {text}")));
             }
             sink.warn(&format!("database {}: {text}", self.spec.name));
         }
-        let mut manifest = DumpManifest::of(into);
+        let mut manifest = DumpManifest::of(attachment);
         manifest.restore.push(format!("{name} is the database itself: copy it into place"));
         let expect = is_intact.then(|| (INTEGRITY_CHECK.to_owned(), "ok".to_owned()));
         let expect = BTreeMap::from_iter(expect);
@@ -111,16 +116,18 @@ impl DumpSource {
 
     /// Fails early if the temporary directory has no space for the copy.
     fn check_scratch_space(&self, bytes: u64) -> Result<(), ContributeError> {
-        let above = &self.spec.scratch;
-        let room = free(above).map_err(|error| ContributeError(format!("{error}: {}", error.source)))?.bytes;
-        if room > bytes {
+        let scratch_dir = &self.spec.scratch_dir;
+        let free_bytes = free(scratch_dir)
+            .map_err(|error| ContributeError(format!("{error}: {}", error.source)))?
+            .free_bytes;
+        if free_bytes > bytes {
             return Ok(());
         }
         Err(ContributeError(format!(
             "copying the database needs {}, but {} has only {} free: set TMPDIR to a directory with more space",
             format::size(bytes),
-            above.display(),
-            format::size(room)
+            scratch_dir.display(),
+            format::size(free_bytes)
         )))
     }
 }
@@ -128,7 +135,7 @@ impl DumpSource {
 /// True for findings that do not indicate corruption: constraint violations, and checks that need the
 /// application's own functions, collations, tokenizers or modules.
 fn is_benign_finding(finding: &str) -> bool {
-    let is_of_application = [
+    let application_messages = [
         "no such collation sequence",
         "unknown function",
         "no such function",
@@ -144,15 +151,16 @@ fn is_benign_finding(finding: &str) -> bool {
         || ["NULL value in ", "TEXT value in ", "NUMERIC value in "]
             .iter()
             .any(|start| finding.starts_with(start))
-        || is_of_application.iter().any(|mark| finding.contains(mark))
+        || application_messages.iter().any(|mark| finding.contains(mark))
 }
 
 /// Patterns for the files that `snapshot` copied while they were being written, and that a SQLite dump replaces.
 pub fn torn_files(snapshot: &Snapshot) -> Vec<String> {
     let dumps = snapshot.attachments.iter().filter(|dump| dump.fault.is_none());
     // A restore that skips a database also skips its journal and WAL, so they must not be expected.
-    let with_logs = |path: String| LOGS.map(|(end, _)| format!("{path}{end}")).into_iter().chain([path]);
-    dumps.flat_map(torn_of).flat_map(with_logs).map(|path| escape::glob(&path)).collect()
+    let with_logs =
+        |path: String| LOG_FORMATS.map(|(end, _)| format!("{path}{end}")).into_iter().chain([path]);
+    dumps.flat_map(torn_paths).flat_map(with_logs).map(|path| escape::glob(&path)).collect()
 }
 
 /// Converts `path` to a URI that never creates the file. `-readonly` is not used, because it cannot read an
@@ -167,14 +175,14 @@ impl DatabaseDriver for SqliteDriver {
     fn dump(
         &self,
         source: &DumpSource,
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        source.dump_sqlite(into, sink)
+        source.dump_sqlite(attachment, sink)
     }
 
-    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
-        restore.sqlite_actions()
+    fn load(&self, planner: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
+        planner.sqlite_actions()
     }
 
     fn properties(&self) -> EngineProperties {

@@ -22,9 +22,9 @@ use crate::restore::LoadTarget;
 use crate::throwaway::image::ServerImage;
 
 /// The directory for the servers of a run, below the root.
-const DATA: &str = ".lifeboat-databases";
+const DATA_DIR: &str = ".lifeboat-databases";
 /// The directory for the servers' sockets, in the sandbox's own `/run`.
-const SOCKETS: &str = "/run/lifeboat";
+const SOCKET_DIR: &str = "/run/lifeboat";
 
 /// Common setup for all engines: creates the directories, and mounts the data where the server can reach it.
 const PREPARE: &str = script!("throwaway/prepare.sh");
@@ -53,17 +53,17 @@ pub struct ThrowawayServer {
 }
 
 impl ThrowawayServer {
-    fn base(&self) -> String {
-        format!("{}/{DATA}/{}", self.root.trim_end_matches('/'), self.name)
+    fn base_dir(&self) -> String {
+        format!("{}/{DATA_DIR}/{}", self.root.trim_end_matches('/'), self.name)
     }
 
     fn directory(&self) -> String {
-        format!("{SOCKETS}/{}", self.name)
+        format!("{SOCKET_DIR}/{}", self.name)
     }
 
     /// The socket as clients name it: the directory for PostgreSQL, the file for others.
     pub fn socket(&self) -> String {
-        self.directory() + self.daemon.defaults().socket
+        self.directory() + self.daemon.defaults().socket_suffix
     }
 
     pub fn user(&self) -> &'static str {
@@ -84,7 +84,7 @@ impl ThrowawayServer {
             socket: Some(self.socket()),
             port: Some(self.port.to_string()),
             user: Some(self.user().to_owned()),
-            path: is_cluster.then(|| format!("{}/data", self.base())),
+            path: is_cluster.then(|| format!("{}/data", self.base_dir())),
             bin_dir: self.bin_dir.clone(),
             replace: true,
             is_temporary_server: true,
@@ -93,33 +93,34 @@ impl ThrowawayServer {
         }
     }
 
-    /// Adds the action that starts the server to `loading`, the actions that load a dump. The server starts
+    /// Adds the action that starts the server to `load_actions`, the actions that load a dump. The server starts
     /// first, except for a base backup, whose files must be unpacked beforehand.
-    pub fn with_server_start(&self, loading: Vec<PlanAction>) -> Vec<PlanAction> {
-        let mut start = self.image.as_ref().map_or_else(|| self.start(), |image| self.start_in(image));
+    pub fn with_server_start(&self, load_actions: Vec<PlanAction>) -> Vec<PlanAction> {
+        let mut start =
+            self.image.as_ref().map_or_else(|| self.start_action(), |image| self.start_in_image(image));
         if !self.engine.is_base_backup() {
             let mut actions = vec![start];
-            actions.extend(loading);
-            let first = actions[0].id.clone();
+            actions.extend(load_actions);
+            let first_id = actions[0].id.clone();
             for action in &mut actions[1..] {
                 if action.needs.is_empty() {
-                    action.needs.push(first.clone());
+                    action.needs.push(first_id.clone());
                 }
             }
             return actions;
         }
-        let mut actions = loading;
+        let mut actions = load_actions;
 
         start.needs = actions.iter().map(|action| action.id.clone()).collect();
         actions.push(start);
         actions
     }
 
-    fn start(&self) -> PlanAction {
-        let script = [PREPARE, GIVE_UP, &self.daemon.defaults().start.concat()].concat();
+    fn start_action(&self) -> PlanAction {
+        let script = [PREPARE, GIVE_UP, &self.daemon.defaults().start_script.concat()].concat();
         let bin = self.bin_dir.as_deref().unwrap_or_default();
-        let (base, dir, port) = (self.base(), self.directory(), self.port.to_string());
-        let words = ["sh", "-c", &script, "sh", &base, &dir, &self.account, bin, &port, self.engine.name()];
+        let (base, dir, port) = (self.base_dir(), self.directory(), self.port.to_string());
+        let argv = ["sh", "-c", &script, "sh", &base, &dir, &self.account, bin, &port, self.engine.name()];
         let id = LoadTask::StartServer.id(&self.name);
         let title = format!("start a temporary server for {} at {} port {}", self.name, dir, self.port);
         PlanAction {
@@ -131,14 +132,14 @@ impl ThrowawayServer {
                 id,
                 title,
                 RestoreStage::Databases,
-                vec![CommandLine::new(words.into_iter().chain(self.settings.iter().map(String::as_str)))],
+                vec![CommandLine::new(argv.into_iter().chain(self.settings.iter().map(String::as_str)))],
             )
         }
     }
 
     /// Succeeds if the server responds.
     fn ping_command(&self) -> CommandLine {
-        let mut ping = self.daemon.ping(&self.socket(), &self.port.to_string());
+        let mut ping = self.daemon.ping_command(&self.socket(), &self.port.to_string());
         ping.argv[0] = self.program(&ping.argv[0]);
         ping
     }

@@ -179,7 +179,7 @@ impl<'a> Run<'a> {
 
     fn open(&self, host: &str, role: Role) -> Result<Repository, Failure> {
         let path = |name: &str| self.local.path().join(host).join(name);
-        let paths = LocalPaths { cache: path("cache"), state: path("state"), listener: Default::default() };
+        let paths = LocalPaths { cache: path("cache"), state: path("state"), monitor: Default::default() };
         let config = Config::load(&self.client)?;
         let identities = IdentitySet::identity(self.identity.clone());
         Ok(Repository::open(self.client.clone(), config, &identities, role, None, paths)?)
@@ -195,12 +195,12 @@ impl<'a> Run<'a> {
             tags: vec![],
             time: None,
             force: false,
-            leniency: IgnoredMetadata::default(),
+            ignored_metadata: IgnoredMetadata::default(),
             with_atime: false,
-            level: 1,
+            compression_level: 1,
             allow_empty: false,
             threads: 2,
-            tool: "test".into(),
+            tool_version: "test".into(),
         };
         let repository = self.open("host", Role::Writer)?;
         let interrupt = Interrupt::default();
@@ -245,8 +245,8 @@ impl<'a> Run<'a> {
         expect(&indexed);
         let (monitor, interrupt) = (NullMonitor, Interrupt::default());
         let source = RepositorySource::new(&indexed)?;
-        let trust = AuthorTrust::of(repository, &snapshot, TrustOverrides::to_all(None));
-        let guards = RestoreGuards { protected: &UNPROTECTED, trust, typed_excludes: &[] };
+        let trust = AuthorTrust::of(repository, &snapshot, TrustOverrides::uniform(None));
+        let guards = RestoreGuards { protected: &UNPROTECTED, trust, user_excludes: &[] };
         let planned = plan(&source, &origin_of(&snapshot)?, &options, guards, &monitor, &interrupt)?;
         let summary = execute(&source, &planned, &options, &monitor, &interrupt)?;
         match summary.failed.first() {
@@ -315,7 +315,7 @@ impl Tally {
         self.faults += operations.1;
         self.retries += counts.retries;
         self.lost_acknowledgements += counts.lost_acknowledgements;
-        self.given_up += counts.given_up;
+        self.given_up += counts.abandoned_operations;
         self.slowest = self.slowest.max(took);
     }
 }

@@ -43,7 +43,7 @@ use crate::rebuild::rewrite::Rewrite;
 /// Path prefix for an action's temporary files and mounts.
 pub const SCRATCH_PREFIX: &str = "/run/lifeboat-";
 /// Maximum length of a command line quoted in an error message.
-const BRIEF_MAX_BYTES: usize = 60;
+const SHORT_FORM_MAX_BYTES: usize = 60;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -184,14 +184,19 @@ impl PlanAction {
             _ => &mut [],
         };
         let check = self.check.iter_mut().map(DoneCheck::command_mut);
-        let other = self.other_way.iter_mut().flat_map(|way| {
+        let branch_commands = self.other_way.iter_mut().flat_map(|way| {
             way.commands
                 .iter_mut()
                 .chain(way.check.iter_mut().chain([&mut way.question]).map(DoneCheck::command_mut))
         });
         let fallback = self.fallback.iter_mut().flat_map(|fallback| &mut fallback.commands);
         let generation = self.overwrites.iter_mut().flat_map(|overwrite| &mut overwrite.generation);
-        main.iter_mut().chain(check).chain(fallback).chain(other).chain(generation).chain(&mut self.release)
+        main.iter_mut()
+            .chain(check)
+            .chain(fallback)
+            .chain(branch_commands)
+            .chain(generation)
+            .chain(&mut self.release)
     }
 
     /// What this action does with its dump, if it has one.
@@ -391,11 +396,11 @@ impl DoneCheck {
     }
 
     /// True if the result of the command shows that the work is done.
-    pub fn is_met(&self, finished: &CommandOutput) -> bool {
+    pub fn is_met(&self, output: &CommandOutput) -> bool {
         match self {
-            DoneCheck::Succeeds(command) => command.is_accepted(finished),
+            DoneCheck::Succeeds(command) => command.is_accepted(output),
             DoneCheck::Prints { command, text } => {
-                command.is_accepted(finished) && finished.text().trim() == text.trim()
+                command.is_accepted(output) && output.text().trim() == text.trim()
             }
         }
     }
@@ -407,11 +412,11 @@ impl CommandLine {
     }
 
     /// True if the program succeeded or exited with a status listed in `accept`.
-    pub fn is_accepted(&self, finished: &CommandOutput) -> bool {
-        let is_other = |status: i32| self.accept.contains(&status);
-        finished.is_success()
-            || finished.kill_reason.is_none()
-                && matches!(finished.exit, ExitReason::Exited(status) if is_other(status))
+    pub fn is_accepted(&self, output: &CommandOutput) -> bool {
+        let is_accepted_status = |status: i32| self.accept.contains(&status);
+        output.is_success()
+            || output.kill_reason.is_none()
+                && matches!(output.exit, ExitReason::Exited(status) if is_accepted_status(status))
     }
 
     /// Wraps the command in `docker exec` or `podman exec`; `None` if it has no container.
@@ -434,7 +439,7 @@ impl CommandLine {
         self
     }
 
-    pub fn variable(mut self, name: &str, value: &str) -> Self {
+    pub fn with_env(mut self, name: &str, value: &str) -> Self {
         self.env.insert(name.to_owned(), value.to_owned());
         self
     }
@@ -449,7 +454,7 @@ impl CommandLine {
     fn short_form(&self) -> String {
         let line = CommandLine::new(&self.argv).display();
         match self.argv.first() {
-            Some(program) if line.len() > BRIEF_MAX_BYTES || line.contains('\n') => program.clone(),
+            Some(program) if line.len() > SHORT_FORM_MAX_BYTES || line.contains('\n') => program.clone(),
             _ => line,
         }
     }
@@ -460,11 +465,11 @@ impl CommandLine {
     }
 
     /// Explains why the command failed. For our own scripts, this is just their stderr.
-    pub fn failure_message(&self, finished: &CommandOutput) -> String {
-        let has_exited = finished.kill_reason.is_none() && matches!(finished.exit, ExitReason::Exited(_));
-        match finished.stderr_tail.trim() {
+    pub fn failure_message(&self, output: &CommandOutput) -> String {
+        let has_exited = output.kill_reason.is_none() && matches!(output.exit, ExitReason::Exited(_));
+        match output.stderr_tail.trim() {
             reason if self.is_script() && has_exited && !reason.is_empty() => reason.to_owned(),
-            _ => format!("{} {}", self.short_form(), finished.describe()),
+            _ => format!("{} {}", self.short_form(), output.describe()),
         }
     }
 
@@ -475,8 +480,8 @@ impl CommandLine {
 
     /// Like `display`, but names the snapshot that the command reads from.
     pub fn display_with(&self, snapshot: &str) -> String {
-        if let Some(outside) = self.to_host_command() {
-            return outside.display_with(snapshot);
+        if let Some(host_command) = self.to_host_command() {
+            return host_command.display_with(snapshot);
         }
         let mut words = Vec::new();
         if let Some(root) = &self.chroot {

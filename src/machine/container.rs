@@ -47,9 +47,9 @@ impl ContainerRuntime {
     }
 
     /// The output of the program, or why there is none; `Ok(None)` if it is not installed.
-    fn query(self, words: &[&str]) -> Result<Option<String>, String> {
+    fn query(self, args: &[&str]) -> Result<Option<String>, String> {
         let mut invocation =
-            Invocation::new(self.program(), words).without_secrets().with_timeout(QUERY_TIMEOUT);
+            Invocation::new(self.program(), args).without_secrets().with_timeout(QUERY_TIMEOUT);
         invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
         match invocation.run(ChildInput::Nothing, None) {
             Ok(finished) if finished.is_success() => Ok(Some(finished.text())),
@@ -123,11 +123,11 @@ impl ContainerRuntime {
 
     /// The first installed compose program that works with this runtime.
     pub fn compose_command(self) -> Option<Vec<String>> {
-        let all: &[&[&str]] = match self {
+        let candidates: &[&[&str]] = match self {
             ContainerRuntime::Docker => &[&["docker", "compose"], &["docker-compose"]],
             ContainerRuntime::Podman => &[&["podman-compose"], &["podman", "compose"], &["docker-compose"]],
         };
-        let found = all.iter().find(|words| {
+        let found = candidates.iter().find(|words| {
             let invocation =
                 Invocation::new(words[0], words[1..].iter().chain(&["version"])).with_timeout(QUERY_TIMEOUT);
             invocation
@@ -149,11 +149,11 @@ impl ContainerRuntime {
 /// Returns the first runtime that has a result, or else the errors of all installed runtimes.
 fn find_in_runtimes<T>(
     what: &str,
-    ask: impl Fn(ContainerRuntime) -> Result<Option<T>, String>,
+    query: impl Fn(ContainerRuntime) -> Result<Option<T>, String>,
 ) -> Result<(ContainerRuntime, T), ContainerError> {
     let mut reasons = Vec::new();
     for runtime in ContainerRuntime::ALL {
-        match ask(runtime) {
+        match query(runtime) {
             Ok(Some(found)) => return Ok((runtime, found)),
             Ok(None) => {}
             Err(why) => reasons.push(why),
@@ -178,18 +178,18 @@ pub fn is_valid_name(text: &str) -> bool {
 }
 
 impl Container {
-    /// The mount that contains the container's file `inside`.
-    fn mount_of(&self, inside: &Path) -> Option<&ContainerMount> {
+    /// The mount that contains the container's file `container_path`.
+    fn mount_of(&self, container_path: &Path) -> Option<&ContainerMount> {
         self.mounts
             .iter()
-            .filter(|mount| inside.starts_with(&mount.target))
+            .filter(|mount| container_path.starts_with(&mount.target))
             .max_by_key(|mount| mount.target.len())
     }
 
-    /// The host path of the container's file `inside`; `None` if no volume or bind mount contains it.
-    pub fn host_path(&self, inside: &Path) -> Option<PathBuf> {
-        let mount = self.mount_of(inside)?;
-        let rest = inside.strip_prefix(&mount.target).ok()?;
+    /// The host path of the container's file `container_path`; `None` if no volume or bind mount contains it.
+    pub fn host_path(&self, container_path: &Path) -> Option<PathBuf> {
+        let mount = self.mount_of(container_path)?;
+        let rest = container_path.strip_prefix(&mount.target).ok()?;
         Some(mount.path_outside.as_ref()?.components().chain(rest.components()).collect())
     }
 }

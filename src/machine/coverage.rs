@@ -26,7 +26,7 @@ pub const EMPTY_MOUNTS_KEY: &str = "spared";
 
 /// The paths of btrfs subvolumes that are not mounted separately. Read-only ones are snapshots.
 pub fn nested_subvolumes(storage: &StorageLayout) -> Vec<String> {
-    let mut points = Vec::new();
+    let mut paths = Vec::new();
     for mount in &storage.mounts {
         let content = mount.device.as_ref().and_then(|key| storage.device(key)?.content.as_ref());
         let Some(DeviceContent::FileSystem(fs)) = content else { continue };
@@ -37,11 +37,11 @@ pub fn nested_subvolumes(storage: &StorageLayout) -> Vec<String> {
                 .iter()
                 .any(|one| one.device == mount.device && path == Path::new(&one.fs_root));
             let rest = path.strip_prefix(&mount.fs_root).ok().filter(|_| !is_mounted);
-            points.extend(rest.map(|rest| Path::new(&mount.target).join(rest).display().to_string()));
+            paths.extend(rest.map(|rest| Path::new(&mount.target).join(rest).display().to_string()));
         }
     }
-    points.retain(|point| CapturedMount::is_recorded_at(point));
-    points
+    paths.retain(|point| CapturedMount::is_recorded_at(point));
+    paths
 }
 
 /// Whether another file system was mounted on the same point after `mount`.
@@ -93,10 +93,11 @@ impl BackupScope {
         for entry in
             storage.fstab.iter().filter(|entry| entry.device.is_some() && entry.target.starts_with('/'))
         {
-            let has = |names: &[&str]| entry.options.iter().any(|option| names.contains(&option.as_str()));
+            let has_option =
+                |names: &[&str]| entry.options.iter().any(|option| names.contains(&option.as_str()));
             let coverage = match self.coverage_at(entry.target.as_ref()) {
-                coverage if has(&["x-systemd.automount"]) => coverage,
-                _ if has(&["noauto", "bind", "rbind"]) || entry.fs_type == "swap" => continue,
+                coverage if has_option(&["x-systemd.automount"]) => coverage,
+                _ if has_option(&["noauto", "bind", "rbind"]) || entry.fs_type == "swap" => continue,
                 MountCoverage::Excluded => MountCoverage::Excluded,
                 _ => MountCoverage::Unmounted,
             };
@@ -104,16 +105,16 @@ impl BackupScope {
         }
         for mount in &storage.mounts {
             // A bind mount, or a subvolume, may expose files that are saved under another path.
-            let has_it = |other: &CapturedMount| {
+            let saves_mount = |other: &CapturedMount| {
                 other.contains(mount) && self.coverage_at(other.target.as_ref()) == MountCoverage::Saved
             };
-            let own = self.coverage_at(mount.target.as_ref());
+            let own_coverage = self.coverage_at(mount.target.as_ref());
             if mount.class() != MountClass::Local {
                 by_mount_point.remove(mount.target.as_str());
             } else {
                 by_mount_point.insert(
                     &mount.target,
-                    if storage.mounts.iter().any(has_it) { MountCoverage::Saved } else { own },
+                    if storage.mounts.iter().any(saves_mount) { MountCoverage::Saved } else { own_coverage },
                 );
             }
         }
@@ -151,16 +152,17 @@ impl BackupScope {
                 paths.extend(fs.uuid.iter().map(|uuid| format!("/UUID={uuid}")));
             }
             // The parent of a mounted subvolume is only a container for it.
-            let is_shown = |path: &String| {
+            let is_visible = |path: &String| {
                 mounts().any(|mount| {
                     Path::new(path).starts_with(&mount.fs_root) || Path::new(&mount.fs_root).starts_with(path)
                 })
             };
-            let own =
+            let writable_subvolumes =
                 fs.subvolumes.iter().filter(|one| !one.is_read_only && !is_snapshot_subvolume(&one.path));
             paths.extend(
-                own.map(|one| format!("/{}", one.path.trim_start_matches('/')))
-                    .filter(|path| !is_shown(path)),
+                writable_subvolumes
+                    .map(|one| format!("/{}", one.path.trim_start_matches('/')))
+                    .filter(|path| !is_visible(path)),
             );
         }
         paths.retain(|path| {
@@ -170,13 +172,13 @@ impl BackupScope {
         paths
     }
 
-    /// The coverage of a file system that is mounted at `point`.
-    pub fn coverage_at(&self, point: &Path) -> MountCoverage {
-        let source = self.sources.iter().filter(|source| point.starts_with(source)).max();
-        if source.is_some_and(|source| source == point) {
+    /// The coverage of a file system that is mounted at `mount_point`.
+    pub fn coverage_at(&self, mount_point: &Path) -> MountCoverage {
+        let source = self.sources.iter().filter(|source| mount_point.starts_with(source)).max();
+        if source.is_some_and(|source| source == mount_point) {
             MountCoverage::Saved
-        } else if self.empty_mounts.iter().any(|spared| point == Path::new(spared))
-            || self.rules.excludes_directory(point, source.map_or(Path::new("/"), PathBuf::as_path))
+        } else if self.empty_mounts.iter().any(|spared| mount_point == Path::new(spared))
+            || self.rules.excludes_directory(mount_point, source.map_or(Path::new("/"), PathBuf::as_path))
         {
             MountCoverage::Excluded
         } else if source.is_some() && !self.rules.is_one_file_system() {

@@ -10,7 +10,7 @@ use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::error::SysError;
 use engine::sys::watchdog::{Watchdog, WatchdogSpec, WatchdogTrigger};
 
-const THAW_LIMIT: Duration = Duration::from_secs(60);
+const THAW_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FreezeSpec {
@@ -38,7 +38,7 @@ pub enum FreezeError {
 #[derive(Debug)]
 pub struct FreezeGuard {
     watchdog: Watchdog,
-    begun: Instant,
+    started: Instant,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,31 +50,32 @@ pub struct ThawReport {
 }
 
 pub fn freeze(spec: &FreezeSpec, interrupt: &Interrupt) -> Result<FreezeGuard, FreezeError> {
-    let order = WatchdogSpec {
+    let watchdog_spec = WatchdogSpec {
         deadline: spec.deadline,
         commands: spec.thaw.clone(),
         variables: spec.variables.clone(),
-        limit: THAW_LIMIT,
+        limit: THAW_TIMEOUT,
     };
-    let begun = Instant::now();
-    let watchdog = Watchdog::arm(&order).map_err(FreezeError::Watchdog)?;
-    let frozen = FreezeGuard { watchdog, begun };
+    let started = Instant::now();
+    let watchdog = Watchdog::arm(&watchdog_spec).map_err(FreezeError::Watchdog)?;
+    let guard = FreezeGuard { watchdog, started };
     for command in &spec.freeze {
-        let left = spec.deadline.saturating_sub(begun.elapsed());
-        let mut invocation =
-            Invocation::shell(command).with_timeout(left.max(Duration::from_millis(1))).without_secrets();
+        let remaining = spec.deadline.saturating_sub(started.elapsed());
+        let mut invocation = Invocation::shell(command)
+            .with_timeout(remaining.max(Duration::from_millis(1)))
+            .without_secrets();
         for (name, value) in &spec.variables {
-            invocation = invocation.variable(name, value);
+            invocation = invocation.with_env(name, value);
         }
         let how = match invocation.run(ChildInput::Nothing, Some(interrupt)) {
             Ok(finished) if finished.is_success() => continue,
             Ok(finished) => finished.describe(),
             Err(error) => format!("cannot be run: {}", error.source),
         };
-        frozen.thaw()?;
+        guard.thaw()?;
         return Err(FreezeError::Freeze { command: command.clone(), how });
     }
-    Ok(frozen)
+    Ok(guard)
 }
 
 impl FreezeGuard {
@@ -84,7 +85,7 @@ impl FreezeGuard {
         if report.failures.is_empty() {
             Ok(ThawReport {
                 in_time: report.cause == WatchdogTrigger::Asked,
-                frozen_for: self.begun.elapsed(),
+                frozen_for: self.started.elapsed(),
             })
         } else {
             Err(FreezeError::Thaw { what: report.failures.join("; ") })

@@ -121,7 +121,7 @@ impl SystemState {
 
     pub fn to_value(&self) -> Result<Value, ModelError> {
         let mut value = serde_json::to_value(self).map_err(ModelError::Encode)?;
-        leave_out_empty(&mut value);
+        remove_empty_fields(&mut value);
         Ok(value)
     }
 
@@ -156,8 +156,8 @@ struct SchemaHeader {
 }
 
 /// Recursively removes fields that are null or empty, innermost first. List items are never removed.
-fn leave_out_empty(value: &mut Value) {
-    let is_blank = |value: &Value| match value {
+fn remove_empty_fields(value: &mut Value) {
+    let is_empty = |value: &Value| match value {
         Value::Null => true,
         Value::String(text) => text.is_empty(),
         Value::Array(items) => items.is_empty(),
@@ -165,10 +165,10 @@ fn leave_out_empty(value: &mut Value) {
         _ => false,
     };
     match value {
-        Value::Array(items) => items.iter_mut().for_each(leave_out_empty),
+        Value::Array(items) => items.iter_mut().for_each(remove_empty_fields),
         Value::Object(fields) => {
-            fields.values_mut().for_each(leave_out_empty);
-            fields.retain(|_, value| !is_blank(value));
+            fields.values_mut().for_each(remove_empty_fields);
+            fields.retain(|_, value| !is_empty(value));
         }
         _ => {}
     }

@@ -11,16 +11,21 @@ use engine::sys::process::is_root;
 use machine::programs::PATH;
 
 /// What the clients of PostgreSQL, MySQL and MariaDB print if no server is running.
-const NO_SERVER: [&str; 4] = ["Is the server running", "Connection refused", "ERROR 2002 ", "ERROR 2003 "];
+const NO_SERVER_MESSAGES: [&str; 4] =
+    ["Is the server running", "Connection refused", "ERROR 2002 ", "ERROR 2003 "];
 
 /// The command that starts a server of `engine` on this machine, if its programs are missing or a client's
 /// `message` means that none is running.
-pub fn start_hint(engine: Option<DatabaseEngine>, message: &str, lacks_programs: bool) -> Option<String> {
-    if !lacks_programs && !NO_SERVER.iter().any(|part| message.contains(part)) {
+pub fn start_hint(
+    engine: Option<DatabaseEngine>,
+    message: &str,
+    are_programs_missing: bool,
+) -> Option<String> {
+    if !are_programs_missing && !NO_SERVER_MESSAGES.iter().any(|part| message.contains(part)) {
         return None;
     }
-    let (command, looked_for) = engines::server(engine)?.how_to_start(message);
-    let place = looked_for.map(|place| format!("no server responds {place}; choose another with --to"));
+    let (command, tried_address) = engines::server(engine)?.start_hint(message);
+    let place = tried_address.map(|place| format!("no server responds {place}; choose another with --to"));
     Some(match (command, place) {
         (Some(command), Some(place)) => format!("start a server, then retry: {command} ({place})"),
         (Some(command), None) => format!("start a server, then retry: {command}"),
@@ -30,21 +35,21 @@ pub fn start_hint(engine: Option<DatabaseEngine>, message: &str, lacks_programs:
 
 /// Starts an empty server if `message` shows that nothing is listening where Debian's packaged server would.
 /// Returns whether a server was started.
-pub fn start_empty(
+pub fn start_empty_server(
     engine: Option<DatabaseEngine>,
     message: &str,
     context: &Context,
 ) -> Result<bool, Failure> {
-    if !is_root() || !NO_SERVER.iter().any(|part| message.contains(part)) {
+    if !is_root() || !NO_SERVER_MESSAGES.iter().any(|part| message.contains(part)) {
         return Ok(false);
     }
-    let command = engines::server(engine).and_then(|server| server.start_if_empty(message));
+    let command = engines::server(engine).and_then(|server| server.start_command_if_empty(message));
     let Some(command) = command else { return Ok(false) };
     context.output.note(&format!("no server is running; starting an empty one: {command}"));
     // The server outlives this program, so it must share neither its session nor its pipes.
     let script = format!("exec > /dev/null 2>&1; cd /; umask 022; {command}");
     let start = Invocation::new("setsid", ["--wait", "sh", "-c", &script]).without_secrets();
-    let start = start.variable("PATH", PATH).variable("LC_ALL", "C.UTF-8");
+    let start = start.with_env("PATH", PATH).with_env("LC_ALL", "C.UTF-8");
     let is_up = start.run(ChildInput::Nothing, Some(context.interrupt()?)).is_ok_and(|end| end.is_success());
     if !is_up {
         context.output.warn("the server did not start; run that command to see why");

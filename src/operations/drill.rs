@@ -32,7 +32,7 @@ use engine::sys::space::free;
 use engine::text::{escape, format};
 use monitoring::health::objectives::Objectives;
 use recovery::drill::error::DrillError;
-use recovery::drill::prepare::{PreparedDrill, of_plan, of_snapshot};
+use recovery::drill::prepare::{PreparedDrill, prepare_plan, prepare_snapshot};
 use recovery::drill::run::execute;
 use recovery::drill::scratch::DrillDirectory;
 use recovery::drill::tool_less::{self, RESTORE_SCRIPT, ScriptInputs};
@@ -40,7 +40,7 @@ use recovery::plan::file::model::PlanFile;
 use recovery::record::RecoveryRecord;
 use recovery::rescue;
 use recovery::rescue::components::{is_selected, name_of};
-use recovery::rescue::record::{FILES, JobRecovery, RECOVERY_TIME, RecoveryVerdict};
+use recovery::rescue::record::{FILES_CHECK, JobRecovery, RECOVERY_TIME_CHECK, RecoveryVerdict};
 
 use crate::drill::fleet::FleetDrillJobs;
 use crate::finish::{ShowRecord, new_record, objectives, record_and_notify, store_record};
@@ -111,8 +111,8 @@ fn drill(
         opening::with_role(context, None, Role::Restorer, "restoring files")?.with_snapshot_cache();
     let snapshot_list =
         read_named(&repository, if request.fleet || request.selects_all() { &[] } else { &request.names })?;
-    let others = FleetDrillJobs::read(context, &repository, &snapshot_list)?;
-    let (subjects, missing) = subjects(request, context, &repository, &others, snapshot_list)?;
+    let fleet_jobs = FleetDrillJobs::read(context, &repository, &snapshot_list)?;
+    let (subjects, missing) = select_subjects(request, context, &repository, &fleet_jobs, snapshot_list)?;
     let time: String = format::utc(started).chars().filter(|c| !"-:".contains(*c)).collect();
     let id = format!("{time}-{}", hex::encode(&random_bytes::<4>()));
     let (scratch, leftovers) = DrillDirectory::create(&state_dir, &scratch_parent(request, context), &id)?;
@@ -123,19 +123,19 @@ fn drill(
             left => context.output.warn(&format!("an interrupted drill left {dir}: {}", left.join(", "))),
         }
     }
-    let elsewhere = of_other_machines(&subjects, &repository, context);
-    let rehearsed = run_subjects(request, context, choice, (repository, subjects), &scratch.dir);
-    let has_ended = rehearsed.as_ref().map_or(true, |(.., has_ended)| *has_ended);
+    let remote_subjects = remote_subject_names(&subjects, &repository, context);
+    let drill_result = run_subjects(request, context, choice, (repository, subjects), &scratch.dir);
+    let has_ended = drill_result.as_ref().map_or(true, |(.., has_ended)| *has_ended);
     let removal = scratch.remove(has_ended);
-    let (repository, mut recoveries, _) = rehearsed?;
-    recoveries.iter_mut().for_each(|one| set_objectives(one, request, context, (&repository, &others)));
+    let (repository, mut recoveries, _) = drill_result?;
+    recoveries.iter_mut().for_each(|one| set_objectives(one, request, context, (&repository, &fleet_jobs)));
     recoveries.extend(missing.into_iter().map(|(_, job)| job));
     let ran_by = operator_name(request.by.as_ref());
     let mut drill = RecoveryRecord {
         approved_by: request.approved_by.clone(),
         scenario: scenario(request),
         jobs: recoveries,
-        elsewhere,
+        elsewhere: remote_subjects,
         removed: removal.verified,
         left: removal.left,
         ran_by: ran_by.clone(),
@@ -149,12 +149,17 @@ fn drill(
 
 /// The names of the subjects that another machine has backed up. The host name alone is not enough, because a backup
 /// can specify any name.
-fn of_other_machines(subjects: &[DrillSubject], repository: &Repository, context: &Context) -> Vec<String> {
-    let (own, names) = (repository.machine_id(), [process::host_name(), selection::event_host(context)]);
+fn remote_subject_names(
+    subjects: &[DrillSubject],
+    repository: &Repository,
+    context: &Context,
+) -> Vec<String> {
+    let (machine_id, names) =
+        (repository.machine_id(), [process::host_name(), selection::event_host(context)]);
     let name = |subject: &DrillSubject| {
         let DrillSubject::Snapshot(snapshot) = subject else { return None };
-        let ids = snapshot.machine.as_ref().zip(own.as_ref());
-        let is_own = ids.is_some_and(|(machine, own)| machine.is(own));
+        let ids = snapshot.machine.as_ref().zip(machine_id.as_ref());
+        let is_own = ids.is_some_and(|(machine, own)| machine.has_identity(own));
         (!is_own && !names.contains(&snapshot.host)).then(|| name_of(snapshot))
     };
     subjects.iter().filter_map(name).collect()
@@ -162,10 +167,10 @@ fn of_other_machines(subjects: &[DrillSubject], repository: &Repository, context
 
 /// Explains a missed RPO of a machine whose host name another machine has used since.
 fn explain_predecessors(recoveries: &[JobRecovery], context: &Context) {
-    let is_late = |one: &JobRecovery| one.rpo_wanted_seconds.is_some_and(|limit| one.rpo_seconds > limit);
+    let misses_rpo = |one: &JobRecovery| one.rpo_wanted_seconds.is_some_and(|limit| one.rpo_seconds > limit);
     let key = |one: &JobRecovery| Some((one.snapshots.first()?.host.clone(), one.job.clone()?));
-    for old in recoveries.iter().filter(|one| is_late(one) && key(one).is_some()) {
-        if let Some(new) = recoveries.iter().find(|new| !is_late(new) && key(new) == key(old)) {
+    for old in recoveries.iter().filter(|one| misses_rpo(one) && key(one).is_some()) {
+        if let Some(new) = recoveries.iter().find(|new| !misses_rpo(new) && key(new) == key(old)) {
             context.output.note(&format!(
                 "{} shares its host name with a newer machine. A replaced machine is drilled until 14 days \
                  after its last backup; to drill only the newer one: lifeboat drill {}",
@@ -178,36 +183,36 @@ fn explain_predecessors(recoveries: &[JobRecovery], context: &Context) {
 
 /// The directory to restore into: `--dir`, or else the temporary directory with the most free space.
 fn scratch_parent(request: &DrillRequest, context: &Context) -> PathBuf {
-    let usual = [context.environment.path("TMPDIR").unwrap_or_else(|| "/tmp".into()), "/var/tmp".into()];
-    let room = |dir: &PathBuf| free(dir).map_or(0, |free| free.bytes);
-    let largest = usual.into_iter().max_by_key(room).unwrap_or_default();
+    let candidates = [context.environment.path("TMPDIR").unwrap_or_else(|| "/tmp".into()), "/var/tmp".into()];
+    let free_bytes = |dir: &PathBuf| free(dir).map_or(0, |free| free.free_bytes);
+    let largest = candidates.into_iter().max_by_key(free_bytes).unwrap_or_default();
     let dir = request.dir.clone().unwrap_or(largest);
     absolute(dir)
 }
 
 /// The snapshots and plans selected by the arguments, and the selected jobs that have no backup.
-fn subjects(
+fn select_subjects(
     request: &DrillRequest,
     context: &Context,
     repository: &Repository,
-    others: &FleetDrillJobs,
+    fleet_jobs: &FleetDrillJobs,
     mut snapshot_list: SnapshotList,
 ) -> Result<(Vec<DrillSubject>, Vec<MissingJob>), Failure> {
     if !request.names.is_empty() {
         follow_renames(context, repository, &mut snapshot_list, &request.names);
     }
-    if let Some(damage) = snapshot_list.damage(|_| true) {
+    if let Some(damage) = snapshot_list.damage_warning(|_| true) {
         context.report_skipped(&damage);
     }
     let now = context.clock.now();
     snapshot_list.date_warnings(now).iter().for_each(|warning| context.output.warn(warning));
     let mut newest = snapshot_list.newest_of_each(now);
     newest.sort_by_key(|snapshot| name_of(snapshot));
-    let own = |snapshot: &Snapshot| {
-        let all: Vec<&Snapshot> =
+    let pick_subject = |snapshot: &Snapshot| {
+        let candidates: Vec<&Snapshot> =
             snapshot_list.snapshots.iter().filter(|other| series(other) == series(snapshot)).collect();
-        let number = u64::from_le_bytes(random_bytes()) % all.len() as u64;
-        let chosen = if request.random { all[number as usize] } else { snapshot };
+        let index = u64::from_le_bytes(random_bytes()) % candidates.len() as u64;
+        let chosen = if request.random { candidates[index as usize] } else { snapshot };
         DrillSubject::Snapshot(Box::new(chosen.clone()))
     };
     let mut missing = confirm_missing(context, repository, &snapshot_list, |snapshot_list| {
@@ -215,20 +220,20 @@ fn subjects(
         missing.retain(|job| request.selects_all() || request.names.iter().any(|name| is_named(name, job)));
         Ok(missing)
     })?;
-    others.adjust_missing(&mut missing, request, now);
+    fleet_jobs.adjust_missing(&mut missing, request, now);
     for one in snapshot_list.unreadable.iter().filter(|one| snapshot_list.missing.contains(&one.id)) {
         let mut lost = JobRecovery { name: one.host.clone(), ..JobRecovery::default() };
         lost.report(
             RecoveryVerdict::Damage,
-            FILES,
+            FILES_CHECK,
             format!("snapshot {}", one.id.short()),
-            format!("{}, and may be the newest", one.why),
+            format!("{}, and may be the newest", one.reason),
         );
         missing.push((one.host.clone(), lost));
     }
     // A job's name does not select hosts on which the job is paused or retired.
-    let is_meant = |name: &str, one: &Snapshot| {
-        is_selected(name, one) && !(one.job.as_deref() == Some(name) && others.is_inactive(one))
+    let matches_name = |name: &str, one: &Snapshot| {
+        is_selected(name, one) && !(one.job.as_deref() == Some(name) && fleet_jobs.is_inactive(one))
     };
     let mut subjects = Vec::new();
     for name in &request.names {
@@ -237,18 +242,23 @@ fn subjects(
             subjects.push(DrillSubject::Plan(Box::new(file), source));
             continue;
         }
-        let before = subjects.len();
-        subjects.extend(newest.iter().filter(|one| is_meant(name, one)).map(|snapshot| own(snapshot)));
-        if subjects.len() == before && !missing.iter().any(|job| is_named(name, job)) {
-            let there: Vec<String> = newest.iter().map(|one| name_of(one)).collect();
+        let previous_count = subjects.len();
+        subjects.extend(
+            newest.iter().filter(|one| matches_name(name, one)).map(|snapshot| pick_subject(snapshot)),
+        );
+        if subjects.len() == previous_count && !missing.iter().any(|job| is_named(name, job)) {
+            let available: Vec<String> = newest.iter().map(|one| name_of(one)).collect();
             return Err(Failure::usage(format!("no job, host or plan file is called {name}"))
-                .hint(format!("there are snapshots of {}", there.join(", "))));
+                .hint(format!("there are snapshots of {}", available.join(", "))));
         }
     }
-    let is_wanted = |one: &Snapshot| request.selects_all() || request.fleet && others.covers(one);
-    let is_due =
-        |one: &Snapshot| !others.is_inactive(one) && !request.names.iter().any(|name| is_meant(name, one));
-    subjects.extend(newest.iter().filter(|one| is_wanted(one) && is_due(one)).map(|snapshot| own(snapshot)));
+    let is_wanted = |one: &Snapshot| request.selects_all() || request.fleet && fleet_jobs.covers(one);
+    let is_due = |one: &Snapshot| {
+        !fleet_jobs.is_inactive(one) && !request.names.iter().any(|name| matches_name(name, one))
+    };
+    subjects.extend(
+        newest.iter().filter(|one| is_wanted(one) && is_due(one)).map(|snapshot| pick_subject(snapshot)),
+    );
     if subjects.is_empty() && newest.is_empty() {
         Err(Failure::usage("there are no snapshots yet, so there is nothing to drill"))
     } else if subjects.is_empty() && missing.is_empty() {
@@ -275,40 +285,40 @@ fn scenario(request: &DrillRequest) -> Vec<String> {
     scenario
 }
 
-/// Reopens `own` for the simulated scenario: with fewer replicas, or without local cache and state.
+/// Reopens `repository` for the simulated scenario: with fewer replicas, or without local cache and state.
 fn open_for_scenario(
     request: &DrillRequest,
     context: &Context,
     choice: &RepositoryChoice,
-    own: &Repository,
+    repository: &Repository,
     scratch: &Path,
 ) -> Result<Repository, Failure> {
     if request.without_replica.is_empty() && !request.without_cache {
-        return Ok(own.clone());
+        return Ok(repository.clone());
     }
-    let mut left = choice.clone();
+    let mut reduced_choice = choice.clone();
     for name in &request.without_replica {
-        let before = left.replicas.len();
-        left.replicas.retain(|replica| replica.name != *name);
-        if left.replicas.len() == before {
-            let there: Vec<&str> = choice.replicas.iter().map(|replica| replica.name.as_str()).collect();
+        let previous_count = reduced_choice.replicas.len();
+        reduced_choice.replicas.retain(|replica| replica.name != *name);
+        if reduced_choice.replicas.len() == previous_count {
+            let available: Vec<&str> = choice.replicas.iter().map(|replica| replica.name.as_str()).collect();
             return Err(Failure::usage(format!("the repository has no replica {name}")).hint(format!(
                 "it has {}: {}",
-                format::counted(there.len() as u64, "replica", "replicas"),
-                there.join(", ")
+                format::pluralize(available.len() as u64, "replica", "replicas"),
+                available.join(", ")
             )));
         }
     }
-    if !choice.replicas.is_empty() && left.replicas.is_empty() {
+    if !choice.replicas.is_empty() && reduced_choice.replicas.is_empty() {
         return Err(Failure::usage("without any replica there is nothing to restore from"));
     }
     let mut paths = LocalPaths { state: scratch.join("state"), ..context.local_paths()? };
     if request.without_cache {
         paths.cache = scratch.join("cache");
     }
-    let (client, config) = opening::store_and_config(context, &left)?;
-    let fingerprint = own.config().fingerprint().to_hex();
-    Ok(Repository::from_parts(client, config?, own.keyring().clone(), Some(&fingerprint), paths)?
+    let (client, config) = opening::store_and_config(context, &reduced_choice)?;
+    let fingerprint = repository.config().fingerprint().to_hex();
+    Ok(Repository::from_parts(client, config?, repository.keyring().clone(), Some(&fingerprint), paths)?
         .with_snapshot_cache())
 }
 
@@ -321,13 +331,13 @@ fn run_subjects(
     (repository, subjects): (Repository, Vec<DrillSubject>),
     scratch: &Path,
 ) -> Result<(Repository, Vec<JobRecovery>, bool), Failure> {
-    let begun = Instant::now();
-    let used = open_for_scenario(request, context, choice, &repository, scratch)?;
-    let indexed: IndexedRepository = used.load_for_reading(OpenPurpose::Other)?;
-    let opening_seconds = begun.elapsed().as_secs_f64();
+    let started = Instant::now();
+    let scenario_repository = open_for_scenario(request, context, choice, &repository, scratch)?;
+    let indexed: IndexedRepository = scenario_repository.load_for_reading(OpenPurpose::Other)?;
+    let opening_seconds = started.elapsed().as_secs_f64();
     // Booting a machine takes long enough for its steps to be of interest.
     let quiet = context.output.quiet || context.output.verbose == 0 && !request.boot;
-    let people = ConsoleOperator::new(Output { quiet, ..context.output }, request.secret.clone());
+    let operator = ConsoleOperator::new(Output { quiet, ..context.output }, request.secret.clone());
     let (progress, host) = (context.output.progress(), selection::event_host(context));
     let seed = u64::from_le_bytes(random_bytes());
     let sample = request.sample.map(|percent| FileSample { per_million: (percent * 1e4) as u32, seed });
@@ -336,7 +346,7 @@ fn run_subjects(
         scratch,
         safeguards: &safeguards(choice, context)?,
         sample,
-        operator: &people,
+        operator: &operator,
         monitor: &*progress,
         interrupt: context.interrupt()?,
         clock: context.clock,
@@ -370,7 +380,7 @@ fn set_objectives(
     context: &Context,
     (repository, others): (&Repository, &FleetDrillJobs),
 ) {
-    let wanted = match others.objectives(recovery) {
+    let job_objectives = match others.objectives(recovery) {
         Some((wanted, is_inactive)) => {
             // A host running an earlier release has sent no host report, but may have published its configuration.
             let published =
@@ -382,11 +392,11 @@ fn set_objectives(
         }
         None => objectives(context, recovery.job.as_deref()),
     };
-    recovery.rpo_wanted_seconds = request.rpo.or(wanted.rpo).map(|wanted| wanted.as_secs());
-    recovery.rto_wanted_seconds = request.rto.or(wanted.rto).map(|wanted| wanted.as_secs());
+    recovery.rpo_wanted_seconds = request.rpo.or(job_objectives.rpo).map(|wanted| wanted.as_secs());
+    recovery.rto_wanted_seconds = request.rto.or(job_objectives.rto).map(|wanted| wanted.as_secs());
     if request.rto.is_some() && recovery.is_sample {
         let why = "--rto was given, but only a sample was restored";
-        recovery.record_check(CheckRecord::required(RECOVERY_TIME, CheckResult::not_checked(why)));
+        recovery.record_check(CheckRecord::required(RECOVERY_TIME_CHECK, CheckResult::not_checked(why)));
     }
 }
 
@@ -398,14 +408,19 @@ fn run_with_plans(
     let mut prepared = Vec::new();
     for (number, subject) in subjects.iter().enumerate() {
         prepared.push(match subject {
-            DrillSubject::Snapshot(snapshot) => of_snapshot(rescue_context, snapshot, number)?,
-            DrillSubject::Plan(file, source) => of_plan(rescue_context, (**file).clone(), source, number)?,
+            DrillSubject::Snapshot(snapshot) => prepare_snapshot(rescue_context, snapshot, number)?,
+            DrillSubject::Plan(file, source) => {
+                prepare_plan(rescue_context, (**file).clone(), source, number)?
+            }
         });
     }
-    let needed =
+    let needed_bytes =
         prepared.iter().map(PreparedDrill::ensure_space).collect::<Result<Vec<u64>, DrillError>>()?;
-    let (needed, place) = (needed.into_iter().max().unwrap_or(0), escape::path(rescue_context.scratch));
-    context.output.detail(&format!("restoring into {place}, which needs up to {}", format::size(needed)));
+    let (needed_bytes, scratch_path) =
+        (needed_bytes.into_iter().max().unwrap_or(0), escape::path(rescue_context.scratch));
+    context
+        .output
+        .detail(&format!("restoring into {scratch_path}, which needs up to {}", format::size(needed_bytes)));
     let (mut recoveries, mut all_ended) = (Vec::new(), true);
     for prepared in prepared {
         let (recovery, has_ended) = execute(rescue_context, prepared)?;
@@ -421,22 +436,25 @@ fn run_with_script(
     choice: &RepositoryChoice,
     subjects: &[DrillSubject],
 ) -> Result<Vec<JobRecovery>, Failure> {
-    let unfit = |what: &str| Failure::usage(format!("--tool-less needs {what}"));
-    let repository = directory_of(&choice.url)
-        .ok_or_else(|| unfit("a repository in a local directory").hint("copy the repository to a local directory first"))?;
-    let identity = choice.identity_files.first().ok_or_else(|| unfit("an age identity file (--identity)"))?;
+    let usage_error = |what: &str| Failure::usage(format!("--tool-less needs {what}"));
+    let repository = directory_of(&choice.url).ok_or_else(|| {
+        usage_error("a repository in a local directory")
+            .hint("copy the repository to a local directory first")
+    })?;
+    let identity =
+        choice.identity_files.first().ok_or_else(|| usage_error("an age identity file (--identity)"))?;
     let (repository, identity) = (absolute(&repository), absolute(identity));
-    let tools = ScriptInputs { repository: &repository, identity: &identity, script: RESTORE_SCRIPT };
+    let script_inputs = ScriptInputs { repository: &repository, identity: &identity, script: RESTORE_SCRIPT };
     let mut recoveries = Vec::new();
     for (number, subject) in subjects.iter().enumerate() {
         let DrillSubject::Snapshot(snapshot) = subject else {
-            return Err(unfit("a job or a host, not a plan"));
+            return Err(usage_error("a job or a host, not a plan"));
         };
         let needed = format::size(snapshot.statistics.total_bytes);
         context
             .output
             .note(&format!("restoring {} with restore.py, which needs {needed}", name_of(snapshot)));
-        recoveries.push(tool_less::run_script_drill(rescue_context, &tools, snapshot, number)?);
+        recoveries.push(tool_less::run_script_drill(rescue_context, &script_inputs, snapshot, number)?);
     }
     Ok(recoveries)
 }

@@ -30,34 +30,40 @@ const FINDINGS_LISTED_MAX: usize = 20;
 pub type ShowRecord = fn(&RecoveryRecord, &Path, &Context) -> CommandResult;
 
 /// Records one job's result of the drill `id`, and raises its event.
-pub(crate) fn record_and_notify(one: &JobRecovery, id: &str, of_repository: &Activity, context: &Context) {
-    let own = selection::event_host(context);
+pub(crate) fn record_and_notify(
+    recovery: &JobRecovery,
+    id: &str,
+    repository_activity: &Activity,
+    context: &Context,
+) {
+    let local_host = selection::event_host(context);
     // A job without a backup has its host only in its name.
-    let job = one.job.as_ref().and_then(|name| context.settings().ok()?.job.get(name));
-    let host = job.and_then(|job| job.host.as_deref()).unwrap_or(&own);
-    let is_of_other =
-        one.snapshots.is_empty() && one.name.split_once('/').is_some_and(|(its, _)| its != host);
-    let is_own = !is_of_other && one.snapshots.iter().all(|tested| tested.host == own);
-    let name = one.job.clone().filter(|_| is_own).unwrap_or_else(|| one.name.clone());
-    let mut activity = Activity { name, job: one.job.clone(), ..of_repository.clone() };
+    let job = recovery.job.as_ref().and_then(|name| context.settings().ok()?.job.get(name));
+    let host = job.and_then(|job| job.host.as_deref()).unwrap_or(&local_host);
+    let is_other_host =
+        recovery.snapshots.is_empty() && recovery.name.split_once('/').is_some_and(|(its, _)| its != host);
+    let is_own = !is_other_host && recovery.snapshots.iter().all(|tested| tested.host == local_host);
+    let name = recovery.job.clone().filter(|_| is_own).unwrap_or_else(|| recovery.name.clone());
+    let mut activity = Activity { name, job: recovery.job.clone(), ..repository_activity.clone() };
     activity.metrics.recovery_seconds =
-        (!one.is_sample && !one.snapshots.is_empty()).then_some(one.rto_seconds);
+        (!recovery.is_sample && !recovery.snapshots.is_empty()).then_some(recovery.rto_seconds);
     let is_rescue = activity.kind == "restore";
     // A failure found by a full drill may be outside the sample, so only another full drill can clear it.
-    let is_open = |last: &TaskRun| {
+    let is_unresolved_failure = |last: &TaskRun| {
         matches!(last.outcome, EventOutcome::Partial | EventOutcome::Damage) && !last.figures.is_sample
     };
-    let is_failure_open =
-        one.is_sample && notify::last_attempt(context, &activity).is_some_and(|last| is_open(&last));
-    if is_failure_open && matches!(one.verdict(), RecoveryVerdict::Passed | RecoveryVerdict::ObjectiveMissed)
+    let is_failure_open = recovery.is_sample
+        && notify::last_attempt(context, &activity).is_some_and(|last| is_unresolved_failure(&last));
+    if is_failure_open
+        && matches!(recovery.verdict(), RecoveryVerdict::Passed | RecoveryVerdict::ObjectiveMissed)
     {
-        let name = escape::text(&one.name);
+        let name = escape::text(&recovery.name);
         return context.output.note(&format!(
             "the last full drill of {name} failed; only a successful full drill clears that failure"
         ));
     }
-    activity.metrics.is_sample = one.is_sample && !is_failure_open;
-    let (outcome, recorded) = match one.verdict() {
+    activity.metrics.is_sample = recovery.is_sample && !is_failure_open;
+    let (outcome, recorded_outcome) = match recovery.verdict() {
         // A missed objective in a real recovery is not actionable afterwards. The report has the figures.
         RecoveryVerdict::ObjectiveMissed if is_rescue => (EventOutcome::Ok, EventOutcome::Ok),
         RecoveryVerdict::Passed => (EventOutcome::Ok, EventOutcome::Ok),
@@ -68,20 +74,20 @@ pub(crate) fn record_and_notify(one: &JobRecovery, id: &str, of_repository: &Act
     };
     activity.outcome_text = (outcome == EventOutcome::Missed).then(|| "missed an objective".into());
     let line = |finding: &RecoveryFinding| format!("{}: {}\n", finding.what, finding.why);
-    let text: String = one.findings.iter().take(FINDINGS_LISTED_MAX).map(line).collect();
-    let status = one.verdict().kind().map_or(0, |kind| kind.exit_status());
-    notify::record_result(context, &activity, recorded, status, &text);
-    let has_failed = has_failed_to_boot(one);
-    let is_of_boot = one.boot.is_some() || has_failed && !is_rescue;
-    if is_of_boot {
+    let text: String = recovery.findings.iter().take(FINDINGS_LISTED_MAX).map(line).collect();
+    let status = recovery.verdict().kind().map_or(0, |kind| kind.exit_status());
+    notify::record_result(context, &activity, recorded_outcome, status, &text);
+    let has_failed = has_failed_to_boot(recovery);
+    let is_boot_result = recovery.boot.is_some() || has_failed && !is_rescue;
+    if is_boot_result {
         // Use a separate record, so that later file-only drills do not overwrite it.
-        let (outcome, status) = if has_failed { (recorded, status) } else { (EventOutcome::Ok, 0) };
+        let (outcome, status) = if has_failed { (recorded_outcome, status) } else { (EventOutcome::Ok, 0) };
         notify::record_result(context, &Activity { kind: BOOT, ..activity.clone() }, outcome, status, &text);
     }
-    let command = match one.verdict() {
+    let command = match recovery.verdict() {
         RecoveryVerdict::Passed => return notify::notify(context, &activity, outcome, &text),
         RecoveryVerdict::Partial if is_rescue && is_interactive(context, &activity) => return,
-        RecoveryVerdict::Damage if !is_of_boot => "lifeboat check --read-data".to_owned(),
+        RecoveryVerdict::Damage if !is_boot_result => "lifeboat check --read-data".to_owned(),
         _ => format!("lifeboat drill report {id}"),
     };
     notify::notify(context, &activity, outcome, &alarm_body(&text, &command));

@@ -107,15 +107,16 @@ pub fn run(
 /// newest.
 fn take_over_host(
     (record, snapshots): (&RecoveryRecord, &[Snapshot]),
-    step: TakeOver,
+    take_over: TakeOver,
     context: &Context,
 ) -> Result<bool, Failure> {
     let mut findings = record.jobs.iter().flat_map(|job| &job.findings);
-    let lacks_data = findings
+    let has_missing_data = findings
         .any(|one| one.verdict >= RecoveryVerdict::Partial && one.problem != FindingCause::SystemSetup);
-    let used = snapshots.iter().filter(|one| record.jobs.iter().any(|job| job.uses(one.id)));
-    match used.max_by_key(|one| one.time).filter(|_| !lacks_data) {
-        Some(newest) => step(newest, context),
+    let used_snapshots =
+        snapshots.iter().filter(|one| record.jobs.iter().any(|job| job.uses_snapshot(one.id)));
+    match used_snapshots.max_by_key(|one| one.time).filter(|_| !has_missing_data) {
+        Some(newest) => take_over(newest, context),
         None => {
             context.output.note(
                 "This machine has not taken over, because some data was not restored. Restore the rest, and run this again. \
@@ -138,11 +139,11 @@ fn rescue(
     let _lock = session::lock(&state_dir)?;
     let repository =
         opening::with_role(context, None, Role::Restorer, "restoring files")?.with_snapshot_cache();
-    let begun = session::find_unfinished(request, &state_dir)?;
-    let mut scope = scope::resolve_scope(request, begun.as_ref(), context, &repository)?;
-    let is_host =
+    let unfinished = session::find_unfinished(request, &state_dir)?;
+    let mut scope = scope::resolve_scope(request, unfinished.as_ref(), context, &repository)?;
+    let is_named_host =
         |one: &Snapshot| request.names.iter().any(|name| *name == one.host || *name == host_of(one));
-    if takes_over && !scope.snapshot_list.snapshots.iter().any(is_host) {
+    if takes_over && !scope.snapshot_list.snapshots.iter().any(is_named_host) {
         return Err(Failure::usage("--take-over needs the name of a host, not that of a job"));
     }
     // A machine with its own backups is not a replacement for another host.
@@ -150,8 +151,8 @@ fn rescue(
         .list()
         .iter()
         .any(|one| one.kind == "backup" && one.done.is_some());
-    let is_new = begun.is_none();
-    let mut rescue = begun.unwrap_or_else(|| session::begin(&scope));
+    let is_new = unfinished.is_none();
+    let mut rescue = unfinished.unwrap_or_else(|| session::begin(&scope));
     rescue.before = scope.before;
     rescue.replaces = request.replace;
     if !is_new {
@@ -175,13 +176,13 @@ fn rescue(
         return Ok(None);
     };
     let mut record = record_of(&rescue, hosts, context, &indexed);
-    record.jobs.iter_mut().for_each(|job| advice::annotate(job, &scope.snapshot_list));
+    record.jobs.iter_mut().for_each(|job| advice::add_start_hints(job, &scope.snapshot_list));
     record.conclude(&operator_name(None), context.clock.now());
     finish::store_record(&mut record, indexed.repository(), &state_dir, context, show)?;
     rescue.remove(&state_dir)?;
-    let tested = record.jobs.iter().flat_map(|job| &job.snapshots).next();
-    if let Some(tested) = tested.filter(|_| scope.target == Path::new("/") && !has_backups) {
-        host_rename::remember(indexed.repository(), &tested.host);
+    let restored = record.jobs.iter().flat_map(|job| &job.snapshots).next();
+    if let Some(restored) = restored.filter(|_| scope.target == Path::new("/") && !has_backups) {
+        host_rename::record_host_name(indexed.repository(), &restored.host);
     }
     if is_configured && scope.target == Path::new("/") {
         bootstrap::keep_repository_url(&url, context)?;
@@ -189,7 +190,7 @@ fn rescue(
     if rescue.disks.is_empty() {
         advice::print_next_steps(&record, rescue.before, &scope.snapshot_list, context, &indexed)?;
     } else if request.then.is_none() {
-        advice::after_rebuild(&record, rescue.before, &scope.snapshot_list, context);
+        advice::print_steps_after_rebuild(&record, rescue.before, &scope.snapshot_list, context);
     }
     Ok(Some(RescueResult { record, snapshots: scope.snapshot_list.snapshots }))
 }
@@ -220,12 +221,12 @@ fn record_of(
     indexed: &IndexedRepository,
 ) -> RecoveryRecord {
     let mut jobs: Vec<JobRecovery> = hosts.into_iter().flat_map(|host| host.jobs).collect();
-    for one in &mut jobs {
-        let wanted = objectives(context, one.job.as_deref());
+    for job in &mut jobs {
+        let job_objectives = objectives(context, job.job.as_deref());
         // With `--before`, the user wants older data, so the RPO does not apply.
-        one.rpo_wanted_seconds =
-            wanted.rpo.filter(|_| rescue.before.is_none()).map(|wanted| wanted.as_secs());
-        one.rto_wanted_seconds = wanted.rto.map(|wanted| wanted.as_secs());
+        job.rpo_wanted_seconds =
+            job_objectives.rpo.filter(|_| rescue.before.is_none()).map(|wanted| wanted.as_secs());
+        job.rto_wanted_seconds = job_objectives.rto.map(|wanted| wanted.as_secs());
     }
     RecoveryRecord {
         is_rescue: true,
@@ -236,17 +237,17 @@ fn record_of(
     }
 }
 
-/// Calls `act` with the context for building and running a rescue's plans.
+/// Calls `work` with the context for building and running a rescue's plans.
 fn with_rescue_context<T>(
     context: &Context,
     indexed: &IndexedRepository,
     secrets: &[(String, PathBuf)],
-    act: impl FnOnce(&RescueContext<'_>) -> Result<T, Failure>,
+    work: impl FnOnce(&RescueContext<'_>) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let (state_dir, host) = (context.state_dir()?, selection::event_host(context));
     let operator = ConsoleOperator::new(context.output, secrets.into());
     let progress = context.output.progress();
-    let done = act(&RescueContext {
+    let result = work(&RescueContext {
         indexed,
         scratch: &state_dir,
         safeguards: &safeguards(&context.repository(None)?, context)?,
@@ -258,5 +259,5 @@ fn with_rescue_context<T>(
         host: &host,
     });
     progress.finish();
-    done
+    result
 }

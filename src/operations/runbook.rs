@@ -40,7 +40,7 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Polling interval for a message that another thread is sending.
 const DELIVERY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Link lifetime for questions without a time limit.
-const LINK_SECONDS: i64 = 7 * 86_400;
+const LINK_LIFETIME_SECONDS: i64 = 7 * 86_400;
 /// Maximum question length in a message with links; each link takes about 350 characters.
 const QUESTION_MAX_CHARS: usize = 700;
 
@@ -55,18 +55,18 @@ pub fn recipients(context: &Context) -> Option<BTreeSet<String>> {
 struct PendingAcknowledgement {
     event: EventId,
     step: String,
-    who: String,
+    recipient: String,
 }
 
 impl PendingAcknowledgement {
     /// Passes the acknowledgement of `entry` to the run. False if there is none yet.
     fn forward(&self, entry: &OutboxEntry, inbox: &std::path::Path) -> bool {
-        let Some(told) = entry.acknowledged.first() else { return false };
-        let by = if told.by.is_empty() { self.who.clone() } else { told.by.clone() };
-        let mut answer = OperatorAnswer::new(&self.step, OperatorAction::Ack, &by, &told.via, told.time);
+        let Some(ack) = entry.acknowledged.first() else { return false };
+        let by = if ack.by.is_empty() { self.recipient.clone() } else { ack.by.clone() };
+        let mut answer = OperatorAnswer::new(&self.step, OperatorAction::Ack, &by, &ack.via, ack.time);
         // Derive the id from the event, so that the acknowledgement is counted only once.
         answer.id = format!("n{}", self.event);
-        answer.note = told.note.clone();
+        answer.note = ack.note.clone();
         write_answer(inbox, &answer).is_ok()
     }
 }
@@ -75,13 +75,13 @@ pub struct CliServices {
     notifications: Option<Notifications>,
     secrets: CliSecrets,
     program: PathBuf,
-    global: Vec<OsString>,
+    global_args: Vec<OsString>,
     /// The value of `--repo`, for steps that name no repository.
     repository: Option<String>,
     links: Option<(LinkSigner, String)>,
     host: String,
     runs: RunStore,
-    awaited: Mutex<Vec<PendingAcknowledgement>>,
+    pending_acks: Mutex<Vec<PendingAcknowledgement>>,
 }
 
 impl CliServices {
@@ -96,59 +96,66 @@ impl CliServices {
         };
         Ok(Self {
             notifications: (!notifications.config.channels.is_empty()).then_some(notifications),
-            secrets: CliSecrets::of(context),
+            secrets: CliSecrets::new(context),
             program,
-            global: global_args(context),
+            global_args: global_args(context),
             repository: context.global.repo.clone(),
             links,
             host: event_host(context),
             runs: runs.clone(),
-            awaited: Mutex::default(),
+            pending_acks: Mutex::default(),
         })
     }
 
     /// Expands the groups in `names`, so that each member gets their own message and links.
     fn expand_groups(&self, notifications: &Notifications, names: &[String]) -> Vec<String> {
-        let mut everybody = Vec::new();
+        let mut recipients = Vec::new();
         for name in names {
             match notifications.config.find(name) {
                 Some(NamedRecipient::Group(group)) => {
-                    everybody.extend(call_order(group, SystemClock.now().seconds))
+                    recipients.extend(call_order(group, SystemClock.now().seconds))
                 }
-                _ => everybody.push(name.clone()),
+                _ => recipients.push(name.clone()),
             }
         }
         let mut seen = BTreeSet::new();
-        everybody.retain(|name| seen.insert(name.clone()));
-        everybody
+        recipients.retain(|name| seen.insert(name.clone()));
+        recipients
     }
 
     /// The links by which a person can answer.
-    fn answer_links(&self, asks: &OpenQuestion, who: &str) -> Vec<AnswerLink> {
+    fn answer_links(&self, question: &OpenQuestion, recipient: &str) -> Vec<AnswerLink> {
         let Some((links, base)) = &self.links else { return Vec::new() };
         let now = SystemClock.now().seconds;
-        let seconds = seconds_to_answer(&asks.ask)
+        let seconds = seconds_to_answer(&question.question)
             .and_then(|seconds| i64::try_from(seconds).ok())
-            .unwrap_or(LINK_SECONDS);
+            .unwrap_or(LINK_LIFETIME_SECONDS);
         // Double the time, because an escalation restarts the wait and the link must still work.
         let expires = now.saturating_add(seconds.saturating_mul(2)).saturating_add(60);
-        grants(&asks.run, &asks.step, asks.ask.kind, &asks.ask.options, who, expires)
-            .into_iter()
-            .map(|(label, grant)| AnswerLink {
-                label,
-                url: format!("{base}/a/{}", links.token(&grant)),
-                opens: asks.ask.evidence != EvidenceForm::None && grant.deed == OperatorAction::Ack,
-            })
-            .collect()
+        answer_grants(
+            &question.run,
+            &question.step,
+            question.question.kind,
+            &question.question.options,
+            recipient,
+            expires,
+        )
+        .into_iter()
+        .map(|(label, grant)| AnswerLink {
+            label,
+            url: format!("{base}/a/{}", links.token(&grant)),
+            opens: question.question.evidence != EvidenceForm::None && grant.deed == OperatorAction::Ack,
+        })
+        .collect()
     }
 
     fn send(
         &self,
         notifications: &Notifications,
         message: &RunMessage,
-        who: &str,
+        recipient: &str,
     ) -> Result<EventId, String> {
-        let digest = blake3::hash(format!("{}\0{who}", message.id).as_bytes()).to_hex();
+        let digest = blake3::hash(format!("{}\0{recipient}", message.id).as_bytes()).to_hex();
         let event_id = EventId::parse(&digest[..12]).ok_or("cannot derive an event id")?;
         let outcome = match message.severity {
             EventSeverity::Info => EventOutcome::Notice,
@@ -167,34 +174,34 @@ impl CliServices {
         event.text = message.text.clone();
         event.is_drill = message.is_drill;
         event.details.insert("run".into(), message.run.clone());
-        if let Some(asks) = &message.question {
-            event.links = self.answer_links(asks, who);
+        if let Some(question) = &message.question {
+            event.links = self.answer_links(question, recipient);
             if !event.links.is_empty() {
-                event.text = shortened(&event.text, &asks.run);
+                event.text = truncate_question(&event.text, &question.run);
             }
             let lines = event.links.iter().map(|link| format!("\n{}: {}", link.label, link.url));
             let lines: String = lines.collect();
             event.text.push_str(&format!("\n{lines}"));
             // Acknowledgeable messages already include their own instructions.
-            if asks.ask.kind != QuestionKind::Acknowledgement {
-                event.text.push_str(&how_to_answer(asks));
+            if question.question.kind != QuestionKind::Acknowledgement {
+                event.text.push_str(&how_to_answer(question));
             }
-            event.details.insert("step".into(), asks.step.clone());
+            event.details.insert("step".into(), question.step.clone());
         }
-        let is_acknowledged =
-            message.question.as_ref().is_some_and(|asks| asks.ask.kind == QuestionKind::Acknowledgement);
-        let action = if is_acknowledged { AlertAction::Trigger } else { AlertAction::Notice };
+        let needs_ack =
+            message.question.as_ref().is_some_and(|asks| asks.question.kind == QuestionKind::Acknowledgement);
+        let action = if needs_ack { AlertAction::Trigger } else { AlertAction::Notice };
         let notifier = notifications.notifier().map_err(|failure| failure.message().to_owned())?;
-        notifier.send(event, action, &[who.to_owned()], None).map_err(|error| chain(&error))?;
-        if let Some(asks) = message.question.as_ref().filter(|_| is_acknowledged) {
-            let mut awaited = self.awaited.lock().unwrap_or_else(PoisonError::into_inner);
-            if !awaited.iter().any(|one| one.event == event_id) {
-                let (event, step) = (event_id.clone(), asks.step.clone());
-                let one = PendingAcknowledgement { event, step, who: who.to_owned() };
+        notifier.send(event, action, &[recipient.to_owned()], None).map_err(|error| chain(&error))?;
+        if let Some(question) = message.question.as_ref().filter(|_| needs_ack) {
+            let mut pending_acks = self.pending_acks.lock().unwrap_or_else(PoisonError::into_inner);
+            if !pending_acks.iter().any(|one| one.event == event_id) {
+                let (event, step) = (event_id.clone(), question.step.clone());
+                let pending = PendingAcknowledgement { event, step, recipient: recipient.to_owned() };
                 // Pass on an earlier acknowledgement now: a run resumed with `--no-wait` would miss it.
                 let entry = notifier.status(event_id.as_str());
-                if !entry.is_ok_and(|entry| one.forward(&entry, &self.runs.inbox(&asks.run))) {
-                    awaited.push(one);
+                if !entry.is_ok_and(|entry| pending.forward(&entry, &self.runs.inbox_dir(&question.run))) {
+                    pending_acks.push(pending);
                 }
             }
         }
@@ -202,12 +209,12 @@ impl CliServices {
     }
 
     /// Delivers `event`, or waits for another thread to do so. The error says why it is still undelivered.
-    fn deliver(&self, notifications: &Notifications, event: &EventId, who: &str) -> Result<(), String> {
+    fn deliver(&self, notifications: &Notifications, event: &EventId, recipient: &str) -> Result<(), String> {
         let notifier = notifications.notifier().map_err(|failure| failure.message().to_owned())?;
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
-            let left = DELIVERY_TIMEOUT.saturating_sub(begun.elapsed());
-            notifier.deliver(left).map_err(|error| error.to_string())?;
+            let remaining = DELIVERY_TIMEOUT.saturating_sub(started.elapsed());
+            notifier.deliver(remaining).map_err(|error| error.to_string())?;
             let entry = notifier.status(event.as_str()).map_err(|error| error.to_string())?;
             if entry
                 .deliveries
@@ -216,9 +223,9 @@ impl CliServices {
             {
                 return Ok(());
             }
-            if left.is_zero() || entry.deliveries.iter().all(|one| one.claim.is_none()) {
+            if remaining.is_zero() || entry.deliveries.iter().all(|one| one.claim.is_none()) {
                 let why = entry.deliveries.iter().find_map(|one| one.error.as_deref());
-                return Err(format!("{who} was not notified {}", why.unwrap_or("yet")));
+                return Err(format!("{recipient} was not notified {}", why.unwrap_or("yet")));
             }
             thread::sleep(DELIVERY_POLL_INTERVAL);
         }
@@ -228,12 +235,12 @@ impl CliServices {
     pub fn exchange_messages(&self, inbox: &std::path::Path, state: &RunState) -> Vec<String> {
         let Some(notifications) = &self.notifications else { return Vec::new() };
         let Ok(notifier) = notifications.notifier() else { return Vec::new() };
-        let troubles = match notifier.run(DELIVERY_TIMEOUT) {
+        let errors = match notifier.run(DELIVERY_TIMEOUT) {
             Ok(delivered) => delivered.errors,
             Err(error) => vec![error.to_string()],
         };
-        let mut awaited = self.awaited.lock().unwrap_or_else(PoisonError::into_inner);
-        awaited.retain(|one| {
+        let mut pending_acks = self.pending_acks.lock().unwrap_or_else(PoisonError::into_inner);
+        pending_acks.retain(|one| {
             let Ok(entry) = notifier.status(one.event.as_str()) else { return true };
             if let Some(by) = answered_by(state, &one.step) {
                 let (time, via) = (SystemClock.now(), "runbook".to_owned());
@@ -242,7 +249,7 @@ impl CliServices {
             }
             !one.forward(&entry, inbox)
         });
-        troubles
+        errors
     }
 
     /// Closes the open questions of a run that is over.
@@ -262,12 +269,12 @@ impl CliServices {
 pub fn close_questions(notifications: &Notifications, run: &str) {
     let Ok(notifier) = notifications.notifier() else { return };
     let entries = notifier.outbox.list().map(|found| found.entries).unwrap_or_default();
-    let is_of_run = |entry: &&OutboxEntry| {
+    let belongs_to_run = |entry: &&OutboxEntry| {
         entry.is_open()
             && entry.event.kind == "runbook"
             && entry.event.details.get("run").is_some_and(|of| of == run)
     };
-    for entry in entries.iter().filter(is_of_run) {
+    for entry in entries.iter().filter(belongs_to_run) {
         // If this fails, the question merely stays in the list.
         let _ = notifier.close(&entry.event.id);
     }
@@ -275,13 +282,13 @@ pub fn close_questions(notifications: &Notifications, run: &str) {
 
 /// The person who last answered a finished step, if any.
 fn answered_by(state: &RunState, step: &str) -> Option<String> {
-    state.ended(step)?;
-    let answers = &state.steps.get(step)?.asked.as_ref()?.answers;
+    state.step_end(step)?;
+    let answers = &state.steps.get(step)?.question_state.as_ref()?.answers;
     answers.last().map(|answer| answer.by.clone())
 }
 
 /// Shortens a question to leave room for links: chats and text messages are truncated at the end.
-fn shortened(text: &str, run: &str) -> String {
+fn truncate_question(text: &str, run: &str) -> String {
     match text.char_indices().nth(QUESTION_MAX_CHARS) {
         None => text.to_owned(),
         Some((end, _)) => format!("{}… (lifeboat runbook status {run} shows the full text)", &text[..end]),
@@ -289,29 +296,32 @@ fn shortened(text: &str, run: &str) -> String {
 }
 
 /// All possible answers to a question, with labels for their links.
-pub fn grants(
+pub fn answer_grants(
     run: &str,
     step: &str,
     kind: QuestionKind,
     options: &[(String, String)],
-    who: &str,
+    recipient: &str,
     expires: i64,
 ) -> Vec<(String, LinkGrant)> {
-    let one = |label: &str, operator_action: OperatorAction| {
-        (label.to_owned(), LinkSigner::grant(run, step, operator_action, who, expires))
+    let make_grant = |label: &str, operator_action: OperatorAction| {
+        (label.to_owned(), LinkSigner::grant(run, step, operator_action, recipient, expires))
     };
     match kind {
         QuestionKind::Approval => {
-            vec![one("Approve", OperatorAction::Approve), one("Refuse", OperatorAction::Refuse)]
+            vec![make_grant("Approve", OperatorAction::Approve), make_grant("Refuse", OperatorAction::Refuse)]
         }
-        QuestionKind::Acknowledgement => vec![one("Acknowledge", OperatorAction::Ack)],
+        QuestionKind::Acknowledgement => vec![make_grant("Acknowledge", OperatorAction::Ack)],
         QuestionKind::Manual => {
-            vec![one("Done", OperatorAction::Ack), one("It cannot be done", OperatorAction::Fail)]
+            vec![
+                make_grant("Done", OperatorAction::Ack),
+                make_grant("It cannot be done", OperatorAction::Fail),
+            ]
         }
         QuestionKind::Choice => options
             .iter()
             .map(|(value, meaning)| {
-                let (_, mut grant) = one("", OperatorAction::Choose);
+                let (_, mut grant) = make_grant("", OperatorAction::Choose);
                 grant.value = Some(value.clone());
                 (format!("{value} ({meaning})"), grant)
             })
@@ -319,33 +329,33 @@ pub fn grants(
     }
 }
 
-fn seconds_to_answer(ask: &OperatorQuestion) -> Option<u64> {
-    ask.within_ms.map(|ms| (ms / 1000).max(1))
+fn seconds_to_answer(question: &OperatorQuestion) -> Option<u64> {
+    question.within_ms.map(|ms| (ms / 1000).max(1))
 }
 
 /// The instructions for answering, appended to a question.
-fn how_to_answer(asks: &OpenQuestion) -> String {
+fn how_to_answer(question: &OpenQuestion) -> String {
     let mut text = format!(
         "\n\nType: lifeboat runbook {}",
-        commands_for(&asks.run, &asks.step, &asks.ask).join("\nor: lifeboat runbook ")
+        answer_commands(&question.run, &question.step, &question.question).join("\nor: lifeboat runbook ")
     );
-    if asks.ask.kind == QuestionKind::Approval {
-        text += &format!("\nTo refuse: lifeboat runbook approve {} {} --refuse", asks.run, asks.step);
+    if question.question.kind == QuestionKind::Approval {
+        text += &format!("\nTo refuse: lifeboat runbook approve {} {} --refuse", question.run, question.step);
     }
-    if let Some(seconds) = seconds_to_answer(&asks.ask) {
+    if let Some(seconds) = seconds_to_answer(&question.question) {
         text += &format!("\nAnswer within {}.", format_duration(Duration::from_secs(seconds)));
     }
     text
 }
 
 /// The commands that answer a question, without the program's name: one for each option of a choice.
-pub fn commands_for(run: &str, step: &str, ask: &OperatorQuestion) -> Vec<String> {
+pub fn answer_commands(run: &str, step: &str, question: &OperatorQuestion) -> Vec<String> {
     let choose = |(value, meaning): &(String, String)| {
         format!("ack {run} {step} --choose {}  # {}", shell(value), meaning.replace('\n', " "))
     };
-    match (ask.kind, ask.evidence) {
+    match (question.kind, question.evidence) {
         (QuestionKind::Approval, _) => vec![format!("approve {run} {step}")],
-        (QuestionKind::Choice, _) => ask.options.iter().map(choose).collect(),
+        (QuestionKind::Choice, _) => question.options.iter().map(choose).collect(),
         (_, EvidenceForm::None) => vec![format!("ack {run} {step}")],
         (_, EvidenceForm::Text) => vec![format!("ack {run} {step} --note 'done, and looked at'")],
         (_, EvidenceForm::File) => vec![format!("ack {run} {step} --file 'the evidence'")],
@@ -355,8 +365,8 @@ pub fn commands_for(run: &str, step: &str, ask: &OperatorQuestion) -> Vec<String
 /// The global options that a child process needs to use the same keys, files and limits.
 fn global_args(context: &Context) -> Vec<OsString> {
     let global = &context.global;
-    let mut words: Vec<OsString> = Vec::new();
-    let mut add = |flag: &str, value: OsString| words.extend([flag.into(), value]);
+    let mut args: Vec<OsString> = Vec::new();
+    let mut add = |flag: &str, value: OsString| args.extend([flag.into(), value]);
     if let Some(config) = &global.config {
         add("--config", absolute(config).into());
     }
@@ -386,8 +396,8 @@ fn global_args(context: &Context) -> Vec<OsString> {
         }
     }
     // A failed child's output goes into the journal, which progress and success messages would clutter.
-    words.extend(["--no-progress".into(), "--quiet".into()]);
-    words
+    args.extend(["--no-progress".into(), "--quiet".into()]);
+    args
 }
 
 impl RunServices for CliServices {
@@ -397,31 +407,31 @@ impl RunServices for CliServices {
                         lifeboat.toml(5))"
                 .into());
         };
-        let everybody = self.expand_groups(notifications, &message.to);
-        let (mut sent, mut told, mut failures) = (Vec::new(), Vec::new(), Vec::new());
-        for who in &everybody {
-            match self.send(notifications, message, who) {
-                Ok(event) => sent.push((event, who)),
-                Err(why) => failures.push(format!("{who} was not notified: {why}")),
+        let recipients = self.expand_groups(notifications, &message.to);
+        let (mut sent, mut notified, mut failures) = (Vec::new(), Vec::new(), Vec::new());
+        for recipient in &recipients {
+            match self.send(notifications, message, recipient) {
+                Ok(event) => sent.push((event, recipient)),
+                Err(why) => failures.push(format!("{recipient} was not notified: {why}")),
             }
         }
-        for (event, who) in sent {
-            match self.deliver(notifications, &event, who) {
-                Ok(()) => told.push(who.clone()),
+        for (event, recipient) in sent {
+            match self.deliver(notifications, &event, recipient) {
+                Ok(()) => notified.push(recipient.clone()),
                 Err(why) => failures.push(why),
             }
         }
         let unreached = (!failures.is_empty()).then(|| failures.join("; "));
-        Ok(SubmitResult { recipients: told, unreached })
+        Ok(SubmitResult { recipients: notified, delivery_error: unreached })
     }
 
-    fn lifeboat(&self, arguments: &[String], repository: Option<&str>) -> Invocation {
-        let mut words: Vec<OsString> = arguments.iter().map(OsString::from).collect();
-        words.extend(self.global.iter().cloned());
+    fn lifeboat_invocation(&self, arguments: &[String], repository: Option<&str>) -> Invocation {
+        let mut args: Vec<OsString> = arguments.iter().map(OsString::from).collect();
+        args.extend(self.global_args.iter().cloned());
         if let Some(repository) = repository.or(self.repository.as_deref()) {
-            words.extend(["--repo".into(), OsString::from(repository)]);
+            args.extend(["--repo".into(), OsString::from(repository)]);
         }
-        Invocation::new(&self.program, words)
+        Invocation::new(&self.program, args)
     }
 
     fn secret(&self, source: &SecretSource) -> Result<SecretText, String> {

@@ -105,7 +105,7 @@ pub mod tests {
             (drill.result, Vec::from_iter(words).join(", "))
         };
         one.record_check(CheckRecord::optional("a", CheckResult::Passed));
-        one.skip("redis", "it only had to start");
+        one.skip_check("redis", "it only had to start");
         assert_eq!(
             results(&one),
             (RecoveryVerdict::Passed, "a passed, recovery time passed, redis not checked".into())

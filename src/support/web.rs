@@ -60,20 +60,22 @@ where
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     runtime.block_on(async {
         let listener = TcpListener::from_std(listener)?;
-        let mut open: Vec<(WebConnection, JoinHandle<()>)> = Vec::new();
+        let mut connections: Vec<(WebConnection, JoinHandle<()>)> = Vec::new();
         while !interrupt.is_set() {
             let accepted = timeout(INTERRUPT_POLL_INTERVAL, listener.accept()).await;
-            open.retain(|(_, task)| !task.is_finished());
-            if is_done() && open.iter().all(|(one, _)| matches!(one.stage(), ConnectionState::Anonymous(_))) {
+            connections.retain(|(_, task)| !task.is_finished());
+            if is_done()
+                && connections.iter().all(|(one, _)| matches!(one.state(), ConnectionState::Anonymous(_)))
+            {
                 break;
             }
             let Ok(accepted) = accepted else { continue };
-            let first = (0..open.len()).map(|at| (open[at].0.stage(), at)).min();
+            let eviction_candidate = (0..connections.len()).map(|at| (connections[at].0.state(), at)).min();
             // `accept` fails when there are too many open files.
-            if (accepted.is_err() || open.len() >= CONNECTIONS_MAX)
-                && let Some((_, at)) = first.filter(|(stage, _)| *stage != ConnectionState::Held)
+            if (accepted.is_err() || connections.len() >= CONNECTIONS_MAX)
+                && let Some((_, at)) = eviction_candidate.filter(|(stage, _)| *stage != ConnectionState::Held)
             {
-                let (_, oldest) = open.swap_remove(at);
+                let (_, oldest) = connections.swap_remove(at);
                 oldest.abort();
                 // Wait for the evicted task to end, which frees its file descriptor.
                 let _ = oldest.await;
@@ -85,15 +87,18 @@ where
             let connection = WebConnection {
                 peer,
                 local,
-                stage: Arc::new(Mutex::new(ConnectionState::Anonymous(Instant::now()))),
+                state: Arc::new(Mutex::new(ConnectionState::Anonymous(Instant::now()))),
             };
-            open.push((connection.clone(), tokio::spawn(exchange(stream, connection, handler.clone()))));
+            connections.push((
+                connection.clone(),
+                tokio::spawn(serve_connection(stream, connection, handler.clone())),
+            ));
         }
         Ok(())
     })
 }
 
-async fn exchange<F, B>(
+async fn serve_connection<F, B>(
     stream: TcpStream,
     connection: WebConnection,
     handler: impl Fn(Request<Incoming>, WebConnection) -> F,
@@ -101,18 +106,18 @@ async fn exchange<F, B>(
     F: Future<Output = Response<B>>,
     B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + 'static,
 {
-    let own = connection.clone();
+    let handler_connection = connection.clone();
     let service = service_fn(move |request| {
-        let answered = handler(request, own.clone());
-        async { Ok::<_, Infallible>(answered.await) }
+        let response = handler(request, handler_connection.clone());
+        async { Ok::<_, Infallible>(response.await) }
     });
     let mut server = http1::Builder::new();
     server.timer(TokioTimer::new()).header_read_timeout(REQUEST_TIMEOUT).max_buf_size(HEAD_MAX_BYTES);
-    let mut served =
+    let mut serving =
         pin!(server.keep_alive(false).half_close(true).serve_connection(TokioIo::new(stream), service));
     // Clients that disconnect are ignored.
-    while let Some(left) = connection.time_left()
-        && timeout(left, &mut served).await.is_err()
+    while let Some(remaining) = connection.time_left()
+        && timeout(remaining, &mut serving).await.is_err()
     {}
 }
 
@@ -128,22 +133,22 @@ enum ConnectionState {
 pub struct WebConnection {
     pub peer: SocketAddr,
     pub local: SocketAddr,
-    stage: Arc<Mutex<ConnectionState>>,
+    state: Arc<Mutex<ConnectionState>>,
 }
 
 impl WebConnection {
     /// While it is held, a connection has no deadline and is never evicted. The caller limits their number.
     pub fn hold(&self) -> ConnectionGuard {
-        *lock(&self.stage) = ConnectionState::Held;
+        *lock(&self.state) = ConnectionState::Held;
         ConnectionGuard(self.clone())
     }
 
-    fn stage(&self) -> ConnectionState {
-        *lock(&self.stage)
+    fn state(&self) -> ConnectionState {
+        *lock(&self.state)
     }
 
     fn time_left(&self) -> Option<Duration> {
-        match self.stage() {
+        match self.state() {
             ConnectionState::Anonymous(since) | ConnectionState::Released(since) => {
                 (REQUEST_TIMEOUT * 2).checked_sub(since.elapsed())
             }
@@ -156,6 +161,6 @@ pub struct ConnectionGuard(WebConnection);
 
 impl Drop for ConnectionGuard {
     fn drop(&mut self) {
-        *lock(&self.0.stage) = ConnectionState::Released(Instant::now());
+        *lock(&self.0.state) = ConnectionState::Released(Instant::now());
     }
 }

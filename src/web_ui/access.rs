@@ -35,14 +35,17 @@ impl PublicUrl {
         let expected = || "expected an address such as https://files.example.org/backups".to_owned();
         let uri =
             text.parse::<Uri>().ok().filter(|_| !text.contains(['?', '#', '@', ';'])).ok_or_else(expected)?;
-        let (scheme, usual) = match uri.scheme_str() {
+        let (scheme, default_port) = match uri.scheme_str() {
             Some("http") => ("http", 80),
             Some("https") => ("https", 443),
             _ => return Err(expected()),
         };
         let host = uri.host().ok_or_else(expected)?.to_ascii_lowercase();
-        let port =
-            uri.port_u16().filter(|port| *port != usual).map(|port| format!(":{port}")).unwrap_or_default();
+        let port = uri
+            .port_u16()
+            .filter(|port| *port != default_port)
+            .map(|port| format!(":{port}"))
+            .unwrap_or_default();
         Ok(Self {
             origin: format!("{scheme}://{host}{port}"),
             host,
@@ -67,49 +70,50 @@ pub(super) enum AccessDecision<'a> {
     SetCookie(String),
     /// `Host` or `Origin` names another site.
     WrongOrigin,
-    Unknown,
+    Unauthenticated,
     Expired,
 }
 
 pub struct AccessControl {
     url: PublicUrl,
-    mount: String,
+    path_segment: String,
     token: String,
-    began: (Timestamp, Instant),
+    started: (Timestamp, Instant),
     lifetime: Option<Duration>,
 }
 
 impl AccessControl {
     pub fn create(url: PublicUrl, lifetime: Option<Duration>) -> Self {
-        let (mount, token) = (hex::encode(&random_bytes::<8>()), hex::encode(&random_bytes::<24>()));
-        Self { url, mount, token, began: (SystemClock.now(), Instant::now()), lifetime }
+        let (path_segment, token) = (hex::encode(&random_bytes::<8>()), hex::encode(&random_bytes::<24>()));
+        Self { url, path_segment, token, started: (SystemClock.now(), Instant::now()), lifetime }
     }
 
     pub fn link(&self) -> String {
-        format!("{}{}/{}/?token={}", self.url.origin, self.url.path, self.mount, self.token)
+        format!("{}{}/{}/?token={}", self.url.origin, self.url.path, self.path_segment, self.token)
     }
 
     pub fn expires(&self) -> Option<Timestamp> {
-        Some(self.began.0.plus(self.lifetime?))
+        Some(self.started.0.plus(self.lifetime?))
     }
 
     /// Checks both clocks: the wall clock can be set back, and the monotonic clock stops during suspend.
     pub(super) fn has_expired(&self) -> bool {
         self.expires().is_some_and(|end| SystemClock.now() >= end)
-            || self.lifetime.is_some_and(|lifetime| self.began.1.elapsed() >= lifetime)
+            || self.lifetime.is_some_and(|lifetime| self.started.1.elapsed() >= lifetime)
     }
 
     /// `local` is the address on which the request has arrived.
     pub(super) fn authorize<'a>(&self, request: &'a Parts, local: IpAddr) -> AccessDecision<'a> {
-        let all = |name: HeaderName| -> Vec<String> {
+        let header_values = |name: HeaderName| -> Vec<String> {
             let values = request.headers.get_all(name).into_iter();
             values.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()).collect()
         };
-        let [host] = &all(HOST)[..] else { return AccessDecision::WrongOrigin };
-        let is_own = |origin: &String| *origin == self.url.origin || *origin == format!("http://{host}");
+        let [host] = &header_values(HOST)[..] else { return AccessDecision::WrongOrigin };
+        let is_own_origin =
+            |origin: &String| *origin == self.url.origin || *origin == format!("http://{host}");
         if !self.is_allowed_host(host, local)
             || request.uri.host().is_some()
-            || !all(ORIGIN).iter().all(is_own)
+            || !header_values(ORIGIN).iter().all(is_own_origin)
         {
             return AccessDecision::WrongOrigin;
         }
@@ -117,13 +121,15 @@ impl AccessControl {
             return AccessDecision::Expired;
         }
         // A proxy may or may not remove its own part of the path.
-        let mut steps = request.uri.path().rsplit('/');
-        let (page, mount) = (steps.next().unwrap_or_default(), steps.next().unwrap_or_default());
-        if !is_equal(mount.as_bytes(), &self.mount) {
-            return AccessDecision::Unknown;
+        let mut segments = request.uri.path().rsplit('/');
+        let (page, path_segment) = (segments.next().unwrap_or_default(), segments.next().unwrap_or_default());
+        if !constant_time_eq(path_segment.as_bytes(), &self.path_segment) {
+            return AccessDecision::Unauthenticated;
         }
-        if is_equal(RequestParams::parse(request.uri.query().unwrap_or_default()).bytes("token"), &self.token)
-        {
+        if constant_time_eq(
+            RequestParams::parse(request.uri.query().unwrap_or_default()).bytes("token"),
+            &self.token,
+        ) {
             // Without `Path`, the cookie applies to the link's directory. `Strict` would fail for a link opened from webmail.
             let secure = if self.url.origin.starts_with("https:") { "; Secure" } else { "" };
             return AccessDecision::SetCookie(format!(
@@ -131,12 +137,12 @@ impl AccessControl {
                 self.token
             ));
         }
-        let cookies = all(COOKIE).join(";");
+        let cookies = header_values(COOKIE).join(";");
         let mut tokens = cookies.split(';').filter_map(|cookie| cookie.trim().strip_prefix(COOKIE_PREFIX));
-        if tokens.any(|token| is_equal(token.as_bytes(), &self.token)) {
+        if tokens.any(|token| constant_time_eq(token.as_bytes(), &self.token)) {
             AccessDecision::Granted(page)
         } else {
-            AccessDecision::Unknown
+            AccessDecision::Unauthenticated
         }
     }
 
@@ -145,12 +151,12 @@ impl AccessControl {
         let Ok(authority) = host.to_ascii_lowercase().parse::<Authority>() else { return false };
         let name = authority.host();
         let ip = name.trim_matches(['[', ']']).parse::<IpAddr>();
-        let is_here = ip.is_ok_and(|ip| ip.is_loopback() || ip == local.to_canonical());
-        !host.contains('@') && (is_here || name == "localhost" || name == self.url.host)
+        let is_local = ip.is_ok_and(|ip| ip.is_loopback() || ip == local.to_canonical());
+        !host.contains('@') && (is_local || name == "localhost" || name == self.url.host)
     }
 }
 
 /// Hashes are compared in constant time.
-fn is_equal(given: &[u8], secret: &str) -> bool {
-    blake3::hash(given) == blake3::hash(secret.as_bytes())
+fn constant_time_eq(candidate: &[u8], secret: &str) -> bool {
+    blake3::hash(candidate) == blake3::hash(secret.as_bytes())
 }

@@ -14,7 +14,7 @@ use engine::browse::browse_context::{BrowseContext, root_of};
 use engine::browse::error::BrowseError;
 use engine::browse::path::SnapPath;
 use engine::browse::walk::look_up_no_follow;
-use engine::repo::snapshot::choose::name::{is_host, is_machine};
+use engine::repo::snapshot::choose::name::{host_matches, machine_matches};
 use engine::repo::snapshot::choose::{SnapshotList, host_of, series};
 use engine::repo::snapshot::{RootChunks, Snapshot};
 use engine::repo::tree::EntryKind;
@@ -71,25 +71,26 @@ impl SiteSnapshot {
     }
 
     /// `None` if the snapshot lacks the folder.
-    fn shared(
-        reading: &BrowseContext<'_>,
+    fn for_share(
+        browse_context: &BrowseContext<'_>,
         snapshot: &Snapshot,
         share: &SharedFolder,
     ) -> Result<Option<Self>, BrowseError> {
-        let mut shown = Self { host: share.host.clone(), ..Self::unrestricted(snapshot) };
+        let mut site_snapshot = Self { host: share.host.clone(), ..Self::unrestricted(snapshot) };
         if share.path.is_root() {
-            return Ok(Some(shown));
+            return Ok(Some(site_snapshot));
         }
-        let found = look_up_no_follow(reading, &root_of(snapshot)?, &share.path)?;
+        let found = look_up_no_follow(browse_context, &root_of(snapshot)?, &share.path)?;
         let Some(folder) = found.filter(|entry| entry.kind == EntryKind::Dir) else { return Ok(None) };
-        shown.snapshot.root = RootChunks::encode(&folder.chunks);
-        let inside =
-            |path: &SnapPath| path.below(&share.path).or(share.path.below(path).map(|_| SnapPath::default()));
-        let [sources, missing]: [Vec<SnapPath>; 2] =
-            [&shown.sources, &shown.missing].map(|paths| paths.iter().filter_map(inside).collect());
-        shown.snapshot.sources = sources.iter().map(SnapPath::to_string).collect();
-        let is_all = sources.is_empty() || sources.iter().any(SnapPath::is_root);
-        let label = if is_all { "" } else { "only a part of the shared folder" }.into();
+        site_snapshot.snapshot.root = RootChunks::encode(&folder.chunks);
+        let paths_in_share = |path: &SnapPath| {
+            path.strip_prefix(&share.path).or(share.path.strip_prefix(path).map(|_| SnapPath::default()))
+        };
+        let [sources, missing]: [Vec<SnapPath>; 2] = [&site_snapshot.sources, &site_snapshot.missing]
+            .map(|paths| paths.iter().filter_map(paths_in_share).collect());
+        site_snapshot.snapshot.sources = sources.iter().map(SnapPath::to_string).collect();
+        let covers_share = sources.is_empty() || sources.iter().any(SnapPath::is_root);
+        let label = if covers_share { "" } else { "only a part of the shared folder" }.into();
         Ok(Some(Self {
             label,
             sources,
@@ -97,20 +98,20 @@ impl SiteSnapshot {
             fault: folder.fault,
             is_partial: false,
             has_mass_change: false,
-            ..shown
+            ..site_snapshot
         }))
     }
 
     /// True if the backup was meant to save all of `path`.
     pub(crate) fn covers(&self, path: &SnapPath) -> bool {
-        self.sources.iter().any(|source| path.below(source).is_some())
+        self.sources.iter().any(|source| path.strip_prefix(source).is_some())
     }
 }
 
 #[derive(Debug, Default)]
 pub struct SiteCatalogue {
     /// Oldest first.
-    pub(super) shown: Vec<SiteSnapshot>,
+    pub(super) snapshots: Vec<SiteSnapshot>,
     /// The reasons why some snapshots are not shown.
     pub(super) damage: Vec<String>,
     /// The hosts whose snapshots have not all been read, each with the host names that its snapshots are stored under.
@@ -120,15 +121,16 @@ pub struct SiteCatalogue {
 impl SiteCatalogue {
     /// Reuses the lookups already made in `earlier`.
     pub(super) fn read(
-        reading: &BrowseContext<'_>,
+        browse_context: &BrowseContext<'_>,
         list: &SnapshotList,
         share: Option<&SharedFolder>,
         earlier: &Self,
     ) -> Result<Self, BrowseError> {
-        let skipped = list.damage(|host| share.is_none_or(|share| is_host(&share.host, host)));
+        let skipped = list.damage_warning(|host| share.is_none_or(|share| host_matches(&share.host, host)));
         let mut damage = Vec::from_iter(skipped.map(|skipped| skipped.text));
-        let is_shared =
-            |one: &Snapshot, share: &SharedFolder| is_machine(&share.host, one) || host_of(one) == share.host;
+        let is_shared = |one: &Snapshot, share: &SharedFolder| {
+            machine_matches(&share.host, one) || host_of(one) == share.host
+        };
         let mut unloaded_hosts: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for one in list.snapshots.iter().filter(|one| list.is_abridged(one)) {
             if share.is_none_or(|share| is_shared(one, share)) {
@@ -137,50 +139,65 @@ impl SiteCatalogue {
             }
         }
         let Some(share) = share else {
-            let open = list
+            let loaded = list
                 .snapshots
                 .iter()
                 .map(SiteSnapshot::unrestricted)
                 .filter(|one| !unloaded_hosts.contains_key(&one.host));
-            return Ok(Self { shown: open.collect(), damage, unloaded_hosts });
+            return Ok(Self { snapshots: loaded.collect(), damage, unloaded_hosts });
         };
-        let known: HashMap<SnapshotId, &SiteSnapshot> =
-            earlier.shown.iter().map(|one| (one.snapshot.id, one)).collect();
-        let own: Vec<&Snapshot> = list.snapshots.iter().filter(|one| is_shared(one, share)).collect();
-        let readers = reading.repository.repository().client().concurrency(own.len()).max(reading.threads);
-        let found = parallel::map(readers, &own, |snapshot| match known.get(&snapshot.id) {
-            Some(shown) if shown.snapshot.renamed_to == snapshot.renamed_to => {
-                Ok(Some(SiteSnapshot::clone(shown)))
-            }
-            _ => SiteSnapshot::shared(reading, snapshot, share),
-        });
-        let mut shown = Vec::new();
-        for (snapshot, found) in own.iter().zip(found) {
-            match found {
-                Err(error) if error.is_partial() || matches!(error, BrowseError::Lost { .. }) => {
+        let cached: HashMap<SnapshotId, &SiteSnapshot> =
+            earlier.snapshots.iter().map(|one| (one.snapshot.id, one)).collect();
+        let shared_snapshots: Vec<&Snapshot> =
+            list.snapshots.iter().filter(|one| is_shared(one, share)).collect();
+        let reader_count = browse_context
+            .repository
+            .repository()
+            .client()
+            .concurrency(shared_snapshots.len())
+            .max(browse_context.threads);
+        let lookups =
+            parallel::map(reader_count, &shared_snapshots, |snapshot| match cached.get(&snapshot.id) {
+                Some(shown) if shown.snapshot.renamed_to == snapshot.renamed_to => {
+                    Ok(Some(SiteSnapshot::clone(shown)))
+                }
+                _ => SiteSnapshot::for_share(browse_context, snapshot, share),
+            });
+        let mut snapshots = Vec::new();
+        for (snapshot, lookup) in shared_snapshots.iter().zip(lookups) {
+            match lookup {
+                Err(error)
+                    if error.is_localized_damage() || matches!(error, BrowseError::DirectoryLost { .. }) =>
+                {
                     damage.push(format!("skipped {}: {}", snapshot.id.short(), chain(&error)));
                 }
-                found => shown.extend(found?),
+                found => snapshots.extend(found?),
             }
         }
-        Ok(Self { shown, damage, unloaded_hosts })
+        Ok(Self { snapshots, damage, unloaded_hosts })
     }
 
     /// The hosts, with cloned hosts listed separately.
     pub fn machines(&self) -> BTreeSet<String> {
-        self.shown.iter().map(|one| host_of(&one.snapshot)).collect()
+        self.snapshots.iter().map(|one| host_of(&one.snapshot)).collect()
     }
 
     pub(super) fn get(&self, id: SnapshotId) -> Option<&SiteSnapshot> {
-        self.shown.iter().rfind(|one| one.snapshot.id == id)
+        self.snapshots.iter().rfind(|one| one.snapshot.id == id)
     }
 
     pub(super) fn of_host<'a>(&'a self, host: &'a str) -> impl DoubleEndedIterator<Item = &'a SiteSnapshot> {
-        self.shown.iter().filter(move |one| one.host == host)
+        self.snapshots.iter().filter(move |one| one.host == host)
     }
 
-    /// The snapshots relevant to `path` of `shown`: those of its job, and others that saved it.
-    pub(super) fn timeline<'a>(&'a self, shown: &'a SiteSnapshot, path: &SnapPath) -> Vec<&'a SiteSnapshot> {
-        self.of_host(&shown.host).filter(|one| one.series == shown.series || one.covers(path)).collect()
+    /// The snapshots relevant to `path` of `site_snapshot`: those of its job, and others that saved it.
+    pub(super) fn timeline<'a>(
+        &'a self,
+        site_snapshot: &'a SiteSnapshot,
+        path: &SnapPath,
+    ) -> Vec<&'a SiteSnapshot> {
+        self.of_host(&site_snapshot.host)
+            .filter(|one| one.series == site_snapshot.series || one.covers(path))
+            .collect()
     }
 }

@@ -14,12 +14,12 @@ use engine::sys::quote;
 use engine::text::{escape, format};
 use hyper::StatusCode;
 
-use crate::pages::layout::{self, gaps_at, list_gaps};
-use crate::query::hidden;
-use crate::request::{BrowseLocation, HtmlPage, NO_CONTENTS, PageRequest, PathTarget, PortalError};
+use crate::pages::layout::{self, add_omissions_at, list_omissions};
+use crate::query::hidden_input;
+use crate::request::{BrowseLocation, HtmlPage, NO_DOWNLOADS_MESSAGE, PageRequest, PathTarget, PortalError};
 
 /// Maximum number of selected entries; well above the number of rows on a page.
-const CHOSEN_MAX: usize = 1000;
+const SELECTED_MAX: usize = 1000;
 /// Leaves room for our own suffixes, and for the suffix that a browser adds to a partial download.
 const NAME_MAX_BYTES: usize = 210;
 
@@ -37,35 +37,39 @@ enum DownloadBody {
 
 impl Download {
     /// Returns the requested download, or a confirmation page if it would be incomplete.
-    pub(crate) fn prepare(visit: &PageRequest<'_>) -> Result<Result<Self, HtmlPage>, PortalError> {
-        let spot = visit.location()?;
-        if !visit.can_download() {
-            return Err(PortalError::Message(StatusCode::FORBIDDEN, NO_CONTENTS));
+    pub(crate) fn prepare(request: &PageRequest<'_>) -> Result<Result<Self, HtmlPage>, PortalError> {
+        let location = request.location()?;
+        if !request.can_download() {
+            return Err(PortalError::Message(StatusCode::FORBIDDEN, NO_DOWNLOADS_MESSAGE));
         }
-        let (name, kind) = (portable_name(&visit.name_of(&spot), NAME_MAX_BYTES), visit.query.text("as"));
-        let (contents, gaps) = match kind {
-            "" => file(visit, &spot)?,
-            "zip" => archive(visit, &spot, ArchiveFormat::Zip)?,
-            "tar" => archive(visit, &spot, ArchiveFormat::Tar)?,
+        let (name, kind) =
+            (portable_name(&request.name_of(&location), NAME_MAX_BYTES), request.query.text("as"));
+        let (contents, omissions) = match kind {
+            "" => prepare_file(request, &location)?,
+            "zip" => prepare_archive(request, &location, ArchiveFormat::Zip)?,
+            "tar" => prepare_archive(request, &location, ArchiveFormat::Tar)?,
             _ => return Err(PortalError::NotFound),
         };
-        if gaps.count > 0 && !visit.query.has("anyway") {
-            return Ok(Err(confirmation_page(visit, &spot, &gaps)));
+        if omissions.count > 0 && !request.query.has("anyway") {
+            return Ok(Err(confirmation_page(request, &location, &omissions)));
         }
-        let mark = if gaps.count > 0 { "INCOMPLETE-" } else { "" };
+        let name_prefix = if omissions.count > 0 { "INCOMPLETE-" } else { "" };
         let file_name = match kind {
-            "" => format!("{mark}{name}"),
-            _ => format!("{mark}{name}-{}.{kind}", layout::local_time(spot.shown.snapshot.time, "%Y-%m-%d")),
+            "" => format!("{name_prefix}{name}"),
+            _ => format!(
+                "{name_prefix}{name}-{}.{kind}",
+                layout::local_time(location.site_snapshot.snapshot.time, "%Y-%m-%d")
+            ),
         };
-        let path = quote::for_script(&visit.site.host_path(&spot.path).to_string());
-        let names: String = visit
+        let path = quote::for_script(&request.site.host_path(&location.path).to_string());
+        let names: String = request
             .query
             .all("name")
             .map(|name| format!(" {}", quote::for_script(&escape::bytes(name))))
             .collect();
         let names =
             if names.is_empty() || kind.is_empty() { String::new() } else { format!(" (only{names})") };
-        let (id, host) = (spot.shown.snapshot.id.short(), &spot.shown.host);
+        let (id, host) = (location.site_snapshot.snapshot.id.short(), &location.site_snapshot.host);
         let subject = format!("{id}:{path}{names} of {host} as {}", quote::for_script(&file_name));
         Ok(Ok(Self { file_name, subject, contents }))
     }
@@ -78,62 +82,76 @@ impl Download {
         }
     }
 
-    pub(crate) fn write(&self, reading: &BrowseContext<'_>, out: &mut dyn Write) -> Result<(), BrowseError> {
+    pub(crate) fn write(
+        &self,
+        browse_context: &BrowseContext<'_>,
+        out: &mut dyn Write,
+    ) -> Result<(), BrowseError> {
         match &self.contents {
-            DownloadBody::File(entry) => write_file(reading, &entry.name, entry, out),
-            DownloadBody::Archive(selection, format) => selection.write(reading, *format, out),
+            DownloadBody::File(entry) => write_file(browse_context, &entry.name, entry, out),
+            DownloadBody::Archive(selection, format) => selection.write(browse_context, *format, out),
         }
     }
 }
 
-fn file(
-    visit: &PageRequest<'_>,
-    spot: &BrowseLocation<'_>,
+fn prepare_file(
+    request: &PageRequest<'_>,
+    location: &BrowseLocation<'_>,
 ) -> Result<(DownloadBody, ArchiveOmissions), PortalError> {
-    let mut entry = match visit.resolve(spot)? {
+    let mut entry = match request.resolve(location)? {
         PathTarget::Other(entry) if entry.kind == EntryKind::File => entry,
         _ => return Err(PortalError::NotFound),
     };
-    warn_of_sqlite_log(&visit.reading, &root_of(&spot.shown.snapshot)?, &spot.path, &mut entry)?;
-    let mut gaps = ArchiveOmissions::default();
-    gaps_at(spot, &entry.name, entry.fault.as_deref(), &mut gaps);
-    Ok((DownloadBody::File(entry), gaps))
+    warn_of_sqlite_log(
+        &request.browse_context,
+        &root_of(&location.site_snapshot.snapshot)?,
+        &location.path,
+        &mut entry,
+    )?;
+    let mut omissions = ArchiveOmissions::default();
+    add_omissions_at(location, &entry.name, entry.fault.as_deref(), &mut omissions);
+    Ok((DownloadBody::File(entry), omissions))
 }
 
-fn archive(
-    visit: &PageRequest<'_>,
-    spot: &BrowseLocation<'_>,
+fn prepare_archive(
+    request: &PageRequest<'_>,
+    location: &BrowseLocation<'_>,
     format: ArchiveFormat,
 ) -> Result<(DownloadBody, ArchiveOmissions), PortalError> {
-    let PathTarget::Folder { tree, fault } = visit.resolve(spot)? else { return Err(PortalError::NotFound) };
-    let names: BTreeSet<&[u8]> = visit.query.all("name").collect();
-    if names.len() > CHOSEN_MAX {
+    let PathTarget::Folder { tree, fault } = request.resolve(location)? else {
+        return Err(PortalError::NotFound);
+    };
+    let names: BTreeSet<&[u8]> = request.query.all("name").collect();
+    if names.len() > SELECTED_MAX {
         return Err(PortalError::Message(StatusCode::PAYLOAD_TOO_LARGE, "Too many entries are selected."));
     }
-    let directory = DirectoryReader::open(&visit.reading, &spot.path.to_bytes(), &tree)?;
+    let directory = DirectoryReader::open(&request.browse_context, &location.path.to_bytes(), &tree)?;
     let find = |name: &&[u8]| directory.find(name)?.ok_or(PortalError::NotFound);
     let entries = (!names.is_empty()).then(|| names.iter().map(find).collect()).transpose()?;
     let selection = ArchiveSelection { tree, entries };
-    let mut gaps = selection.find_omissions(&visit.reading, &spot.shown.snapshot, format)?;
+    let mut omissions =
+        selection.find_omissions(&request.browse_context, &location.site_snapshot.snapshot, format)?;
     if names.is_empty() {
-        gaps_at(spot, b"", fault.as_deref(), &mut gaps);
+        add_omissions_at(location, b"", fault.as_deref(), &mut omissions);
     }
-    names.iter().for_each(|name| gaps_at(&spot.at(spot.path.child(name)), name, None, &mut gaps));
-    Ok((DownloadBody::Archive(selection, format), gaps))
+    names.iter().for_each(|name| {
+        add_omissions_at(&location.at(location.path.child(name)), name, None, &mut omissions)
+    });
+    Ok((DownloadBody::Archive(selection, format), omissions))
 }
 
 fn confirmation_page<'a>(
-    visit: &PageRequest<'a>,
-    spot: &BrowseLocation<'a>,
-    gaps: &ArchiveOmissions,
+    request: &PageRequest<'a>,
+    location: &BrowseLocation<'a>,
+    omissions: &ArchiveOmissions,
 ) -> HtmlPage {
-    let again = |name| visit.query.all(name).map(move |value| hidden(name, value));
-    let fields: String = ["s", "path", "as", "name"].into_iter().flat_map(again).collect();
+    let hidden_fields = |name| request.query.all(name).map(move |value| hidden_input(name, value));
+    let fields: String = ["s", "path", "as", "name"].into_iter().flat_map(hidden_fields).collect();
     let body = format!(
         "<h2>This download would be incomplete</h2>{}<p>{} affected. Another snapshot may be complete.</p>\
          <form method=\"post\" action=\"download\">{fields}<button name=\"anyway\" value=\"1\">Download anyway</button></form>",
-        list_gaps(gaps),
-        format::counted(gaps.count, "entry is", "entries are"),
+        list_omissions(omissions),
+        format::pluralize(omissions.count, "entry is", "entries are"),
     );
-    HtmlPage { status: StatusCode::CONFLICT, ..layout::location_page(visit, spot, "folder", &body) }
+    HtmlPage { status: StatusCode::CONFLICT, ..layout::location_page(request, location, "folder", &body) }
 }

@@ -17,16 +17,16 @@ use hyper::StatusCode;
 use crate::request::{HtmlPage, PageRequest, PortalError};
 use crate::site::PortalSite;
 
-pub(crate) fn page(name: &str, visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
-    match (name, &visit.site.options.share) {
-        ("", None) => Ok(start::page(visit)),
-        ("", Some(share)) => calendar::page(visit, &share.host),
-        ("calendar", _) => calendar::page(visit, visit.query.text("host")),
-        ("folder", _) => folder::page(visit),
-        ("versions", _) => versions::page(visit, &visit.location()?),
-        ("search", _) => search::page(visit),
-        ("changes", _) => changes::page(visit),
-        ("growth", _) => growth::page(visit),
+pub(crate) fn page(name: &str, request: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
+    match (name, &request.site.options.share) {
+        ("", None) => Ok(start::page(request)),
+        ("", Some(share)) => calendar::page(request, &share.host),
+        ("calendar", _) => calendar::page(request, request.query.text("host")),
+        ("folder", _) => folder::page(request),
+        ("versions", _) => versions::page(request, &request.location()?),
+        ("search", _) => search::page(request),
+        ("changes", _) => changes::page(request),
+        ("growth", _) => growth::page(request),
         _ => Err(PortalError::NotFound),
     }
 }

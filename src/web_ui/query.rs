@@ -42,10 +42,10 @@ impl RequestParams {
 }
 
 /// The attributes of an input that submits these bytes.
-pub(crate) fn field(name: &str, value: &[u8]) -> String {
+pub(crate) fn input_attributes(name: &str, value: &[u8]) -> String {
     format!("name=\"{name}{DOUBLE_ENCODED_SUFFIX}\" value=\"{}\"", percent_encode(value))
 }
 
-pub(crate) fn hidden(name: &str, value: &[u8]) -> String {
-    format!("<input type=\"hidden\" {}>", field(name, value))
+pub(crate) fn hidden_input(name: &str, value: &[u8]) -> String {
+    format!("<input type=\"hidden\" {}>", input_attributes(name, value))
 }

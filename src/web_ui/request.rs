@@ -38,13 +38,13 @@ pub(crate) enum PortalError {
 
 pub(crate) const BUSY: PortalError =
     PortalError::Message(StatusCode::SERVICE_UNAVAILABLE, "The server is busy. Try again in a minute.");
-pub(crate) const NO_CONTENTS: &str = "Files cannot be downloaded here: this site was started with a maintainer's key, which \
+pub(crate) const NO_DOWNLOADS_MESSAGE: &str = "Files cannot be downloaded here: this site was started with a maintainer's key, which \
     reads names but not contents. Downloads need a restorer's key.";
 
 impl From<BrowseError> for PortalError {
     fn from(error: BrowseError) -> Self {
         let path = match &error {
-            BrowseError::Read { path, .. } | BrowseError::Length { path, .. } => Some(path.clone()),
+            BrowseError::Read { path, .. } | BrowseError::LengthMismatch { path, .. } => Some(path.clone()),
             _ => None,
         };
         match error.kind() {
@@ -57,22 +57,26 @@ impl From<BrowseError> for PortalError {
 /// A path in one snapshot.
 #[derive(Clone)]
 pub(crate) struct BrowseLocation<'a> {
-    pub shown: &'a SiteSnapshot,
+    pub site_snapshot: &'a SiteSnapshot,
     pub path: SnapPath,
 }
 
 impl<'a> BrowseLocation<'a> {
     pub(crate) fn at(&self, path: SnapPath) -> Self {
-        Self { shown: self.shown, path }
+        Self { site_snapshot: self.site_snapshot, path }
     }
 
-    pub(crate) fn in_snapshot(&self, shown: &'a SiteSnapshot) -> Self {
-        Self { shown, path: self.path.clone() }
+    pub(crate) fn in_snapshot(&self, site_snapshot: &'a SiteSnapshot) -> Self {
+        Self { site_snapshot, path: self.path.clone() }
     }
 
     /// The address of `page` for this location, escaped for an HTML attribute.
     pub(crate) fn href(&self, page: &str) -> String {
-        format!("{page}?s={}&amp;path={}", self.shown.snapshot.id, hex::percent_encode(&self.path.to_bytes()))
+        format!(
+            "{page}?s={}&amp;path={}",
+            self.site_snapshot.snapshot.id,
+            hex::percent_encode(&self.path.to_bytes())
+        )
     }
 }
 
@@ -86,7 +90,7 @@ pub(crate) enum PathTarget {
 pub(crate) struct PageRequest<'a> {
     pub site: &'a Arc<PortalSite>,
     pub catalogue: &'a SiteCatalogue,
-    pub reading: BrowseContext<'a>,
+    pub browse_context: BrowseContext<'a>,
     pub query: &'a RequestParams,
     /// Damage that was skipped while rendering the page.
     pub damage: RefCell<Option<String>>,
@@ -98,15 +102,15 @@ pub(crate) fn snapshot_id(query: &RequestParams) -> Option<SnapshotId> {
 
 impl<'a> PageRequest<'a> {
     pub(crate) fn location(&self) -> Result<BrowseLocation<'a>, PortalError> {
-        let shown =
+        let site_snapshot =
             snapshot_id(self.query).and_then(|id| self.catalogue.get(id)).ok_or(PortalError::NotFound)?;
-        Ok(BrowseLocation { shown, path: SnapPath::parse(self.query.bytes("path"))? })
+        Ok(BrowseLocation { site_snapshot, path: SnapPath::parse(self.query.bytes("path"))? })
     }
 
-    pub(crate) fn resolve(&self, spot: &BrowseLocation<'_>) -> Result<PathTarget, BrowseError> {
-        let root = root_of(&spot.shown.snapshot)?;
-        Ok(match look_up(&self.reading, &root, &spot.path) {
-            Ok(None) => PathTarget::Folder { tree: root, fault: spot.shown.fault.clone() },
+    pub(crate) fn resolve(&self, location: &BrowseLocation<'_>) -> Result<PathTarget, BrowseError> {
+        let root = root_of(&location.site_snapshot.snapshot)?;
+        Ok(match look_up(&self.browse_context, &root, &location.path) {
+            Ok(None) => PathTarget::Folder { tree: root, fault: location.site_snapshot.fault.clone() },
             Ok(Some(TreeEntry { kind: EntryKind::Dir, chunks, fault, .. })) => {
                 PathTarget::Folder { tree: chunks, fault }
             }
@@ -117,23 +121,23 @@ impl<'a> PageRequest<'a> {
     }
 
     /// The same path in the snapshots before and after.
-    pub(crate) fn neighbours(&self, spot: &BrowseLocation<'a>) -> [Option<BrowseLocation<'a>>; 2] {
-        let line = self.catalogue.timeline(spot.shown, &spot.path);
-        let own = line.iter().position(|one| one.snapshot.id == spot.shown.snapshot.id);
-        [-1, 1].map(|step| Some(spot.in_snapshot(line.get(own?.checked_add_signed(step)?)?)))
+    pub(crate) fn neighbours(&self, location: &BrowseLocation<'a>) -> [Option<BrowseLocation<'a>>; 2] {
+        let timeline = self.catalogue.timeline(location.site_snapshot, &location.path);
+        let index = timeline.iter().position(|one| one.snapshot.id == location.site_snapshot.snapshot.id);
+        [-1, 1].map(|step| Some(location.in_snapshot(timeline.get(index?.checked_add_signed(step)?)?)))
     }
 
     /// The last component of the path on the host; for `/`, the host name.
-    pub(crate) fn name_of(&self, spot: &BrowseLocation<'_>) -> Vec<u8> {
+    pub(crate) fn name_of(&self, location: &BrowseLocation<'_>) -> Vec<u8> {
         self.site
-            .host_path(&spot.path)
+            .host_path(&location.path)
             .names()
             .last()
             .cloned()
-            .unwrap_or_else(|| spot.shown.host.clone().into())
+            .unwrap_or_else(|| location.site_snapshot.host.clone().into())
     }
 
     pub(crate) fn can_download(&self) -> bool {
-        self.reading.repository.repository().keyring().role() >= Role::Restorer
+        self.browse_context.repository.repository().keyring().role() >= Role::Restorer
     }
 }

@@ -39,27 +39,29 @@ const PAGE_TIMEOUT: Duration = Duration::from_secs(45);
 /// For counting growth, and for the beginning of a download.
 const LONG_TIMEOUT: Duration = Duration::from_secs(900);
 /// Extra time for a thread to render its partial result after the timeout.
-const GRACE: Duration = Duration::from_secs(5);
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
 const FORM_MAX_BYTES: usize = 1 << 20;
 
 struct PortalServer {
     site: Arc<PortalSite>,
     transfers: ActiveDownloads,
-    quick: Arc<Semaphore>,
-    slow: Arc<Semaphore>,
+    quick_permits: Arc<Semaphore>,
+    slow_permits: Arc<Semaphore>,
 }
 
 /// Serves until it is interrupted, or until the link has expired and the last download has ended.
 pub fn serve(listener: TcpListener, site: Arc<PortalSite>, interrupt: &Interrupt) -> io::Result<()> {
-    let [quick, slow] = [QUICK_THREADS, SLOW_THREADS].map(|count| Arc::new(Semaphore::new(count)));
-    let server = Arc::new(PortalServer { site, transfers: ActiveDownloads::default(), quick, slow });
+    let [quick_permits, slow_permits] =
+        [QUICK_THREADS, SLOW_THREADS].map(|count| Arc::new(Semaphore::new(count)));
+    let server =
+        Arc::new(PortalServer { site, transfers: ActiveDownloads::default(), quick_permits, slow_permits });
     let is_done = || server.site.access.has_expired();
     let shared = Arc::clone(&server);
     web::serve_until(listener, interrupt, is_done, move |request, connection| {
         let server = Arc::clone(&shared);
         async move {
-            let answered = Arc::clone(&server).handle(request, connection).await;
-            answered.unwrap_or_else(|refusal| response::page(pages::error_page(&server.site, &refusal)))
+            let result = Arc::clone(&server).handle(request, connection).await;
+            result.unwrap_or_else(|refusal| response::page(pages::error_page(&server.site, &refusal)))
         }
     })
 }
@@ -78,7 +80,7 @@ impl PortalServer {
             AccessDecision::Expired => {
                 return reject(StatusCode::GONE, "This link has expired. Ask for a new one.");
             }
-            AccessDecision::Unknown => {
+            AccessDecision::Unauthenticated => {
                 return reject(
                     StatusCode::FORBIDDEN,
                     "Open the whole link that you were given, with cookies allowed.",
@@ -118,39 +120,47 @@ impl PortalServer {
         connection: &WebConnection,
     ) -> Result<PortalResponse, PortalError> {
         let is_slow = matches!(&*page, "search" | "changes" | "growth") || query.has("as");
-        let limit = if matches!(&*page, "growth" | "download") { LONG_TIMEOUT } else { PAGE_TIMEOUT };
-        let threads = Arc::clone(if is_slow { &self.slow } else { &self.quick });
-        let Ok(Ok(permit)) = timeout(QUEUE_TIMEOUT, threads.acquire_owned()).await else { return Err(BUSY) };
-        let (interrupt, (reply, mut replied)) = (Interrupt::default(), oneshot::channel());
-        let mut abandoned = InterruptOnDrop(Some(interrupt.clone()));
-        let (client, is_head) = (client_of(request, connection), request.method == Method::HEAD);
-        let (hold, stop) = (connection.hold(), interrupt.clone());
+        let page_timeout = if matches!(&*page, "growth" | "download") { LONG_TIMEOUT } else { PAGE_TIMEOUT };
+        let permits = Arc::clone(if is_slow { &self.slow_permits } else { &self.quick_permits });
+        let Ok(Ok(permit)) = timeout(QUEUE_TIMEOUT, permits.acquire_owned()).await else { return Err(BUSY) };
+        let (interrupt, (reply, mut reply_receiver)) = (Interrupt::default(), oneshot::channel());
+        let mut interrupt_guard = InterruptOnDrop(Some(interrupt.clone()));
+        let (client, is_head) = (client_address(request, connection), request.method == Method::HEAD);
+        let (connection_guard, worker_interrupt) = (connection.hold(), interrupt.clone());
         tokio::task::spawn_blocking(move || {
             let PortalServer { site, transfers, .. } = &*self;
-            let worker =
-                RequestHandler { site, transfers, query: &query, interrupt: &stop, client: &client, is_head };
+            let worker = RequestHandler {
+                site,
+                transfers,
+                query: &query,
+                interrupt: &worker_interrupt,
+                client: &client,
+                is_head,
+            };
             worker.handle(&page, Responder { reply, _permit: permit });
-            drop(hold);
+            drop(connection_guard);
         });
-        let mut answered = timeout(limit, &mut replied).await;
-        if answered.is_err() {
+        let mut result = timeout(page_timeout, &mut reply_receiver).await;
+        if result.is_err() {
             interrupt.set();
-            answered = timeout(GRACE, replied).await;
+            result = timeout(GRACE_PERIOD, reply_receiver).await;
         }
-        abandoned.0 = None;
-        answered
+        interrupt_guard.0 = None;
+        result
             .map_err(|_| {
                 PortalError::Message(
                     StatusCode::GATEWAY_TIMEOUT,
                     "The repository is not responding. Try again later.",
                 )
             })?
-            .map_err(|_| PortalError::Message(StatusCode::INTERNAL_SERVER_ERROR, "This page could not be generated."))
+            .map_err(|_| {
+                PortalError::Message(StatusCode::INTERNAL_SERVER_ERROR, "This page could not be generated.")
+            })
     }
 }
 
 /// The client's address, for the log. The forwarded address is trustworthy only behind a local proxy.
-fn client_of(request: &Parts, connection: &WebConnection) -> String {
+fn client_address(request: &Parts, connection: &WebConnection) -> String {
     let list = request.headers.get("x-forwarded-for").and_then(|list| list.to_str().ok());
     match list.and_then(|list| list.rsplit(',').next()?.trim().parse::<std::net::IpAddr>().ok()) {
         Some(behind) => format!("{} (for {behind})", connection.peer),

@@ -62,13 +62,16 @@ pub struct PortalSite {
     snapshot_refresh: BackgroundTask,
     health_refresh: BackgroundTask,
     /// Cancels the running folder size calculation.
-    counting: Mutex<Interrupt>,
+    size_count_interrupt: Mutex<Interrupt>,
     is_stale: AtomicBool,
     has_seen_damage: AtomicBool,
 }
 
-pub(super) fn reading<'a>(repository: &'a IndexedRepository, interrupt: &'a Interrupt) -> BrowseContext<'a> {
-    BrowseContext { repository, monitor: &NullMonitor, interrupt, threads: parallel::workers(0).min(4) }
+pub(super) fn browse_context<'a>(
+    repository: &'a IndexedRepository,
+    interrupt: &'a Interrupt,
+) -> BrowseContext<'a> {
+    BrowseContext { repository, monitor: &NullMonitor, interrupt, threads: parallel::worker_count(0).min(4) }
 }
 
 impl PortalSite {
@@ -90,7 +93,7 @@ impl PortalSite {
             health: Mutex::default(),
             snapshot_refresh: BackgroundTask::default(),
             health_refresh: BackgroundTask::default(),
-            counting: Mutex::default(),
+            size_count_interrupt: Mutex::default(),
             is_stale: AtomicBool::new(false),
             has_seen_damage: AtomicBool::new(false),
         };
@@ -103,19 +106,20 @@ impl PortalSite {
     /// Reads the snapshots of `host`, and of the host that created `snapshot`, unless they are already loaded.
     pub(super) fn load_host(&self, host: &str, snapshot: Option<SnapshotId>) -> Result<(), ReadFailure> {
         let catalogue = self.catalogue();
-        let has_made = |name: &String| snapshot.is_some_and(|id| id_belongs_to(&host_for_key(name), &id));
-        let meant = catalogue
+        let owns_snapshot =
+            |name: &String| snapshot.is_some_and(|id| id_belongs_to(&host_for_key(name), &id));
+        let matching_hosts = catalogue
             .unloaded_hosts
             .iter()
-            .filter(|(shown, names)| *shown == host || names.iter().any(has_made));
-        let wanted = HostSelection {
-            hosts: meant.flat_map(|(_, names)| names).cloned().collect(),
+            .filter(|(shown, names)| *shown == host || names.iter().any(owns_snapshot));
+        let selection = HostSelection {
+            hosts: matching_hosts.flat_map(|(_, names)| names).cloned().collect(),
             needs_newest: false,
         };
-        if wanted.hosts.is_empty() {
+        if selection.hosts.is_empty() {
             return Ok(());
         }
-        self.watch.extend_selection(wanted);
+        self.watch.extend_selection(selection);
         self.load()
     }
 
@@ -140,12 +144,12 @@ impl PortalSite {
     /// Prints a warning for the site's operator.
     pub(super) fn report(&self, kind: ErrorKind, why: &str) {
         self.has_seen_damage.fetch_or(kind == ErrorKind::Damage, Ordering::Relaxed);
-        self.source.repository().listener().warn(why);
+        self.source.repository().monitor().warn(why);
     }
 
     fn load(&self) -> Result<(), ReadFailure> {
         self.watch.poll(|mut list| {
-            let (indexed, never) = (self.source.current(), Interrupt::default());
+            let (indexed, no_interrupt) = (self.source.current(), Interrupt::default());
             let repository = indexed.repository();
             let revoked = match revoke::ensure_not_revoked(repository.client(), repository.keyring()) {
                 Err(error @ RevokeError::Revoked) => {
@@ -159,13 +163,13 @@ impl PortalSite {
                     &format!("renamed hosts are shown under their old names: {}", chain(&error)),
                 );
             }
-            let read = SiteCatalogue::read(
-                &reading(&indexed, &never),
+            let result = SiteCatalogue::read(
+                &browse_context(&indexed, &no_interrupt),
                 &list,
                 self.options.share.as_ref(),
                 &self.catalogue(),
             );
-            let catalogue = read.map_err(|error| ReadFailure::new(error.kind(), chain(&error)))?;
+            let catalogue = result.map_err(|error| ReadFailure::new(error.kind(), chain(&error)))?;
             catalogue.damage.iter().for_each(|why| self.report(ErrorKind::Damage, why));
             *lock(&self.catalogue) = Arc::new(catalogue);
             Ok(())
@@ -211,19 +215,22 @@ impl PortalSite {
     /// Computes the sizes of the folders in `entries`. A slow count continues in the background until another page
     /// starts one.
     pub(super) fn count_sizes(self: &Arc<Self>, entries: &[TreeEntry]) {
-        let unknown: Vec<TreeEntry> =
-            entries.iter().filter(|one| self.sizes.known(one).is_none()).cloned().collect();
-        if unknown.is_empty() {
+        let uncounted: Vec<TreeEntry> =
+            entries.iter().filter(|one| self.sizes.cached_size(one).is_none()).cloned().collect();
+        if uncounted.is_empty() {
             return;
         }
-        let (site, interrupt, (running, ended)) = (Arc::clone(self), Interrupt::default(), bounded::<()>(0));
-        std::mem::replace(&mut *lock(&self.counting), interrupt.clone()).set();
+        let (site, interrupt, (done_sender, done_receiver)) =
+            (Arc::clone(self), Interrupt::default(), bounded::<()>(0));
+        std::mem::replace(&mut *lock(&self.size_count_interrupt), interrupt.clone()).set();
         // Whatever fails here only leaves a size unknown.
         let _ = thread::Builder::new().spawn(move || {
             let indexed = site.source.current();
-            unknown.iter().for_each(|folder| drop(site.sizes.count(&reading(&indexed, &interrupt), folder)));
-            drop(running);
+            uncounted
+                .iter()
+                .for_each(|folder| drop(site.sizes.compute(&browse_context(&indexed, &interrupt), folder)));
+            drop(done_sender);
         });
-        let _ = ended.recv_timeout(SIZES_WAIT);
+        let _ = done_receiver.recv_timeout(SIZES_WAIT);
     }
 }

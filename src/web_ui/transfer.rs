@@ -21,15 +21,15 @@ const DOWNLOADS_MAX: u64 = 16;
 const DOWNLOAD_MEMORY_BYTES: u64 = 96 << 20;
 const PIECES_AHEAD: usize = 4;
 /// A download is aborted if its client reads nothing for this long.
-const STALL_MAX: Duration = Duration::from_secs(600);
+const STALL_TIMEOUT: Duration = Duration::from_secs(600);
 /// A download stalled for this long is evicted if a new one needs its slot.
-const STALL_TOLERATED: Duration = Duration::from_secs(10);
+const STALL_EVICTION_THRESHOLD: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
 struct TransferState {
     /// Since when the reader has been waiting for the client.
-    stalled: Mutex<Option<Instant>>,
+    stalled_since: Mutex<Option<Instant>>,
     must_yield: AtomicBool,
     taken_bytes: AtomicU64,
 }
@@ -41,34 +41,33 @@ pub(crate) struct ActiveDownloads(Mutex<Vec<Weak<TransferState>>>);
 impl ActiveDownloads {
     /// `None` if no slot is free.
     pub(crate) fn begin(&self) -> Option<(DownloadSender, StreamedBody)> {
-        let mut flows = lock(&self.0);
-        flows.retain(|flow| flow.upgrade().is_some_and(|flow| !flow.must_yield.load(Ordering::Relaxed)));
-        if flows.len() as u64
+        let mut transfers = lock(&self.0);
+        transfers.retain(|flow| flow.upgrade().is_some_and(|flow| !flow.must_yield.load(Ordering::Relaxed)));
+        if transfers.len() as u64
             >= (MemoryBudget::current().limit_bytes() / DOWNLOAD_MEMORY_BYTES).clamp(1, DOWNLOADS_MAX)
         {
-            let stall = |flow: &Arc<TransferState>| lock(&flow.stalled).map(|since| since.elapsed());
-            let slowest = flows.iter().filter_map(Weak::upgrade).max_by_key(stall);
+            let stall = |state: &Arc<TransferState>| lock(&state.stalled_since).map(|since| since.elapsed());
+            let slowest = transfers.iter().filter_map(Weak::upgrade).max_by_key(stall);
             slowest
-                .filter(|flow| stall(flow) >= Some(STALL_TOLERATED))?
+                .filter(|flow| stall(flow) >= Some(STALL_EVICTION_THRESHOLD))?
                 .must_yield
                 .store(true, Ordering::Relaxed);
         }
-        let (flow, (send, pieces), (book, booked)) =
+        let (state, (sender, pieces), (backpressure, in_flight)) =
             (Arc::new(TransferState::default()), unbounded_channel(), bounded(PIECES_AHEAD));
-        flows.push(Arc::downgrade(&flow));
-        let streamed =
-            StreamedBody { pieces, in_flight: booked, flow: Arc::downgrade(&flow), has_flushed: false };
-        Some((DownloadSender { send, backpressure: book, flow, sent_bytes: 0 }, streamed))
+        transfers.push(Arc::downgrade(&state));
+        let body = StreamedBody { pieces, in_flight, state: Arc::downgrade(&state), has_flushed: false };
+        Some((DownloadSender { sender, backpressure, state, sent_bytes: 0 }, body))
     }
 }
 
 /// The reader's end. Dropping it aborts the download.
 pub(crate) struct DownloadSender {
     /// `None` marks the end.
-    send: UnboundedSender<Option<Bytes>>,
-    /// Holds one unit for each piece in flight; unlike `send`, a thread can wait on it with a time limit.
+    sender: UnboundedSender<Option<Bytes>>,
+    /// Holds one unit for each piece in flight; unlike `sender`, a thread can wait on it with a time limit.
     backpressure: Sender<()>,
-    flow: Arc<TransferState>,
+    state: Arc<TransferState>,
     sent_bytes: u64,
 }
 
@@ -76,13 +75,13 @@ impl DownloadSender {
     pub(crate) fn send(&mut self, piece: Vec<u8>) -> io::Result<()> {
         self.wait_for_room()?;
         self.sent_bytes += piece.len() as u64;
-        self.send.send(Some(piece.into())).map_err(|_| closed())
+        self.sender.send(Some(piece.into())).map_err(|_| closed_error())
     }
 
     /// Waits until the connection has taken everything.
     pub(crate) fn finish(&mut self) -> io::Result<()> {
         // The connection needs no end marker once it has the announced length.
-        let _ = self.send.send(None);
+        let _ = self.sender.send(None);
         loop {
             if let Err(error) = self.wait_for_room() {
                 return if self.taken_bytes() == self.sent_bytes { Ok(()) } else { Err(error) };
@@ -91,18 +90,18 @@ impl DownloadSender {
     }
 
     fn taken_bytes(&self) -> u64 {
-        self.flow.taken_bytes.load(Ordering::Acquire)
+        self.state.taken_bytes.load(Ordering::Acquire)
     }
 
     fn wait_for_room(&self) -> io::Result<()> {
-        let began = *lock(&self.flow.stalled).get_or_insert_with(Instant::now);
-        while !self.flow.must_yield.load(Ordering::Relaxed) && began.elapsed() < STALL_MAX {
+        let stalled_since = *lock(&self.state.stalled_since).get_or_insert_with(Instant::now);
+        while !self.state.must_yield.load(Ordering::Relaxed) && stalled_since.elapsed() < STALL_TIMEOUT {
             match self.backpressure.send_timeout((), POLL_INTERVAL) {
                 Ok(()) => {
-                    *lock(&self.flow.stalled) = None;
+                    *lock(&self.state.stalled_since) = None;
                     return Ok(());
                 }
-                Err(SendTimeoutError::Disconnected(())) => return Err(closed()),
+                Err(SendTimeoutError::Disconnected(())) => return Err(closed_error()),
                 Err(SendTimeoutError::Timeout(())) => {}
             }
         }
@@ -110,7 +109,7 @@ impl DownloadSender {
     }
 }
 
-fn closed() -> io::Error {
+fn closed_error() -> io::Error {
     io::Error::other("the connection was closed")
 }
 
@@ -118,7 +117,7 @@ fn closed() -> io::Error {
 pub(crate) struct StreamedBody {
     pieces: UnboundedReceiver<Option<Bytes>>,
     in_flight: Receiver<()>,
-    flow: Weak<TransferState>,
+    state: Weak<TransferState>,
     has_flushed: bool,
 }
 
@@ -132,8 +131,8 @@ impl Body for StreamedBody {
     ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         Poll::Ready(match ready!(self.pieces.poll_recv(task)) {
             Some(Some(piece)) => {
-                if let Some(flow) = self.flow.upgrade() {
-                    flow.taken_bytes.fetch_add(piece.len() as u64, Ordering::Release);
+                if let Some(state) = self.state.upgrade() {
+                    state.taken_bytes.fetch_add(piece.len() as u64, Ordering::Release);
                 }
                 let _ = self.in_flight.try_recv();
                 Some(Ok(Frame::data(piece)))

@@ -1,4 +1,4 @@
-//! Alarms arrive once, in the form that their service takes; and what is not an alarm stays quiet.
+//! Each alarm is delivered once, in the format that its service expects. Other events send no notification.
 
 #[path = "../../src/engine/sys/http/fixture.rs"]
 mod http;
@@ -27,7 +27,7 @@ use crate::world::{World, noise};
 
 const HOUR: i64 = 3600;
 
-/// A machine with a clock that the test sets, on which a person and a monitor are told of one job.
+/// A machine with a fake clock, which notifies a person and a monitor about one job.
 struct Machine {
     state: tempfile::TempDir,
     directory: NotifyConfig,
@@ -70,8 +70,8 @@ impl Machine {
         Notifier::open(self.state.path(), &self.directory, self, self).unwrap()
     }
 
-    /// Lets the job end with `outcome`, and then `hours` pass.
-    fn ends(&self, outcome: EventOutcome, hours: i64) -> RaiseResult {
+    /// Ends the job with `outcome`, then advances the clock by `hours`.
+    fn finish_job(&self, outcome: EventOutcome, hours: i64) -> RaiseResult {
         let event = NotifyEvent::new(self.now(), "web1", "backup", outcome, "home", "home");
         let rules: Vec<_> = self.directory.rules.iter().collect();
         let raised = self.notifier().raise(event, &rules).unwrap();
@@ -81,7 +81,7 @@ impl Machine {
         raised
     }
 
-    /// What `recipient` has got, in order.
+    /// The notifications that `recipient` has received, in order.
     fn told(&self, recipient: &str) -> Vec<AlertAction> {
         let entries = self.notifier().outbox.list().unwrap().entries;
         let all = entries.iter().flat_map(|entry| &entry.deliveries);
@@ -97,33 +97,33 @@ impl Machine {
 }
 
 #[test]
-fn a_job_that_fails_every_other_hour_is_told_a_few_times_and_its_end_without_another_run() {
+fn a_flapping_job_sends_few_notifications_and_is_resolved_without_another_run() {
     use AlertAction::{Resolve, Trigger};
     let machine = Machine::new(&Hook::start());
     for _ in 0..24 {
-        machine.ends(EventOutcome::Failed, 1);
-        machine.ends(EventOutcome::Ok, 1);
+        machine.finish_job(EventOutcome::Failed, 1);
+        machine.finish_job(EventOutcome::Ok, 1);
     }
     assert_eq!(machine.told("person"), [Trigger, Resolve, Trigger, Resolve, Trigger, Trigger]);
     assert_eq!(machine.told("monitor").len(), 48, "a monitor hears of every run at once");
     assert_eq!(machine.notifier().unresolved().unwrap().len(), 1);
-    machine.ends(EventOutcome::Started, 6);
+    machine.finish_job(EventOutcome::Started, 6);
     assert_eq!(machine.told("person")[6..], [Resolve]);
-    // After the calm, a failure is news again, and so is its end.
-    machine.ends(EventOutcome::Failed, 1);
-    machine.ends(EventOutcome::Ok, 0);
+    // After a quiet period, a new failure and its resolution are both reported again.
+    machine.finish_job(EventOutcome::Failed, 1);
+    machine.finish_job(EventOutcome::Ok, 0);
     assert_eq!(machine.told("person").len(), 9);
 }
 
 #[test]
-fn however_a_job_comes_and_goes_a_failure_is_never_left_looking_resolved() {
+fn no_sequence_of_results_leaves_a_failure_marked_as_resolved() {
     let hook = Hook::start();
     for seed in 0..4 {
         let machine = Machine::new(&hook);
         let mut well_hours = 100;
         for byte in noise(25, seed) {
             let (has_failed, hours) = (byte & 1 == 0, [1, 1, 2, 7][usize::from(byte >> 1 & 3)]);
-            machine.ends(if has_failed { EventOutcome::Failed } else { EventOutcome::Ok }, hours);
+            machine.finish_job(if has_failed { EventOutcome::Failed } else { EventOutcome::Ok }, hours);
             well_hours = if has_failed { 0 } else { well_hours + hours };
             let is_believed_bad = machine.told("person").last() == Some(&AlertAction::Trigger);
             assert!(is_believed_bad || !has_failed, "seed {seed}: a failure went unreported");
@@ -133,24 +133,24 @@ fn however_a_job_comes_and_goes_a_failure_is_never_left_looking_resolved() {
 }
 
 #[test]
-fn an_acknowledgement_ends_the_reminders_until_it_gets_worse_even_if_it_names_the_first_message() {
+fn acknowledging_even_the_first_message_stops_reminders_until_the_alarm_gets_worse() {
     let machine = Machine::new(&Hook::start());
-    let RaiseResult::Queued(first, _) = machine.ends(EventOutcome::Failed, 25) else { panic!() };
-    machine.ends(EventOutcome::Failed, 25);
+    let RaiseResult::Queued(first, _) = machine.finish_job(EventOutcome::Failed, 25) else { panic!() };
+    machine.finish_job(EventOutcome::Failed, 25);
     machine.acknowledge(&first);
     for _ in 0..5 {
-        machine.ends(EventOutcome::Failed, 25);
+        machine.finish_job(EventOutcome::Failed, 25);
     }
     assert_eq!(machine.told("person").len(), 2);
-    machine.ends(EventOutcome::Damage, 25);
+    machine.finish_job(EventOutcome::Damage, 25);
     machine.acknowledge(&first);
-    machine.ends(EventOutcome::Damage, 1);
+    machine.finish_job(EventOutcome::Damage, 1);
     assert_eq!(machine.told("person").len(), 4, "who acknowledges a failure has not seen the damage");
-    machine.ends(EventOutcome::Ok, 1);
+    machine.finish_job(EventOutcome::Ok, 1);
     assert_eq!(machine.told("person").last(), Some(&AlertAction::Resolve));
 }
 
-/// A scheduled job with a channel, of which `channel` has the keys.
+/// A scheduled job with one notification channel, whose settings are in `channel`.
 fn world(notify: &str, channel: &str) -> World {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
@@ -165,7 +165,7 @@ fn world(notify: &str, channel: &str) -> World {
     world
 }
 
-fn hooked(notify: &str, hook: &Hook) -> World {
+fn world_with_webhook(notify: &str, hook: &Hook) -> World {
     world(notify, &format!("type = 'webhook'\nurl = '{}'", hook.url()))
 }
 
@@ -174,7 +174,7 @@ fn run(world: &World, line: &str) -> Run {
 }
 
 #[test]
-fn a_ping_keeps_the_query_of_its_url_behind_the_signal() {
+fn a_ping_url_keeps_its_query_after_the_signal_suffix() {
     let receiver = Receiver::start([Reply::status(200)]);
     let world =
         world("", &format!("type = 'healthchecks'\nurl = '{}'", receiver.url("/key/web1/?create=1#x")));
@@ -186,7 +186,7 @@ fn a_ping_keeps_the_query_of_its_url_behind_the_signal() {
 }
 
 #[test]
-fn telegram_gets_a_button_only_if_it_takes_one_and_the_link_otherwise() {
+fn telegram_gets_a_button_if_it_accepts_one_and_a_link_otherwise() {
     let refusal = Reply::body(400, r#"{"ok":false,"description":"Bad Request: BUTTON_URL_INVALID"}"#);
     for (host, replies, buttons) in [
         ("ops.example.com", vec![], &[true][..]),
@@ -208,7 +208,7 @@ fn telegram_gets_a_button_only_if_it_takes_one_and_the_link_otherwise() {
 }
 
 #[test]
-fn jira_follows_opsgenie_whose_end_a_check_announces() {
+fn jira_replaces_opsgenie_and_a_check_announces_the_shutdown() {
     let receiver = Receiver::start([Reply::status(202)]);
     let url = receiver.url("/jsm/ops/integration");
     let jira = world("", &format!("type = 'jsm'\nkey = 'file:secret'\nurl = '{url}'"));
@@ -227,7 +227,7 @@ fn jira_follows_opsgenie_whose_end_a_check_announces() {
 }
 
 #[test]
-fn a_service_is_known_by_the_host_of_its_url() {
+fn a_service_is_detected_from_the_host_of_its_url() {
     for (url, kind) in [
         (
             "https://a.b.environment.api.powerplatform.com:443/powerautomate/automations/direct/x?sig=1",
@@ -245,9 +245,9 @@ fn a_service_is_known_by_the_host_of_its_url() {
 }
 
 #[test]
-fn a_failure_within_the_objective_is_not_called_a_lapse() {
+fn a_failure_within_the_objective_is_not_reported_as_a_missed_objective() {
     let hook = Hook::start();
-    let world = hooked("", &hook);
+    let world = world_with_webhook("", &hook);
     assert_eq!(run(&world, "backup home").status, Some(0));
     fs::remove_dir_all(world.path("source")).unwrap();
     run(&world, "backup home");
@@ -260,12 +260,15 @@ fn a_failure_within_the_objective_is_not_called_a_lapse() {
 
 #[test]
 #[ignore = "system"]
-fn the_digest_comes_once_a_day_after_its_time_whether_or_not_all_is_well() {
+fn the_digest_is_sent_once_a_day_after_its_time_with_or_without_problems() {
     if !are_there(&["faketime"]) {
         return;
     }
     let hook = Hook::start();
-    let world = hooked("digest_to = 'c'\ndigest_at = '09:00'\ntime_zone = 'Asia/Tokyo'\nkeep = '1h'", &hook);
+    let world = world_with_webhook(
+        "digest_to = 'c'\ndigest_at = '09:00'\ntime_zone = 'Asia/Tokyo'\nkeep = '1h'",
+        &hook,
+    );
     let at = |time: &str, words: &[&str]| {
         let mut command = std::process::Command::new("faketime");
         command.args([
@@ -296,7 +299,7 @@ fn a_deleted_timer_is_an_alarm_and_a_removed_one_is_not() {
         return;
     }
     let hook = Hook::start();
-    let world = hooked("", &hook);
+    let world = world_with_webhook("", &hook);
     let script = "export LIFEBOAT_CONFIG=$HOME/lifeboat.toml; printf cron > /proc/$$/comm
         $0 backup home; $0 schedule install; $0 watch --once; $0 monitor nagios
         rm /etc/cron.d/lifeboat-backup-home
@@ -317,12 +320,12 @@ fn a_deleted_timer_is_an_alarm_and_a_removed_one_is_not() {
 
 #[test]
 #[ignore = "system"]
-fn a_disk_that_is_away_is_waited_for_until_the_objective_is_missed_and_a_deleted_repository_is_not() {
+fn a_disconnected_disk_is_tolerated_until_the_objective_is_missed_but_a_deleted_repository_is_not() {
     if !can_confine() || !are_there(&["faketime"]) {
         return;
     }
     let hook = Hook::start();
-    let world = hooked("", &hook);
+    let world = world_with_webhook("", &hook);
     let script = "export LIFEBOAT_CONFIG=$HOME/lifeboat.toml
         ends() { wanted=$1; shift; status=0; \"$@\" || status=$?; test $status = $wanted; }
         mkdir disk; mount -t tmpfs none disk; cp -a repo/. disk; rm -r repo; mkdir repo; mount --bind disk repo
@@ -341,7 +344,7 @@ fn a_disk_that_is_away_is_waited_for_until_the_objective_is_missed_and_a_deleted
 }
 
 #[test]
-fn a_pipeline_hands_its_keys_to_a_sudo_that_takes_only_named_variables() {
+fn a_pipeline_passes_its_keys_to_a_sudo_that_keeps_only_listed_variables() {
     let world = World::new();
     // Like sudo-rs, it ignores -E. The program is `env`, in effect.
     let sudo = r#"#!/bin/sh

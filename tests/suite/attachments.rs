@@ -1,5 +1,5 @@
-//! What a snapshot carries beside files: streamed in, listed in the record, read like any other file, and
-//! never restored to where no file of the system was.
+//! Snapshot attachments are streamed in, listed in the snapshot record and read like any other file. An in-place
+//! restore skips them by default.
 
 use std::fs;
 use std::io::{self, Read};
@@ -36,7 +36,7 @@ fn back_up(
     back_up_with(world, source, |resolved| resolved.attach(contributors()))
 }
 
-/// Backs up through the engine itself; `complete` adds to the resolved sources.
+/// Backs up by calling the engine directly. `complete` can extend the resolved sources.
 pub fn back_up_with(
     world: &World,
     source: BackupSource,
@@ -44,7 +44,7 @@ pub fn back_up_with(
 ) -> Result<BackupReport, BackupError> {
     loop {
         match try_to_back_up(world, source.clone(), &complete) {
-            // A program that another test starts holds all our files until it runs, and so the job's lock.
+            // A child process of another test inherits our open files, including the job's lock, until it calls exec.
             Err(BackupError::Lock(_)) => std::thread::sleep(std::time::Duration::from_millis(10)),
             result => return result,
         }
@@ -65,12 +65,12 @@ fn try_to_back_up(
         tags: vec![],
         time: None,
         force: false,
-        leniency: IgnoredMetadata::default(),
+        ignored_metadata: IgnoredMetadata::default(),
         with_atime: false,
-        level: 1,
+        compression_level: 1,
         allow_empty: false,
         threads: 2,
-        tool: "test".into(),
+        tool_version: "test".into(),
     };
     let store = store::open(world.path("repo").to_str().unwrap(), false, &StoreOptions::default()).unwrap();
     let client = Client::new(store).unwrap();
@@ -79,7 +79,7 @@ fn try_to_back_up(
     let secret = fs::read(world.path("identity")).unwrap();
     let identities = IdentitySet::parse(&secret, "identity", &prompts).unwrap();
     let paths =
-        LocalPaths { cache: world.path("cache"), state: world.path("state"), listener: Default::default() };
+        LocalPaths { cache: world.path("cache"), state: world.path("state"), monitor: Default::default() };
     let repository = Repository::open(client, config, &identities, Role::Writer, None, paths).unwrap();
     let interrupt = Interrupt::default();
     let context = BackupContext { monitor: &NullMonitor, interrupt: &interrupt, clock: &SystemClock };
@@ -87,9 +87,9 @@ fn try_to_back_up(
 }
 
 /// An attachment with these files.
-struct Given(Attachment, Vec<(String, Vec<u8>)>);
+struct FixedFiles(Attachment, Vec<(String, Vec<u8>)>);
 
-impl Contributor for Given {
+impl Contributor for FixedFiles {
     fn attachment(&self) -> Attachment {
         self.0.clone()
     }
@@ -111,7 +111,7 @@ impl Contributor for Given {
     }
 }
 
-fn given(name: &str, files: &[(&str, &[u8])]) -> Box<dyn Contributor> {
+fn fixed_files(name: &str, files: &[(&str, &[u8])]) -> Box<dyn Contributor> {
     let attachment = Attachment {
         kind: "system".into(),
         name: name.into(),
@@ -119,10 +119,10 @@ fn given(name: &str, files: &[(&str, &[u8])]) -> Box<dyn Contributor> {
         ..Attachment::default()
     };
     let files = files.iter().map(|(path, content)| ((*path).to_owned(), content.to_vec())).collect();
-    Box::new(Given(attachment, files))
+    Box::new(FixedFiles(attachment, files))
 }
 
-/// Gives `good` whole, then `bytes` of `bad`, and fails.
+/// Contributes all of `good`, then `bytes` bytes of `bad`, and then fails.
 struct Failing {
     necessity: Necessity,
     bytes: usize,
@@ -152,13 +152,13 @@ impl Contributor for Failing {
         sink.put(file("good"), &mut noise(5 << 20, 3).as_slice()).unwrap();
         let mut bad = noise(self.bytes, 4);
         bad.truncate(self.bytes);
-        struct Breaks;
-        impl Read for Breaks {
+        struct FailingReader;
+        impl Read for FailingReader {
             fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
                 Err(io::Error::other("last words"))
             }
         }
-        let error = sink.put(file("bad"), &mut bad.as_slice().chain(Breaks)).unwrap_err();
+        let error = sink.put(file("bad"), &mut bad.as_slice().chain(FailingReader)).unwrap_err();
         Err(ContributeError(error.to_string()))
     }
 }
@@ -170,12 +170,13 @@ fn paths(world: &World) -> Vec<String> {
 }
 
 #[test]
-fn attachments_lie_beside_the_files_and_are_read_like_them() {
+fn attachments_are_stored_beside_the_files_and_read_like_them() {
     let world = World::new();
     make_sample(&world.path("source"));
     let large = noise(9 << 20, 7);
     let files: [(&str, &[u8]); 3] = [("a/b/c", b"deep"), ("large", &large), ("empty", b"")];
-    let contributors = || vec![given("system", &files), given("databases/main", &[("dump", b"rows")])];
+    let contributors =
+        || vec![fixed_files("system", &files), fixed_files("databases/main", &[("dump", b"rows")])];
     let report = back_up(&world, BackupSource::Paths(vec![world.path("source")]), contributors).unwrap();
     assert_eq!(report.faults, 0);
     assert_eq!(report.attachments[0].files[1].bytes, 9 << 20);
@@ -197,25 +198,26 @@ fn with_attachments_an_unchanged_tree_is_still_not_read_and_nothing_is_stored_tw
     std::thread::sleep(std::time::Duration::from_millis(120));
     let source = || BackupSource::Paths(vec![world.path("source")]);
     let large = noise(3 << 20, 8);
-    back_up(&world, source(), || vec![given("system", &[("state", &large)])]).unwrap();
-    let second = back_up(&world, source(), || vec![given("system", &[("state", &large)])]).unwrap();
+    back_up(&world, source(), || vec![fixed_files("system", &[("state", &large)])]).unwrap();
+    let second = back_up(&world, source(), || vec![fixed_files("system", &[("state", &large)])]).unwrap();
     assert_eq!((second.statistics.files_changed, second.statistics.files_unmodified), (0, 55));
     assert!(second.statistics.new_bytes < 10_000, "{:?}", second.statistics);
-    // Without them, they are gone, and what stays is still not read.
+    // A backup without attachments drops them, and still does not reread the other files.
     let third = back_up(&world, source(), Vec::new).unwrap();
     assert_eq!((third.statistics.read_bytes, third.statistics.files_unmodified), (0, 55));
     assert_eq!(world.run(&["ls", "latest:/.lifeboat"]).status, Some(2));
     assert!(third.attachments.is_empty());
-    let fourth = back_up(&world, source(), || vec![given("system", &[("state", b"new")])]).unwrap();
+    let fourth = back_up(&world, source(), || vec![fixed_files("system", &[("state", b"new")])]).unwrap();
     assert_eq!((fourth.statistics.read_bytes, fourth.statistics.files_unmodified), (3, 55));
     assert_eq!(world.run(&["cat", "latest:/.lifeboat/system/state"]).stdout, "new");
 }
 
 #[test]
-fn a_snapshot_may_hold_nothing_but_attachments() {
+fn a_snapshot_may_contain_only_attachments() {
     let world = World::new();
     let report =
-        back_up(&world, BackupSource::Attachments, || vec![given("databases/x", &[("d", b"1")])]).unwrap();
+        back_up(&world, BackupSource::Attachments, || vec![fixed_files("databases/x", &[("d", b"1")])])
+            .unwrap();
     assert_eq!(report.statistics.files_new, 1);
     assert_eq!(world.run(&["cat", "latest:/.lifeboat/databases/x/d"]).stdout, "1");
     let listed = world.json(&["snapshots", "--json"]);
@@ -223,7 +225,7 @@ fn a_snapshot_may_hold_nothing_but_attachments() {
 }
 
 #[test]
-fn an_attachment_that_fails_fails_the_backup_or_spoils_it_or_is_told_of() {
+fn a_failed_attachment_fails_the_backup_makes_it_partial_or_is_reported() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     let run = |necessity| {
@@ -246,11 +248,11 @@ fn an_attachment_that_fails_fails_the_backup_or_spoils_it_or_is_told_of() {
 }
 
 #[test]
-fn a_restore_in_place_leaves_them_out_unless_they_are_named() {
+fn an_in_place_restore_skips_attachments_unless_they_are_selected() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     fs::write(world.path("source/file"), "x").unwrap();
-    let contributors = || vec![given("system", &[("state", b"s")])];
+    let contributors = || vec![fixed_files("system", &[("state", b"s")])];
     back_up(&world, BackupSource::Paths(vec![world.path("source")]), contributors).unwrap();
     fs::remove_file(world.path("source/file")).unwrap();
     let run = world.run(&["restore", "latest@host", "--in-place", "--dry-run"]);
@@ -264,15 +266,15 @@ fn a_restore_in_place_leaves_them_out_unless_they_are_named() {
 }
 
 #[test]
-fn what_cannot_be_attached_side_by_side_is_refused_before_anything_is_done() {
+fn conflicting_attachments_are_refused_before_the_backup_starts() {
     let world = World::new();
     let refused = |contributors: Vec<Box<dyn Contributor>>| {
         let once = std::cell::Cell::new(contributors);
         let complete = |resolved: PreparedSources| resolved.attach(once.take());
         try_to_back_up(&world, BackupSource::Attachments, &complete).unwrap_err().to_string()
     };
-    let twice = refused(vec![given("system", &[]), given("system/x", &[])]);
+    let twice = refused(vec![fixed_files("system", &[]), fixed_files("system/x", &[])]);
     assert!(twice.contains("rename one of them"), "{twice}");
-    let outside = refused(vec![given("../etc", &[])]);
+    let outside = refused(vec![fixed_files("../etc", &[])]);
     assert!(outside.contains("not a path below /.lifeboat"), "{outside}");
 }

@@ -1,7 +1,7 @@
-//! Seeded attacks on a real locked bucket, among honest backups, renewals, prunes and rotations. Afterwards a
-//! new machine types only what Lifeboat prints, and must find all that was ever acknowledged.
+//! Seeded attacks on a real locked bucket, mixed with legitimate backups, renewals, prunes and key rotations.
+//! Afterwards a new machine runs only the commands that Lifeboat prints, and must recover every acknowledged snapshot.
 //!
-//! `LIFEBOAT_TEST_ATTACKS=200` plays so many histories, `LIFEBOAT_TEST_ATTACK_SEED=N` begins at another seed.
+//! `LIFEBOAT_TEST_ATTACKS=200` sets the number of histories, and `LIFEBOAT_TEST_ATTACK_SEED=N` the first seed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -29,12 +29,12 @@ const RUNBOOK: &str =
 
 struct History {
     sandbox: Sandbox,
-    /// Without the options for locks.
+    /// The bucket's URL, without the lock options.
     url: String,
-    /// Grows with each renewal, so that every lock is due.
+    /// Grows with each renewal, so that every lock is due for renewal.
     lock_days: u64,
     dice: Dice,
-    /// What each acknowledged snapshot has in its file.
+    /// The contents of the test file in each acknowledged snapshot.
     made: BTreeMap<String, String>,
     protected: BTreeSet<String>,
     thieves: u64,
@@ -98,8 +98,8 @@ impl History {
         self.made.keys().nth(self.dice.roll(self.made.len() as u64) as usize).unwrap().clone()
     }
 
-    /// Any of these may fail once the attack has begun.
-    fn honest_step(&mut self) {
+    /// Runs a random legitimate operation. Any of them may fail once the attack has begun.
+    fn legitimate_step(&mut self) {
         match self.dice.roll(9) {
             0..=2 => drop(self.back_up("web1", &format!("web1 {}", self.told.len()), "")),
             3 => drop(self.back_up("admin", &format!("admin {}", self.told.len()), "")),
@@ -147,7 +147,7 @@ impl History {
                 self.back_up(if every == 1 { "web1" } else { &thief }, "encrypted", &dated);
             }
             6 => {
-                // Only what is not locked can be destroyed: markers, sessions, and the thief's own junk.
+                // Only unlocked objects can be destroyed: markers, sessions, and the attacker's own junk.
                 let vault = client.store().vault().unwrap();
                 let all = client.block_on(vault.versions("")).unwrap();
                 for one in all
@@ -200,7 +200,8 @@ impl History {
             } else {
                 self.run(thief, "keeper", &format!("forget {id}")).status == Some(0)
             };
-            // Without `--as-of`, a release that has done no harm cannot be told from the owner's.
+            // Without `--as-of`, the attacker's release of a protection looks like the owner's unless it caused a
+            // loss.
             if !is_forgotten {
                 self.protected.remove(&id);
             }
@@ -227,7 +228,7 @@ impl History {
         }
     }
 
-    fn assert_all_is_back(&mut self, machine: &str) {
+    fn assert_all_restored(&mut self, machine: &str) {
         self.ok(machine, "owner", "check --read-data");
         let data = self.sandbox.path("data/file");
         for (id, text) in self.made.clone() {
@@ -239,35 +240,35 @@ impl History {
         }
     }
 
-    fn play(&mut self) {
+    fn run_scenario(&mut self) {
         self.back_up("web1", "first", "").unwrap();
-        (0..self.dice.roll(6)).for_each(|_| self.honest_step());
+        (0..self.dice.roll(6)).for_each(|_| self.legitimate_step());
         self.back_up("web1", "precious", "").unwrap();
         let (dated, clean) = (now(), now());
         for _ in 0..2 + self.dice.roll(6) {
             self.attack(&dated);
-            (0..self.dice.roll(3)).for_each(|_| self.honest_step());
+            (0..self.dice.roll(3)).for_each(|_| self.legitimate_step());
         }
         self.recover();
-        self.assert_all_is_back("judge");
+        self.assert_all_restored("judge");
         self.ok("judge", "owner", "runbook fetch wait --dir fetched");
         self.ok("judge", "owner", &format!("rescue web1 --before {clean} --target back"));
         let back = self.sandbox.path("back").join(self.sandbox.path("data/file").strip_prefix("/").unwrap());
         assert_eq!(fs::read_to_string(back).unwrap(), "precious");
 
-        // Life goes on, on the machines that have seen the attack.
+        // Normal operation continues on the machines that saw the attack.
         fs::write(self.sandbox.path("data/file"), "afterwards").unwrap();
         self.ok("web1", "web1", "backup data --host web1");
         for line in ["prune", "lock extend", "lock sweep --older-than 0s", "check"] {
             self.ok("admin", "owner", line);
         }
-        self.assert_all_is_back("last");
+        self.assert_all_restored("last");
     }
 }
 
 #[test]
 #[ignore = "system"]
-fn the_printed_commands_bring_back_everything_that_was_locked() {
+fn the_printed_commands_restore_everything_that_was_locked() {
     let Some(weed) = weed() else { return };
     make_locked_bucket(weed);
     let number = |name, usual| std::env::var(name).map_or(usual, |text| text.parse::<u64>().unwrap());
@@ -280,7 +281,7 @@ fn the_printed_commands_bring_back_everything_that_was_locked() {
                 return;
             }
             let mut history = History::new(weed, seed);
-            if catch_unwind(AssertUnwindSafe(|| history.play())).is_err() {
+            if catch_unwind(AssertUnwindSafe(|| history.run_scenario())).is_err() {
                 eprintln!("seed {seed}:\n  {}", history.told.join("\n  "));
                 failed.lock().unwrap().push(seed);
             }

@@ -1,4 +1,4 @@
-//! Backups: what is read, what is stored, what ends them.
+//! `backup`: which files are read, what is stored, and which errors stop it.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -12,8 +12,8 @@ fn number(report: &serde_json::Value, name: &str) -> u64 {
     report[name].as_u64().unwrap_or_else(|| panic!("{name} in {report}"))
 }
 
-/// Changes within the last moments are rightly not trusted; these are older.
-fn let_it_settle() {
+/// Waits until the files are old enough for change detection, which does not trust very recent timestamps.
+fn wait_for_timestamps_to_settle() {
     thread::sleep(Duration::from_millis(120));
 }
 
@@ -21,7 +21,7 @@ fn let_it_settle() {
 fn an_unchanged_tree_is_not_read_again_and_a_changed_file_is() {
     let world = World::new();
     make_sample(&world.path("source"));
-    let_it_settle();
+    wait_for_timestamps_to_settle();
     let first = world.json(&["backup", "source", "--json"]);
     assert_eq!(number(&first, "files_new"), 55);
     let second = world.json(&["backup", "source", "--json"]);
@@ -38,13 +38,13 @@ fn an_unchanged_tree_is_not_read_again_and_a_changed_file_is() {
 }
 
 #[test]
-fn a_change_that_hides_behind_the_old_time_is_found_by_the_change_time() {
+fn a_change_that_keeps_the_mtime_is_detected_by_the_ctime() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     fs::write(world.path("source/file"), "before").unwrap();
     let time = SystemTime::UNIX_EPOCH + Duration::from_secs(1_000_000);
     File::open(world.path("source/file")).unwrap().set_modified(time).unwrap();
-    let_it_settle();
+    wait_for_timestamps_to_settle();
     world.json(&["backup", "source", "--json"]);
     fs::write(world.path("source/file"), "behind").unwrap();
     File::open(world.path("source/file")).unwrap().set_modified(time).unwrap();
@@ -55,20 +55,20 @@ fn a_change_that_hides_behind_the_old_time_is_found_by_the_change_time() {
 }
 
 #[test]
-fn without_its_local_files_a_host_reads_all_and_stores_nothing_anew() {
+fn without_its_cache_and_state_a_host_rereads_everything_and_stores_nothing_twice() {
     let world = World::new();
     make_sample(&world.path("source"));
     world.json(&["backup", "source", "--json"]);
     for local in ["state", "cache"] {
         fs::remove_dir_all(world.path(local)).unwrap();
         let again = world.json(&["backup", "source", "--json"]);
-        // The directories above the source may have changed with the local files in them.
+        // The source's parent directories may have changed, since they contain the local files.
         assert!(number(&again, "new_bytes") < 10_000, "{local}: {again}");
     }
 }
 
 #[test]
-fn excludes_leave_out_what_they_name_and_dry_run_says_why() {
+fn excludes_skip_matching_files_and_dry_run_says_why() {
     let world = World::new();
     let source = world.path("source");
     make_sample(&source);
@@ -115,7 +115,7 @@ fn a_stream_is_stored_and_a_program_that_fails_fails_the_backup() {
 }
 
 #[test]
-fn what_is_not_there_makes_no_snapshot() {
+fn a_missing_source_creates_no_snapshot() {
     let world = World::new();
     let run = world.run(&["backup", "missing"]);
     assert_eq!(run.status, Some(1), "{run:?}");
@@ -144,7 +144,7 @@ fn an_interrupted_backup_keeps_what_it_stored_and_the_next_uses_it() {
 }
 
 #[test]
-fn of_two_runs_of_one_backup_the_second_is_told_to_wait() {
+fn a_second_concurrent_run_of_a_backup_is_told_to_wait() {
     let world = World::new();
     let mut first = world.command(&["backup", "--stdin"]).stdin(Stdio::piped()).spawn().unwrap();
     while world.objects("sessions").is_empty() {

@@ -1,4 +1,4 @@
-//! The local cache is never evidence: whatever becomes of it, and of the state directory, costs time at most.
+//! The local cache is never authoritative: a lost or corrupt cache or state directory costs only time.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -8,7 +8,7 @@ use std::process::Command;
 use engine::base::ids::SegmentName;
 use engine::index::run::IndexRun;
 
-use crate::program::{NoSideFiles, Run, finish};
+use crate::program::{NoSidecars, Run, finish};
 use crate::world::{World, assert_same, files_below, make_sample, noise};
 
 fn backed_up() -> World {
@@ -37,14 +37,14 @@ fn flip(bytes: &mut [u8], percent: usize) {
 }
 
 /// Damages the bytes of a file.
-type Harm = fn(&mut Vec<u8>);
+type Corruption = fn(&mut Vec<u8>);
 
 #[test]
-fn damage_anywhere_in_the_cache_and_the_state_is_mended_on_the_way() {
+fn corruption_anywhere_in_the_cache_or_state_is_repaired_automatically() {
     let world = backed_up();
     let places = ["cache", "state"].map(|name| world.path(name));
     places.iter().for_each(|place| copy(place, &place.with_extension("good")));
-    let harms: [(&str, Harm); 6] = [
+    let harms: [(&str, Corruption); 6] = [
         ("flipped early", |bytes| flip(bytes, 5)),
         ("flipped in the middle", |bytes| flip(bytes, 50)),
         ("flipped late", |bytes| flip(bytes, 90)),
@@ -58,7 +58,7 @@ fn damage_anywhere_in_the_cache_and_the_state_is_mended_on_the_way() {
             for path in files_below(&world.path("cache")).into_iter().chain(files_below(&world.path("state")))
             {
                 let mut bytes = fs::read(&path).unwrap();
-                // The pin is trust: that it was altered has to be said.
+                // The pin is a trust anchor, so a change to it must be reported.
                 if !bytes.is_empty() && !path.to_str().unwrap().contains("/known/") {
                     harm(&mut bytes);
                     fs::write(&path, bytes).unwrap();
@@ -72,7 +72,7 @@ fn damage_anywhere_in_the_cache_and_the_state_is_mended_on_the_way() {
 }
 
 #[test]
-fn packs_are_found_by_their_own_directories_where_no_segment_is_left() {
+fn packs_are_read_through_their_own_directories_if_no_index_segment_is_left() {
     let world = backed_up();
     fs::remove_dir_all(world.path("repo/index")).unwrap();
     for is_cold in [false, true] {
@@ -93,13 +93,13 @@ fn packs_are_found_by_their_own_directories_where_no_segment_is_left() {
     assert_eq!(run.status, Some(0), "{run:?}");
     fs::remove_dir_all(world.path("cache")).unwrap();
     assert_eq!(assert_restores(&world, "mended").stderr, "");
-    // A backup relies on what everybody finds.
+    // A backup relies only on data that every client can find.
     let report = world.json(&["backup", "source", "--force", "--json"]);
     assert_eq!(report["new_bytes"].as_u64().unwrap() >> 20, 0, "{report}");
 }
 
 #[test]
-fn a_damaged_segment_is_damage_also_for_whoever_has_it_in_the_cache() {
+fn a_damaged_segment_is_reported_even_by_a_host_that_has_it_cached() {
     let world = backed_up();
     let segment = &world.objects("index")[0];
     let mut bytes = fs::read(segment).unwrap();
@@ -117,7 +117,7 @@ fn a_damaged_segment_is_damage_also_for_whoever_has_it_in_the_cache() {
     assert_eq!(assert_restores(&world, "mended").stderr, "");
 }
 
-/// The local index files, each with the segments that it was made from.
+/// The local index files, each with the segments that it was built from.
 fn runs(world: &World) -> Vec<(PathBuf, Vec<SegmentName>)> {
     let mut files = files_below(&world.path("cache"));
     files.retain(|path| path.extension().is_some_and(|extension| extension == "run"));
@@ -126,7 +126,7 @@ fn runs(world: &World) -> Vec<(PathBuf, Vec<SegmentName>)> {
 }
 
 #[test]
-fn a_vanished_segment_costs_the_cache_no_more_than_the_file_made_from_it_alone() {
+fn a_missing_segment_evicts_only_an_index_file_built_from_it_alone() {
     let world = backed_up();
     for number in 0..12 {
         fs::write(world.path("source").join(format!("more-{number}")), noise(70_000, 100 + number)).unwrap();
@@ -141,12 +141,12 @@ fn a_vanished_segment_costs_the_cache_no_more_than_the_file_made_from_it_alone()
         assert!(stay.clone().all(|(path, _)| path.exists()), "{before:?}");
         stay.count()
     };
-    // One of several that a file was made from: the others still count, so the file stays.
+    // The file was built from several segments. The others are still valid, so the file stays.
     let merged = before.iter().find(|(_, sources)| sources.len() > 1).unwrap();
     vanish(&merged.1[0]);
     assert_restores(&world, "one of several");
     assert_eq!(left(&|_| false), before.len());
-    // The only one: nothing in the repository vouches for the file any more.
+    // The file was built from this segment alone, so nothing in the repository backs it any more.
     let alone = before.iter().find(|(_, sources)| sources.len() == 1).unwrap();
     vanish(&alone.1[0]);
     assert_restores(&world, "the only one");
@@ -154,7 +154,7 @@ fn a_vanished_segment_costs_the_cache_no_more_than_the_file_made_from_it_alone()
     assert!(!alone.0.exists());
 }
 
-/// Runs `work` while a file system with `options` is mounted on `place`; `false` if it cannot be.
+/// Runs `work` while a file system with `options` is mounted on `place`. Returns `false` if it cannot be mounted.
 pub fn with_mount(place: &Path, options: &str, work: impl FnOnce()) -> bool {
     fs::create_dir_all(place).unwrap();
     let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", options, "none"]).arg(place).output();
@@ -207,7 +207,7 @@ fn every_command_works_where_neither_cache_nor_state_can_be_used() {
 }
 
 #[test]
-fn a_named_directory_keeps_its_mode() {
+fn an_explicitly_specified_directory_keeps_its_mode() {
     let world = backed_up();
     let open = world.path("open");
     fs::create_dir(&open).unwrap();
@@ -223,8 +223,8 @@ fn a_named_directory_keeps_its_mode() {
 }
 
 #[test]
-fn what_check_found_damaged_is_stored_again_by_the_next_backup() {
-    let _bare = NoSideFiles::begin();
+fn data_that_check_found_damaged_is_stored_again_by_the_next_backup() {
+    let _bare = NoSidecars::begin();
     let world = backed_up();
     let pack =
         world.objects("packs").into_iter().max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();
@@ -233,9 +233,9 @@ fn what_check_found_damaged_is_stored_again_by_the_next_backup() {
     fs::write(&pack, bytes).unwrap();
     let run = world.run(&["check", "--read-data"]);
     assert_eq!(run.status, Some(4), "{run:?}");
-    // Without reading, what is known is not forgotten.
+    // A check that reads no data does not forget the known damage.
     assert_eq!(world.run(&["check"]).status, Some(4));
-    // Another machine knows it, too.
+    // Another machine knows about the damage too.
     ["cache", "state"].iter().for_each(|name| fs::remove_dir_all(world.path(name)).unwrap());
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     assert_restores(&world, "stored again");
@@ -246,7 +246,7 @@ fn what_check_found_damaged_is_stored_again_by_the_next_backup() {
 }
 
 #[test]
-fn damage_that_was_accepted_is_no_failure_until_that_is_taken_back() {
+fn accepted_damage_is_not_a_failure_until_the_acceptance_is_revoked() {
     let world = backed_up();
     let pack =
         world.objects("packs").into_iter().max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();
@@ -266,8 +266,8 @@ fn damage_that_was_accepted_is_no_failure_until_that_is_taken_back() {
 }
 
 #[test]
-fn what_was_accepted_hides_no_later_damage_of_another_kind() {
-    let _bare = NoSideFiles::begin();
+fn accepted_damage_does_not_hide_later_damage_of_another_kind() {
+    let _bare = NoSidecars::begin();
     let world = backed_up();
     let mut keys = Vec::new();
     for n in 0..2 {
@@ -287,8 +287,8 @@ fn what_was_accepted_hides_no_later_damage_of_another_kind() {
 }
 
 #[test]
-fn what_was_accepted_hides_no_more_damage_of_the_same_kind() {
-    let _bare = NoSideFiles::begin();
+fn accepted_damage_does_not_hide_more_damage_of_the_same_kind() {
+    let _bare = NoSidecars::begin();
     let world = backed_up();
     let mut keys = Vec::new();
     for n in 0..5 {
@@ -310,7 +310,7 @@ fn what_was_accepted_hides_no_more_damage_of_the_same_kind() {
 }
 
 #[test]
-fn losing_what_was_stored_again_after_an_accepted_loss_is_news() {
+fn losing_data_that_was_stored_again_after_an_accepted_loss_is_reported() {
     let world = backed_up();
     let largest = || {
         let size = |path: &PathBuf| fs::metadata(path).unwrap().len();
@@ -329,7 +329,7 @@ fn losing_what_was_stored_again_after_an_accepted_loss_is_news() {
 
 #[test]
 fn an_accepted_pack_stays_accepted_when_it_is_read_and_alarms_when_more_of_it_is_damaged() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     fs::write(world.path("source/file"), noise(6 << 20, 1)).unwrap();

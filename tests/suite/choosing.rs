@@ -1,9 +1,9 @@
-//! Which snapshot a name means, for every command that takes one, and how damage beside it is read past.
+//! Snapshot selection: every command resolves a name to the same snapshot, and tolerates damage to other snapshots.
 
 use std::fs;
 use std::path::PathBuf;
 
-use crate::program::{NoSideFiles, Run};
+use crate::program::{NoSidecars, Run};
 use crate::world::{World, this_machine};
 
 /// Snapshots of three hosts: web1 with the jobs `files` (twice) and `logs`, db1 with `dumps`.
@@ -43,7 +43,7 @@ fn place(world: &World, name: &str, file: &str) -> String {
     format!("{name}:{}", world.path(file).display())
 }
 
-/// Runs it and expects that status.
+/// Runs the program and asserts its exit status.
 fn expect(world: &World, status: i32, words: &[&str]) -> Run {
     let run = lifeboat(world, words);
     assert_eq!(run.status, Some(status), "{words:?} {run:?}");
@@ -51,7 +51,7 @@ fn expect(world: &World, status: i32, words: &[&str]) -> Run {
 }
 
 #[test]
-fn a_name_means_the_same_snapshot_to_every_command() {
+fn every_command_resolves_a_name_to_the_same_snapshot() {
     let world = fleet();
     for (name, text) in [("latest@web1/files", "one and two"), ("latest@/files~1", "one")] {
         let file = place(&world, name, "etc/hosts");
@@ -94,7 +94,7 @@ fn a_plan_file_names_snapshots_as_the_command_line_does() {
 }
 
 #[test]
-fn latest_of_several_jobs_says_which_it_is_and_who_has_a_missing_path() {
+fn latest_among_several_jobs_reports_its_choice_and_which_job_has_a_missing_path() {
     let world = fleet();
     let listed = expect(&world, 0, &["ls", "latest"]);
     assert!(listed.stderr.contains("of db1, job dumps"), "{listed:?}");
@@ -112,7 +112,7 @@ fn latest_of_several_jobs_says_which_it_is_and_who_has_a_missing_path() {
 }
 
 #[test]
-fn what_is_mistyped_is_answered_with_what_looks_like_it() {
+fn a_mistyped_name_gets_similar_names_as_suggestions() {
     let world = fleet();
     for verb in ["ls", "cat", "dump"] {
         let failed = expect(&world, 2, &[verb, &place(&world, "latest@/files", "etc/ngnix.conf")]);
@@ -137,7 +137,7 @@ fn snapshots_are_listed_by_host_and_job() {
     assert!(found.contains(" 1 B  20"), "size and date stand there: {found}");
 }
 
-/// Every command that reads snapshots, and what of its output must be there.
+/// Every command that reads snapshots, with text that its output must contain.
 fn readers(world: &World) -> Vec<(Vec<String>, &'static str)> {
     let file = place(world, "latest@web1", "log/a.log");
     let out = world.path("restored").display().to_string();
@@ -156,10 +156,10 @@ fn readers(world: &World) -> Vec<(Vec<String>, &'static str)> {
 }
 
 #[test]
-fn one_damaged_record_stops_nobody() {
-    let _bare = NoSideFiles::begin();
+fn one_damaged_record_blocks_no_command() {
+    let _bare = NoSidecars::begin();
     let world = fleet();
-    // The newest of the host, so that `latest` has to pass it by.
+    // Damage the host's newest record, so that `latest` has to skip it.
     fs::write(world.path("etc/hosts"), "later").unwrap();
     expect(&world, 0, &["backup", "files", "--host", "web1", "--tag", "new"]);
     let newest = expect(&world, 0, &["snapshots", "--tag", "new", "--json"]);
@@ -172,14 +172,14 @@ fn one_damaged_record_stops_nobody() {
         assert!(run.stdout.contains(part), "{words:?} {run:?}");
         assert_eq!(run.stderr.matches(&id[..8]).count(), 1, "told once: {words:?} {run:?}");
     }
-    // Nobody else is concerned, and the damaged one itself is not replaced by another.
+    // Other snapshots are unaffected, and no other snapshot is substituted for the damaged one.
     expect(&world, 0, &["ls", "latest@db1"]);
     expect(&world, 4, &["ls", &id]);
 }
 
 #[test]
-fn a_lost_tree_hides_only_what_lay_in_it() {
-    let _bare = NoSideFiles::begin();
+fn a_lost_tree_hides_only_its_own_entries() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     let write = |file: &str| {
         let path = world.path(file);
@@ -191,7 +191,7 @@ fn a_lost_tree_hides_only_what_lay_in_it() {
     let old: Vec<PathBuf> = world.objects("packs");
     write("data/young/kept");
     assert_eq!(world.run(&["backup", "data"]).status, Some(0));
-    // The packs of the first backup hold its trees, of which the second uses that of `old`.
+    // The first backup's packs contain its trees. The second backup reuses the tree of `old`.
     old.iter().for_each(|pack| fs::remove_file(pack).unwrap());
     let data = world.path("data");
     let whole = format!("latest:{}", data.display());
@@ -209,8 +209,8 @@ fn a_lost_tree_hides_only_what_lay_in_it() {
 }
 
 #[test]
-fn latest_passes_by_a_snapshot_whose_tree_is_lost() {
-    let _bare = NoSideFiles::begin();
+fn latest_skips_a_snapshot_whose_tree_is_lost() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     fs::write(world.path("data/file"), "older").unwrap();
@@ -230,7 +230,7 @@ fn latest_passes_by_a_snapshot_whose_tree_is_lost() {
 }
 
 /// Runs the program on another machine, whose host name is the same.
-fn on(world: &World, machine: &str, words: &[&str]) -> Run {
+fn run_on_machine(world: &World, machine: &str, words: &[&str]) -> Run {
     let state = world.path(format!("state-{machine}"));
     if !state.exists() {
         fs::create_dir(&state).unwrap();
@@ -247,7 +247,7 @@ fn machines_with_one_host_name_keep_their_snapshots_apart() {
     fs::create_dir(world.path("data")).unwrap();
     let back_up = |machine: &str, text: &str| {
         fs::write(world.path("data/file"), text).unwrap();
-        let run = on(&world, machine, &["backup", "data"]);
+        let run = run_on_machine(&world, machine, &["backup", "data"]);
         assert_eq!(run.status, Some(0), "{run:?}");
     };
     for (machine, text) in [("a", "a1"), ("b", "b1"), ("a", "a2"), ("b", "b2")] {
@@ -257,53 +257,53 @@ fn machines_with_one_host_name_keep_their_snapshots_apart() {
     let host = this_machine();
     let told = format!("another machine is called {host} too");
     for (machine, text) in [("a", "a2"), ("b", "b2"), ("c", "b2")] {
-        let run = on(&world, machine, &["cat", &file]);
+        let run = run_on_machine(&world, machine, &["cat", &file]);
         assert_eq!((run.status, run.stdout.as_str()), (Some(0), text), "{machine} {run:?}");
         assert!(run.stderr.contains(&told), "{machine} {run:?}");
     }
-    let run = on(&world, "a", &["cat", &file, "--host", &host]);
+    let run = run_on_machine(&world, "a", &["cat", &file, "--host", &host]);
     assert!(run.stdout == "b2" && run.stderr.contains(&told), "{run:?}");
-    assert_eq!(on(&world, "a", &["cat", &file.replace("latest", "latest~1")]).stdout, "a1");
-    // No machine's snapshots push out another's.
-    let run = on(&world, "a", &["forget", "--keep-last", "1", "--force"]);
+    assert_eq!(run_on_machine(&world, "a", &["cat", &file.replace("latest", "latest~1")]).stdout, "a1");
+    // One machine's snapshots never displace another's.
+    let run = run_on_machine(&world, "a", &["forget", "--keep-last", "1", "--force"]);
     assert!(run.status == Some(0) && run.stdout.contains("2 snapshots forgotten"), "{run:?}");
-    assert_eq!(on(&world, "a", &["cat", &file]).stdout, "a2");
-    // One that was installed anew goes on with what it finds.
+    assert_eq!(run_on_machine(&world, "a", &["cat", &file]).stdout, "a2");
+    // A reinstalled machine continues from the existing snapshots.
     back_up("c", "c1");
-    assert_eq!(on(&world, "c", &["cat", &file]).stdout, "c1");
+    assert_eq!(run_on_machine(&world, "c", &["cat", &file]).stdout, "c1");
 }
 
 #[test]
-fn latest_is_this_machines_from_the_first_snapshot_of_another_on() {
+fn latest_means_this_machine_once_another_machine_has_a_snapshot() {
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     for machine in ["a", "b"] {
         fs::write(world.path("data/file"), machine).unwrap();
-        assert_eq!(on(&world, machine, &["backup", "data"]).status, Some(0));
+        assert_eq!(run_on_machine(&world, machine, &["backup", "data"]).status, Some(0));
     }
     for machine in ["a", "b"] {
         let file = format!("latest:{}", world.path("data/file").display());
-        assert_eq!(on(&world, machine, &["cat", &file]).stdout, machine);
+        assert_eq!(run_on_machine(&world, machine, &["cat", &file]).stdout, machine);
     }
-    assert_eq!(on(&world, "a", &["forget", "latest"]).status, Some(0));
+    assert_eq!(run_on_machine(&world, "a", &["forget", "latest"]).status, Some(0));
     let left = format!("latest:{}", world.path("data/file").display());
-    assert_eq!(on(&world, "b", &["cat", &left]).stdout, "b");
+    assert_eq!(run_on_machine(&world, "b", &["cat", &left]).stdout, "b");
 }
 
 #[test]
-fn a_machine_that_was_installed_anew_finds_its_old_snapshots() {
-    // Until the old one has been silent for two weeks, it may also be another, which a note says.
+fn a_reinstalled_machine_finds_its_old_snapshots() {
+    // Until the old machine has been inactive for two weeks, it may still exist. A note says so.
     for (days, is_told) in [("3 days ago", true), ("20 days ago", false)] {
         let world = World::new();
         fs::create_dir(world.path("data")).unwrap();
         for (machine, text) in [("old", "1"), ("old", "2"), ("new", "3")] {
             fs::write(world.path("data/file"), text).unwrap();
             let time = if machine == "old" { days } else { "today" };
-            assert_eq!(on(&world, machine, &["backup", "data", "--time", time]).status, Some(0));
+            assert_eq!(run_on_machine(&world, machine, &["backup", "data", "--time", time]).status, Some(0));
         }
         let file = |name: &str| format!("{name}:{}", world.path("data/file").display());
         for (name, text) in [("latest", "3"), ("latest~2", "1"), ("2 days ago", "2")] {
-            let run = on(&world, "new", &["cat", &file(name)]);
+            let run = run_on_machine(&world, "new", &["cat", &file(name)]);
             assert_eq!((run.status, run.stdout.as_str()), (Some(0), text), "{name} {run:?}");
             assert_eq!(run.stderr.contains("another machine is called"), is_told, "{name} {run:?}");
         }
@@ -316,17 +316,17 @@ fn the_first_backup_of_a_second_machine_hides_nothing_of_the_first() {
     fs::create_dir(world.path("data")).unwrap();
     for (machine, text) in [("a", "a1"), ("a", "a2"), ("b", "b1")] {
         fs::write(world.path("data/file"), text).unwrap();
-        assert_eq!(on(&world, machine, &["backup", "data", "--host", "web"]).status, Some(0));
+        assert_eq!(run_on_machine(&world, machine, &["backup", "data", "--host", "web"]).status, Some(0));
     }
     // A rescue system has made no snapshots, and so belongs to neither.
     let file = |name: &str| format!("{name}:{}", world.path("data/file").display());
     for words in [&["cat", &file("latest@web")][..], &["cat", &file("latest"), "--host", "web"]] {
-        let run = on(&world, "c", words);
+        let run = run_on_machine(&world, "c", words);
         assert_eq!((run.status, run.stdout.as_str()), (Some(0), "b1"), "{run:?}");
         assert!(run.stderr.contains("another machine is called web too"), "{run:?}");
     }
     let back = world.path("back");
-    let run = on(&world, "c", &["rescue", "web", "--target", back.to_str().unwrap()]);
+    let run = run_on_machine(&world, "c", &["rescue", "web", "--target", back.to_str().unwrap()]);
     assert_eq!(run.status, Some(0), "{run:?}");
     let file = world.path("data/file");
     let read = |entry: std::io::Result<fs::DirEntry>| {
@@ -335,7 +335,7 @@ fn the_first_backup_of_a_second_machine_hides_nothing_of_the_first() {
     let mut found: Vec<String> = fs::read_dir(&back).unwrap().map(read).collect();
     found.sort();
     assert_eq!(found, ["a2", "b1"]);
-    let run = on(&world, "c", &["rescue", "web", "--target", "/", "--dry-run"]);
+    let run = run_on_machine(&world, "c", &["rescue", "web", "--target", "/", "--dry-run"]);
     assert!(run.status == Some(2) && run.stderr.contains("can replace one host only"), "{run:?}");
 }
 
@@ -373,7 +373,7 @@ fn protect_reports_the_protection_that_is_in_force() {
 }
 
 #[test]
-fn a_count_that_misses_chunks_ends_with_damage_also_in_json() {
+fn a_count_with_missing_chunks_exits_with_the_damage_status_in_json_too() {
     let world = fleet();
     let is_of_trees =
         |pack: &PathBuf| pack.parent().unwrap().file_name().unwrap().as_encoded_bytes()[0] == b'0';

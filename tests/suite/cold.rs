@@ -1,4 +1,4 @@
-//! Packs in cold storage, through the program, on a server in this process that has archive classes.
+//! Packs in cold storage, tested through the CLI against an in-process server with archive storage classes.
 
 use std::fs;
 
@@ -11,7 +11,7 @@ use crate::world::{World, assert_same, make_sample};
 #[path = "../../src/engine/store/s3/tests/fake.rs"]
 pub mod fake;
 
-/// A repository whose packs of contents lie in `class`, and a backup in it.
+/// A repository with one backup, whose data packs are stored in `class`.
 struct Cold {
     sandbox: Sandbox,
     fake: Fake,
@@ -64,7 +64,7 @@ impl Cold {
         fs::remove_dir_all(self.sandbox.path("out")).unwrap();
     }
 
-    /// How many copies were asked for.
+    /// The number of warm-up requests.
     fn asked(&self) -> usize {
         self.fake.log().iter().filter(|line| line.starts_with("POST")).count()
     }
@@ -78,7 +78,7 @@ fn cold_packs_are_warmed_up_with_consent_and_nothing_is_written_without() {
     assert!(!classes.is_empty());
     assert!(classes.iter().all(|(key, class)| key.starts_with("pre/fix/packs/") && class == "GLACIER"));
     assert!(classes.iter().all(|(key, _)| !key.starts_with("pre/fix/packs/0")), "{classes:?}");
-    // What does not read contents notices nothing, even without a cache.
+    // Commands that read no file contents are unaffected, even without a cache.
     fs::remove_dir_all(cold.sandbox.path(".cache")).unwrap();
     fs::remove_dir_all(cold.sandbox.path(".local")).unwrap();
     cold.ok(&["backup", "source"]);
@@ -120,7 +120,7 @@ fn cold_packs_are_warmed_up_with_consent_and_nothing_is_written_without() {
 
 #[test]
 #[ignore = "system"]
-fn deep_archives_have_no_expedited_speed_and_a_replica_at_hand_needs_no_warming() {
+fn deep_archives_have_no_expedited_tier_and_an_online_replica_needs_no_warm_up() {
     let cold = Cold::new("DEEP_ARCHIVE", "[[repository.main.replica]]\nname = 'near'\nurl = 'near'\n");
     let restored = cold.restore(&[]);
     assert_eq!(restored.status, Some(0), "{restored:?}");
@@ -136,7 +136,7 @@ fn deep_archives_have_no_expedited_speed_and_a_replica_at_hand_needs_no_warming(
 
 #[test]
 #[ignore = "system"]
-fn a_command_warms_up_what_the_store_does_not() {
+fn a_command_warms_up_packs_if_the_store_cannot() {
     let cold = Cold::new("GLACIER", "");
     let fail = "warm_up_command = 'cat >/dev/null; echo the tape robot sleeps >&2; exit 3'\n";
     cold.configure(fail);
@@ -158,7 +158,7 @@ fn a_command_warms_up_what_the_store_does_not() {
     let restored = cold.restore(&["--warm-up", "--warm-up-days", "3"]);
     assert_eq!(restored.status, Some(0), "{restored:?}");
     cold.assert_restored();
-    // A directory tells nothing of warmth: whatever is read is named.
+    // A directory store cannot report which packs are warm, so the command gets every pack that is read.
     let world = World::new();
     make_sample(&world.path("source"));
     world.json(&["backup", "source", "--json"]);
@@ -174,7 +174,7 @@ fn a_command_warms_up_what_the_store_does_not() {
 
 #[test]
 #[ignore = "system"]
-fn a_plan_has_what_it_reads_warmed_up_with_consent_before_it_writes_anything() {
+fn a_plan_warms_up_its_packs_with_consent_before_it_writes_anything() {
     let cold = Cold::new("GLACIER", "");
     let (root, source) = (cold.sandbox.path("out"), cold.sandbox.path("source"));
     let text = format!(
@@ -216,7 +216,7 @@ fn a_plan_has_what_it_reads_warmed_up_with_consent_before_it_writes_anything() {
 
 #[test]
 #[ignore = "system"]
-fn a_plan_takes_the_command_that_warms_up_what_the_store_does_not() {
+fn a_plan_accepts_a_warm_up_command() {
     let world = World::new();
     make_sample(&world.path("source"));
     world.json(&["backup", "source", "--json"]);
@@ -250,7 +250,7 @@ fn a_plan_takes_the_command_that_warms_up_what_the_store_does_not() {
 
 #[test]
 #[ignore = "system"]
-fn lifecycle_rules_select_the_packs_of_contents_and_nothing_else() {
+fn lifecycle_rules_select_only_data_packs() {
     // The oracle: the objects that a backup itself puts into the class.
     let cold = Cold::new("GLACIER", "");
     let printed = cold.ok(&["store", "lifecycle", "--class", "DEEP_ARCHIVE", "--after-days", "90"]).stdout;

@@ -1,4 +1,4 @@
-//! How the program ends, whatever is typed: exit statuses, streams, and the form of failures.
+//! Command-line conventions: exit statuses, output streams, and the format of errors.
 
 use std::collections::BTreeSet;
 use std::process::Stdio;
@@ -18,7 +18,7 @@ fn help_and_version_succeed_on_standard_output() {
 }
 
 #[test]
-fn whatever_clap_refuses_has_status_2_and_says_so_on_standard_error() {
+fn a_usage_error_exits_with_status_2_and_prints_to_standard_error() {
     let sandbox = Sandbox::new();
     for words in [
         &[][..],
@@ -45,7 +45,7 @@ fn whatever_clap_refuses_has_status_2_and_says_so_on_standard_error() {
 }
 
 #[test]
-fn under_json_even_a_wrong_command_line_gives_a_document() {
+fn with_json_even_a_usage_error_prints_a_document() {
     let run = Sandbox::new().run(&["--json", "bakup"]);
     assert_eq!(run.status, Some(2));
     let document: serde_json::Value = serde_json::from_str(&run.stdout).unwrap();
@@ -55,13 +55,13 @@ fn under_json_even_a_wrong_command_line_gives_a_document() {
 }
 
 #[test]
-fn a_json_flag_behind_the_programs_dashes_is_not_ours() {
+fn a_json_flag_after_the_double_dash_belongs_to_the_child_program() {
     let run = Sandbox::new().run(&["bakup", "--", "--json"]);
     assert_eq!((run.status, run.stdout.as_str()), (Some(2), ""));
 }
 
 #[test]
-fn the_configuration_check_lists_all_mistakes_with_their_places() {
+fn the_configuration_check_lists_all_errors_with_their_locations() {
     let sandbox = Sandbox::new();
     let file = sandbox.path("lifeboat.toml");
     std::fs::write(&file, "[repository.main]\nurl = 5\n[job.home]\nsorces = ['/home']\n").unwrap();
@@ -96,7 +96,7 @@ fn a_configuration_in_the_working_directory_is_not_read() {
     let sandbox = Sandbox::new();
     std::fs::write(sandbox.path("lifeboat.toml"), "").unwrap();
     let run = sandbox.run(&["config", "check"]);
-    // Unless the machine itself has one, there is none.
+    // No configuration is found, unless the test machine has a system-wide one.
     if !std::path::Path::new("/etc/lifeboat/lifeboat.toml").exists() {
         assert_eq!(run.status, Some(2), "{run:?}");
         assert!(run.stderr.starts_with("lifeboat: there is no configuration file\nhint: "), "{run:?}");
@@ -107,7 +107,7 @@ fn a_configuration_in_the_working_directory_is_not_read() {
 }
 
 #[test]
-fn a_reader_that_goes_away_is_no_failure() {
+fn a_closed_output_pipe_is_not_a_failure() {
     let sandbox = Sandbox::new();
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
@@ -154,7 +154,7 @@ fn manual_pages_are_found_by_the_names_of_commands() {
     let run = sandbox.run(&["man", "--directory", "pages"]);
     assert_eq!(run.status, Some(0));
     assert!(sandbox.path("pages/man5/lifeboat.toml.5").exists());
-    // A second page of one name could not be opened by it.
+    // If two pages had the same name, the second could not be opened.
     let mut names = BTreeSet::new();
     for page in crate::world::files_below(&sandbox.path("pages")) {
         assert!(names.insert(page.file_stem().unwrap().to_owned()), "{page:?}");
@@ -177,7 +177,7 @@ fn colours_appear_only_where_they_are_wanted() {
 }
 
 #[test]
-fn addresses_of_other_tools_become_no_directories() {
+fn addresses_of_other_tools_are_not_treated_as_directories() {
     let sandbox = Sandbox::new();
     for address in [
         "sftp:host",
@@ -198,7 +198,7 @@ fn addresses_of_other_tools_become_no_directories() {
     }
 }
 
-/// A sandbox's `init` that asks nobody.
+/// Runs `init` in the sandbox without prompts.
 fn init(sandbox: &Sandbox, repo: &str) -> crate::program::Run {
     let mut command = sandbox.command(&["init", "--repo", repo]);
     command.env("LIFEBOAT_PASSPHRASE", "a passphrase of the tests");
@@ -206,7 +206,7 @@ fn init(sandbox: &Sandbox, repo: &str) -> crate::program::Run {
 }
 
 #[test]
-fn a_repository_is_made_in_an_empty_directory_alone_and_a_colon_needs_its_path() {
+fn init_requires_an_empty_directory_and_an_explicit_path_for_a_name_with_a_colon() {
     let sandbox = Sandbox::new();
     std::fs::create_dir_all(sandbox.path("photos/2026")).unwrap();
     let run = init(&sandbox, "photos");
@@ -222,7 +222,7 @@ fn a_repository_is_made_in_an_empty_directory_alone_and_a_colon_needs_its_path()
 }
 
 #[test]
-fn the_status_of_a_failure_outlives_its_reader() {
+fn a_failure_keeps_its_exit_status_if_the_output_pipe_is_closed() {
     let sandbox = Sandbox::new();
     std::fs::write(sandbox.path("c.toml"), "a = 1").unwrap();
     let (reader, writer) = std::io::pipe().unwrap();
@@ -233,7 +233,7 @@ fn the_status_of_a_failure_outlives_its_reader() {
 }
 
 #[test]
-fn help_shows_what_is_a_commands_own_and_where_the_rest_is() {
+fn help_shows_a_commands_own_options_and_points_to_the_rest() {
     let sandbox = Sandbox::new();
     let own = sandbox.run(&["backup", "--help"]).stdout;
     assert!(own.contains("--exclude-caches") && !own.contains("--limit-upload"), "{own}");
@@ -247,7 +247,7 @@ fn help_shows_what_is_a_commands_own_and_where_the_rest_is() {
 }
 
 #[test]
-fn every_command_stands_under_one_of_a_few_headings() {
+fn every_command_is_listed_under_one_of_a_few_headings() {
     let sandbox = Sandbox::new();
     let root = <lifeboat::cli::args::Cli as clap::CommandFactory>::command();
     let visible: Vec<&str> =

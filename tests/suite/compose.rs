@@ -1,4 +1,4 @@
-//! A project that real compose has started is lost with its machine, and comes back running on another.
+//! A project started by real Compose is lost with its machine, and is restored and running on another.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -7,7 +7,7 @@ use crate::program::finish;
 use crate::skip::{are_there, has_root, skip};
 use crate::world::World;
 
-/// The service `web` does not stay up unless it sees all its data, so a start proves them.
+/// The service `web` exits unless it sees all its data, so a successful start verifies the data.
 const SCRIPT: &str = r#"
     mkdir shop outside photos notes; echo notes > notes/a
     echo GREETING=hello > outside/web.env
@@ -84,7 +84,7 @@ END
     ends 3 $LB drill; grep 'web does not stay up' told
 "#;
 
-/// A network that several projects share, as with a proxy in front of them, is made by none of them.
+/// No project creates a network that several projects share, for example with a reverse proxy.
 const SHARED_NETWORK: &str = r#"
     mkdir site
     cat > site/compose.yml <<END
@@ -105,7 +105,8 @@ END
     seen | diff before -
 "#;
 
-/// The project is reached by a link. It comes back only if the service is healthy on the volume that it had.
+/// The project is reached through a symlink. It counts as restored only if the service is healthy on its original
+/// volume.
 const CHANGED: &str = r#"
     mkdir release; ln -s release site
     cat > site/compose.yml <<END
@@ -154,30 +155,30 @@ pub fn play(runtime: &str, script: &str) {
 
 #[test]
 #[ignore = "system"]
-fn on_podman_a_project_comes_back_running_with_every_kind_of_volume() {
+fn on_podman_a_project_is_restored_and_running_with_every_kind_of_volume() {
     play("podman", SCRIPT);
 }
 
 #[test]
 #[ignore = "system"]
-fn on_docker_too() {
+fn on_docker_a_project_is_restored_and_running() {
     play("docker", SCRIPT);
 }
 
 #[test]
 #[ignore = "system"]
-fn a_project_has_not_come_back_if_it_is_unhealthy_or_on_another_volume() {
+fn a_project_does_not_count_as_restored_if_it_is_unhealthy_or_on_another_volume() {
     play("podman", CHANGED);
 }
 
 #[test]
 #[ignore = "system"]
-fn an_external_network_is_made_as_it_was() {
+fn an_external_network_is_recreated_as_it_was() {
     play("docker", SHARED_NETWORK);
 }
 
 #[test]
 #[ignore = "system"]
-fn through_the_docker_client_on_the_socket_of_podman_too() {
+fn a_project_is_restored_through_the_docker_client_on_the_podman_socket() {
     play("podman-socket", SCRIPT);
 }

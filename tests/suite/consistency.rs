@@ -1,4 +1,4 @@
-//! Files that hold still while they are read: frozen, snapshotted, and let go again whatever happens.
+//! Quiescing sources: they are frozen or snapshotted while they are read, and are always released afterwards.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::program::{Run, finish};
 use crate::world::{World, wait_for};
 
-/// A job `files` of the directory `live`, with more tables.
+/// Configures a job `files` for the directory `live`, and appends the TOML in `more`.
 fn configure(world: &World, more: &str) {
     let text = format!(
         "[repository.main]\nurl = {:?}\n[job.files]\nsources = {:?}\n{more}\n",
@@ -42,8 +42,8 @@ fn world() -> World {
     world
 }
 
-/// `freeze` and `thaw` that leave their marks in the source, and count how often it was thawed.
-fn marks(world: &World, deadline: &str) -> String {
+/// `freeze` and `thaw` commands that leave markers in the source and count the thaws.
+fn marking_hooks(world: &World, deadline: &str) -> String {
     let (file, log) = (world.path("live/file"), world.path("thawed"));
     format!(
         "[job.files.freeze]\nfreeze = 'printf frozen > {0}'\nthaw = 'printf thawed > {0}; echo x >> {1}'\n\
@@ -60,7 +60,7 @@ fn times_thawed(world: &World) -> usize {
 #[test]
 fn files_are_read_while_frozen_and_thawed_once() {
     let world = world();
-    configure(&world, &marks(&world, "60s"));
+    configure(&world, &marking_hooks(&world, "60s"));
     let run = back_up(&world);
     assert_eq!(run.status, Some(0), "{run:?}");
     assert_eq!(saved(&world, &world.path("live/file")), "frozen");
@@ -69,7 +69,7 @@ fn files_are_read_while_frozen_and_thawed_once() {
 }
 
 #[test]
-fn what_cannot_be_frozen_is_thawed_and_not_backed_up() {
+fn a_source_that_fails_to_freeze_is_thawed_and_not_backed_up() {
     let world = world();
     let log = world.path("thawed");
     for (freeze, deadline, complaint) in
@@ -91,8 +91,8 @@ fn what_cannot_be_frozen_is_thawed_and_not_backed_up() {
     assert!(back_up(&world).stderr.contains("lacks the key `thaw`"));
 }
 
-/// A snapshot that is a copy, and a live file that changes at once.
-fn copying(world: &World, create: &str) -> String {
+/// A snapshot command that copies the source, and then changes a live file immediately.
+fn copy_snapshot_hooks(world: &World, create: &str) -> String {
     let (live, copy) = (world.path("live"), world.path("copy"));
     format!(
         "[job.files.snapshot]\nkind = 'command'\nof = {live:?}\npath = {copy:?}\n\
@@ -107,7 +107,7 @@ fn copying(world: &World, create: &str) -> String {
 #[test]
 fn a_snapshot_is_read_under_the_original_names_and_removed() {
     let world = world();
-    configure(&world, &format!("{}{}", marks(&world, "60s"), copying(&world, "true")));
+    configure(&world, &format!("{}{}", marking_hooks(&world, "60s"), copy_snapshot_hooks(&world, "true")));
     let run = back_up(&world);
     assert_eq!(run.status, Some(0), "{run:?}");
     assert_eq!(saved(&world, &world.path("live/file")), "frozen", "as it was when it was frozen");
@@ -121,7 +121,7 @@ fn a_snapshot_is_read_under_the_original_names_and_removed() {
 fn a_deadline_thaws_while_the_snapshot_is_still_being_made() {
     let world = world();
     let gate = format!("timeout 120 sh -c 'until [ -e {} ]; do sleep 0.1; done'", world.path("go").display());
-    configure(&world, &format!("{}{}", marks(&world, "1s"), copying(&world, &gate)));
+    configure(&world, &format!("{}{}", marking_hooks(&world, "1s"), copy_snapshot_hooks(&world, &gate)));
     let mut child = command(&world).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     wait_for("thawing", Duration::from_secs(60), || times_thawed(&world) == 1);
     assert!(child.try_wait().unwrap().is_none(), "the snapshot is still being made");
@@ -139,17 +139,17 @@ fn kill(mut child: Child) {
 }
 
 #[test]
-fn a_killed_run_is_thawed_at_once_and_the_next_removes_what_it_left() {
+fn a_killed_run_is_thawed_at_once_and_the_next_run_cleans_up() {
     let world = world();
     let started = world.path("started");
     let create = format!("touch {}; sleep 5", started.display());
-    configure(&world, &format!("{}{}", marks(&world, "1h"), copying(&world, &create)));
+    configure(&world, &format!("{}{}", marking_hooks(&world, "1h"), copy_snapshot_hooks(&world, &create)));
     let child = command(&world).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     wait_for("the snapshot", Duration::from_secs(30), || started.exists());
     kill(child);
     wait_for("thawing", Duration::from_secs(60), || times_thawed(&world) == 1);
     assert!(world.path("copy").exists(), "nobody was there to remove it");
-    configure(&world, &copying(&world, "true"));
+    configure(&world, &copy_snapshot_hooks(&world, "true"));
     let next = back_up(&world);
     assert_eq!(next.status, Some(0), "{next:?}");
     assert!(next.stderr.contains("an earlier run was killed"), "{next:?}");
@@ -157,7 +157,7 @@ fn a_killed_run_is_thawed_at_once_and_the_next_removes_what_it_left() {
 }
 
 #[test]
-fn a_hook_that_takes_too_long_is_ended_with_all_that_it_started() {
+fn a_hook_that_times_out_is_killed_with_all_its_children() {
     let world = world();
     let alive = world.path("alive");
     let script = format!("(while :; do touch {0}; sleep 0.1; done) & sleep 1000", alive.display());
@@ -169,7 +169,7 @@ fn a_hook_that_takes_too_long_is_ended_with_all_that_it_started() {
     assert!(!alive.exists(), "what the hook started lives on");
 }
 
-/// A btrfs of its own on a loop device, unmounted with the test.
+/// A private btrfs on a loop device, unmounted when dropped.
 struct Btrfs(PathBuf);
 
 impl Btrfs {
@@ -232,11 +232,11 @@ fn a_btrfs_subvolume_is_backed_up_as_of_one_moment() {
     assert_eq!(fs::read_to_string(source.join("file")).unwrap(), "thawed");
     let subvolumes = || btrfs.run(&["subvolume", "list", btrfs.0.to_str().unwrap()]);
     assert_eq!(subvolumes().lines().count(), 1, "{}", subvolumes());
-    // What has not changed is not read again, though it is another snapshot.
+    // Unchanged files are not reread, although they come from a new btrfs snapshot.
     let second: serde_json::Value = serde_json::from_str(&back_up(&world).stdout).unwrap();
     assert_eq!((&second["files_changed"], &second["files_unmodified"]), (&1.into(), &1.into()), "{second}");
 
-    // A subvolume inside is not in the snapshot, and that is said.
+    // A nested subvolume is not part of the snapshot, and the backup reports that.
     btrfs.run(&["subvolume", "create", source.join("inner").to_str().unwrap()]);
     let partial = back_up(&world);
     assert_eq!(partial.status, Some(3), "{partial:?}");

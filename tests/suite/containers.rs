@@ -1,5 +1,5 @@
-//! Databases in podman's containers, and servers that run below a source. The oracle is what the server answers
-//! before the backup and after the recovery.
+//! Databases in podman containers, and running servers whose files are inside a source. The oracle is the server's
+//! query results before the backup and after the recovery.
 
 use std::fs;
 use std::process::Command;
@@ -9,7 +9,7 @@ use crate::program::finish;
 use crate::skip::{are_there, skip};
 use crate::world::World;
 
-/// A podman of the test's own, and `up`, which starts a project as `docker compose up` would.
+/// Sets up a private podman, and defines `up`, which starts a project as `docker compose up` would.
 const PROJECT: &str = r#"
     set -eu
     cat > containers.conf <<END
@@ -95,7 +95,7 @@ fn a_compose_project_is_backed_up_drilled_lost_and_recovered() {
         ends 0 $LB database restore latest maria --replace
         contents | diff before -
     "#;
-    play(script);
+    run_script(script);
 }
 
 #[test]
@@ -144,11 +144,11 @@ fn a_cluster_in_a_container_is_recovered_to_a_point_in_time() {
         test "$(ask 'TABLE t')" = 1
         ends 0 $LB backup j
     "#;
-    play(script);
+    run_script(script);
 }
 
 /// Runs `script` after `PROJECT`.
-fn play(script: &str) {
+fn run_script(script: &str) {
     let world = World::new();
     let program = world.command(&[]);
     let mut shell = Command::new("sh");
@@ -162,7 +162,7 @@ fn play(script: &str) {
 
 #[test]
 #[ignore = "system"]
-fn a_server_that_runs_below_a_source_is_named_until_it_is_dumped() {
+fn a_server_running_inside_a_source_is_reported_until_it_is_dumped() {
     if !are_there(PG_PROGRAMS) {
         return;
     }

@@ -1,9 +1,8 @@
-//! A freshly installed system becomes what the captured one was: packages, accounts, units, files.
+//! Converging a fresh installation to a captured system: packages, accounts, units and files.
 //!
-//! The systems are miniatures of a Debian with a real dpkg, apt, useradd and systemctl, which
-//! tests/support/machine-miniature makes with an apt repository of tiny packages, without any network. In
-//! `benches/campaigns.sh converge`, two that debootstrap made, one of them with a kernel and
-//! PostgreSQL, are converged as well.
+//! The systems are miniature Debians with a real dpkg, apt, useradd and systemctl. tests/support/machine-miniature
+//! builds them offline, from an apt repository of tiny packages. `benches/soak.sh converge` also converges two systems
+//! built by debootstrap, one of them with a kernel and PostgreSQL.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -13,8 +12,8 @@ use std::process::Command;
 use crate::program::{Run, finish};
 use crate::world::{World, this_machine};
 
-/// What was done to the system that is captured, since it was installed.
-const LIVED_IN: &str = r#"
+/// The changes made to the captured system since its installation.
+const CUSTOMIZATIONS: &str = r#"
 export DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin
 groupadd --gid 777 tiny-server
 useradd --uid 777 --gid 777 --password '*' --home-dir /var/lib/tiny-server --shell /bin/false tiny-server
@@ -44,7 +43,7 @@ echo key >/etc/apt/keyrings/extra.asc
 printf 'Package: tiny-pinned\nPin: version 1.4\nPin-Priority: 1001\n' >/etc/apt/preferences.d/pinned
 "#;
 
-/// What differs as little as it can on a system that was restored.
+/// The state sections that should differ as little as possible after a restore.
 const SECTIONS: [&str; 10] = [
     "--section",
     "packages",
@@ -58,7 +57,7 @@ const SECTIONS: [&str; 10] = [
     "settings",
 ];
 
-/// A snapshot of a system that was lived in, and a fresh one.
+/// A snapshot of a customized system, and a fresh system.
 struct Systems {
     world: World,
     fresh: PathBuf,
@@ -71,7 +70,7 @@ fn helper(script: &str, words: &[&str]) -> Run {
     finish(command)
 }
 
-/// Backs up the system below `source` as it sees itself on a machine of its own.
+/// Backs up the system in `source` as if it were running on its own machine.
 fn back_up(world: &World, source: &Path) {
     fs::copy(env!("CARGO_BIN_EXE_lifeboat"), world.path("lifeboat")).unwrap();
     let script = "mount -t proc proc \"$0/proc\" && mkdir -p \"$0/mnt\" && mount --bind \"$1\" \"$0/mnt\" && \
@@ -95,14 +94,14 @@ fn inside(root: &Path, script: &str) -> String {
     run.stdout
 }
 
-/// Says why not; must not be where everything is required.
+/// Skips the test with the reason `why`. Fails if skips are not allowed.
 fn skip(why: &str) -> Option<Systems> {
     crate::skip::skip(why);
     None
 }
 
 impl Systems {
-    /// Two miniatures; `None`, said aloud, where this machine cannot make them.
+    /// Builds two miniature systems. Reports a skip and returns `None` if this machine cannot build them.
     fn new() -> Option<Self> {
         let world = World::new();
         if !crate::skip::can_mount() {
@@ -123,13 +122,13 @@ impl Systems {
             let run = helper("machine-miniature", &words.iter().map(String::as_str).collect::<Vec<_>>());
             assert_eq!(run.status, Some(0), "{words:?} {run:?}");
         }
-        inside(&source, LIVED_IN);
+        inside(&source, CUSTOMIZATIONS);
         inside(&fresh, "apt-get -qq install tiny-tool=2.0");
         back_up(&world, &source);
         Some(Self { world, fresh })
     }
 
-    /// Two that debootstrap made, of packages of the mirror that this machine uses.
+    /// Builds two systems with debootstrap, from this machine's package mirror.
     fn installed() -> Option<Self> {
         let world = World::new();
         if !crate::skip::can_mount() || !Path::new("/usr/sbin/debootstrap").exists() {
@@ -146,7 +145,7 @@ impl Systems {
         Some(Self { world, fresh })
     }
 
-    /// Writes a plan file as `plan init` makes it, for the fresh system, and builds it.
+    /// Generates a plan file for the fresh system with `plan init`, and builds it.
     fn plan(&self) -> serde_json::Value {
         let path = self.world.path("plan.toml");
         let words = ["plan", "init", "latest", "--target", "running-system", "--name", "fresh"];
@@ -162,7 +161,7 @@ impl Systems {
         self.world.run(&["plan", "apply", plan["id"].as_str().unwrap(), "--confirm", &machine])
     }
 
-    /// What `system diff` says, and its status.
+    /// The output and exit status of `system diff`.
     fn differences(&self) -> Run {
         let live = format!("live:{}", self.fresh.display());
         let mut words = vec!["system", "diff", "latest", &live, "--severity", "minor", "--exit-code"];
@@ -187,7 +186,7 @@ fn steps(plan: &serde_json::Value) -> Vec<&str> {
 
 #[test]
 #[ignore = "system"]
-fn a_fresh_system_becomes_what_the_captured_one_was() {
+fn a_fresh_system_converges_to_the_captured_one() {
     let Some(systems) = Systems::new() else { return };
     assert_eq!(systems.differences().status, Some(5));
     let plan = systems.plan();
@@ -199,7 +198,7 @@ fn a_fresh_system_becomes_what_the_captured_one_was() {
     assert_eq!(run.status, Some(0), "{run:?}");
     let run = systems.differences();
     assert_eq!(run.status, Some(0), "{}\n{}", run.stdout, run.stderr);
-    // What no state tells.
+    // Check what the captured state does not record.
     assert_eq!(systems.file("etc/tiny-server.conf"), "port = 8080\n");
     assert!(systems.file("etc/shadow").contains("\nalice:$6$salt$hash-of-alice:"));
     assert!(systems.file("etc/shadow").starts_with("root:$6$salt$hash-of-root:"));
@@ -211,7 +210,7 @@ fn a_fresh_system_becomes_what_the_captured_one_was() {
     assert_eq!(systems.owner("var/lib/tiny-server").0, 777);
     assert_eq!(fs::metadata(systems.fresh.join("usr/local/bin/job")).unwrap().mode() & 0o7777, 0o4755);
     assert_eq!(systems.file("etc/sysctl.d/90-local.conf"), "vm.swappiness = 7\n");
-    // Once more there is nothing left to install, to mark, to make or to switch.
+    // A second plan has nothing left to install, mark, create or switch.
     let again = systems.plan();
     let left = steps(&again).into_iter().filter(|id| !id.starts_with("files/")).collect::<Vec<_>>();
     assert_eq!(left, ["packages/converge:repositories"]);
@@ -219,7 +218,7 @@ fn a_fresh_system_becomes_what_the_captured_one_was() {
 
 #[test]
 #[ignore = "system"]
-fn a_rescue_makes_a_fresh_system_the_lost_one_and_no_missing_package_keeps_the_files_from_it() {
+fn a_rescue_converges_a_fresh_system_and_restores_its_files_despite_a_missing_package() {
     let Some(systems) = Systems::new() else { return };
     let there = systems.fresh.join("media/packages");
     let kept = systems.world.path("kept.deb");
@@ -253,9 +252,9 @@ fn a_rescue_makes_a_fresh_system_the_lost_one_and_no_missing_package_keeps_the_f
 
 #[test]
 #[ignore = "system"]
-fn what_cannot_be_had_is_named_and_what_is_taken_gets_around() {
+fn unavailable_packages_are_reported_and_conflicting_ids_are_remapped() {
     let Some(systems) = Systems::new() else { return };
-    // The repository moved on: a package is gone, another is there in a newer version only.
+    // The apt repository has changed: one package was removed, and another exists only in a newer version.
     let there = systems.fresh.join("media/packages");
     fs::rename(there.join("tiny-agent_0.9_all.deb"), systems.world.path("kept.deb")).unwrap();
     fs::remove_file(there.join("tiny-pinned_1.4_all.deb")).unwrap();
@@ -274,7 +273,7 @@ fn what_cannot_be_had_is_named_and_what_is_taken_gets_around() {
     assert_ne!(run.status, Some(0), "{run:?}");
     let said = format!("{}{}", run.stdout, run.stderr);
     assert!(said.contains("not available from any repository: tiny-agent"), "{run:?}");
-    // All else that was asked for is there, and it goes on where the package turns up.
+    // Everything else is installed, and the plan resumes once the package is available.
     let have = inside(&systems.fresh, "dpkg-query -W");
     assert!(!have.contains("tiny-agent"), "{have}");
     assert!(have.contains("tiny-server\t3.1") && have.contains("tiny-pinned\t1.5"), "{have}");
@@ -294,7 +293,7 @@ fn what_cannot_be_had_is_named_and_what_is_taken_gets_around() {
 
 #[test]
 #[ignore = "system"]
-fn nothing_of_what_is_here_is_taken_away() {
+fn converging_removes_nothing_from_the_target() {
     let Some(systems) = Systems::new() else { return };
     let script =
         "useradd --uid 3000 --shell /bin/sh --groups staff installer; apt-get -qq install tiny-rival";
@@ -311,7 +310,7 @@ fn nothing_of_what_is_here_is_taken_away() {
     assert!(said.contains("conflict with those of the snapshot: tiny-rival"), "{run:?}");
     let have = inside(&systems.fresh, "dpkg-query -W");
     assert!(have.contains("tiny-rival\t1.0") && !have.contains("tiny-server"), "{have}");
-    // Whoever is to mend it gets in: root has no shell that is not there.
+    // An administrator can still log in: root is not given a shell that is missing.
     assert!(systems.file("etc/passwd").starts_with("root:x:0:0:root:/root:/bin/sh\n"));
     inside(&systems.fresh, "dpkg --remove tiny-rival");
     let run = systems.apply(&plan);

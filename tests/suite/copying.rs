@@ -1,4 +1,4 @@
-//! Copying snapshots between repositories, and rewriting old ones, through the program.
+//! Copying snapshots between repositories and rewriting old snapshots, through the CLI.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,10 +10,10 @@ use engine::crypto::x25519::Identity;
 use serde_json::Value;
 
 use crate::cache::with_mount;
-use crate::program::{NoSideFiles, Run, finish};
+use crate::program::{NoSidecars, Run, finish};
 use crate::world::{World, assert_same, files_below, make_sample, noise, wait_for};
 
-/// A repository beside the world's own, with a key of its own.
+/// A second repository, with its own key.
 struct Other<'w> {
     world: &'w World,
     place: PathBuf,
@@ -36,7 +36,7 @@ impl<'w> Other<'w> {
         other
     }
 
-    /// Runs the program with this repository as the first.
+    /// Runs the program with this repository as the main one.
     fn run(&self, words: &[&str]) -> Run {
         let mut command = self.world.command(words);
         command.env("LIFEBOAT_IDENTITY_FILE", self.world.path("other-key")).env("LIFEBOAT_REPO", &self.place);
@@ -63,7 +63,7 @@ impl<'w> Other<'w> {
         document["snapshots"].as_array().unwrap().clone()
     }
 
-    fn assert_sound(&self) {
+    fn assert_intact(&self) {
         let check = self.run(&["check", "--read-data"]);
         assert_eq!(check.status, Some(0), "{check:?}");
     }
@@ -96,7 +96,7 @@ fn restore_from(other: &Other<'_>, snapshot: &str, name: &str) -> PathBuf {
 }
 
 #[test]
-fn copies_keep_everything_but_their_ids_and_are_made_once_whichever_way_round() {
+fn copies_keep_everything_but_their_ids_and_are_not_duplicated_in_either_direction() {
     let world = World::new();
     history(&world);
     for like in [false, true] {
@@ -119,8 +119,8 @@ fn copies_keep_everything_but_their_ids_and_are_made_once_whichever_way_round() 
             &world.path("source"),
             &restore_from(&other, "latest", if like { "out-1" } else { "out-2" }),
         );
-        other.assert_sound();
-        // Hardly larger than the first, although each file went through more than one snapshot.
+        other.assert_intact();
+        // The copy is hardly larger than the source, although each file is in several snapshots.
         let (first, second) = (bytes_below(&world.path("repo")), bytes_below(&other.place));
         assert!(second < first + first / 10, "{second} after {first}");
         let back =
@@ -133,7 +133,7 @@ fn copies_keep_everything_but_their_ids_and_are_made_once_whichever_way_round() 
 }
 
 #[test]
-fn snapshots_whose_tags_were_changed_are_still_known_where_they_were_copied_to() {
+fn retagged_snapshots_are_recognized_as_already_copied() {
     let world = World::new();
     history(&world);
     let other = Other::new(&world, "other", false);
@@ -148,8 +148,8 @@ fn snapshots_whose_tags_were_changed_are_still_known_where_they_were_copied_to()
 }
 
 #[test]
-fn what_is_damaged_is_named_and_the_rest_is_copied() {
-    let _bare = NoSideFiles::begin();
+fn damaged_data_is_reported_and_the_rest_is_copied() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     make_sample(&world.path("source"));
     fs::write(world.path("source/huge"), noise(9 << 20, 77)).unwrap();
@@ -166,7 +166,7 @@ fn what_is_damaged_is_named_and_the_rest_is_copied() {
         let other = Other::new(&world, if like { "alike" } else { "apart" }, like);
         let run = other.copy(&[]);
         assert!(run.status == Some(4) && run.stdout.contains("incomplete in the copy"), "{run:?}");
-        other.assert_sound();
+        other.assert_intact();
         let listed = other.run(&["snapshots"]);
         assert!(listed.stdout.contains("(partial)"), "{listed:?}");
         let target = world.path("out");
@@ -183,7 +183,7 @@ fn what_is_damaged_is_named_and_the_rest_is_copied() {
         let again = other.copy(&["--json"]);
         assert!(again.status == Some(4) && again.stdout.contains("\"result\":\"incomplete\""), "{again:?}");
     }
-    // The next backup stores anew what was damaged. Then whole copies replace the incomplete ones.
+    // The next backup stores the damaged data again. Complete copies then replace the incomplete ones.
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     for name in ["alike", "apart"] {
         let other = Other { world: &world, place: world.path(name) };
@@ -198,7 +198,7 @@ fn what_is_damaged_is_named_and_the_rest_is_copied() {
 }
 
 #[test]
-fn a_copy_that_is_killed_goes_on_later() {
+fn a_killed_copy_is_resumed() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     for number in 0..4 {
@@ -206,7 +206,7 @@ fn a_copy_that_is_killed_goes_on_later() {
         assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     }
     let (other, killer) = (Other::new(&world, "apart", false), crate::killing::Killer::new());
-    // These are the writes of side files. A pack appears only after its parity is written, and two packs race.
+    // These are the sidecar writes. A pack appears only after its parity is written, and two packs race.
     let has_packs = || !files_below(&other.place.join("packs")).is_empty();
     for at in (2..).take_while(|at| *at <= 4 || !has_packs()) {
         let (to, key) = (other.place.to_str().unwrap(), world.path("other-key"));
@@ -215,12 +215,12 @@ fn a_copy_that_is_killed_goes_on_later() {
     }
     assert_eq!(other.copy(&[]).status, Some(0));
     assert_same(&world.path("source"), &restore_from(&other, "latest", "out"));
-    other.assert_sound();
+    other.assert_intact();
 }
 
 #[test]
 #[ignore = "system"]
-fn a_copy_onto_a_full_disk_fails_and_goes_on_once_there_is_space() {
+fn a_copy_onto_a_full_disk_fails_and_resumes_once_there_is_space() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     fs::write(world.path("source/small"), "small").unwrap();
@@ -236,7 +236,7 @@ fn a_copy_onto_a_full_disk_fails_and_goes_on_once_there_is_space() {
         assert!(grown.unwrap().success());
         assert_eq!(results(&other.copied(&[])), ["present", "copied"]);
         assert_same(&world.path("source"), &restore_from(&other, "latest", "out"));
-        other.assert_sound();
+        other.assert_intact();
     });
     if !is_mounted {
         crate::skip::skip("a tmpfs cannot be mounted");
@@ -244,7 +244,7 @@ fn a_copy_onto_a_full_disk_fails_and_goes_on_once_there_is_space() {
 }
 
 #[test]
-fn the_other_repository_is_opened_with_its_own_key_and_mistakes_are_answered() {
+fn the_other_repository_is_opened_with_its_own_key_and_usage_errors_are_explained() {
     let world = World::new();
     history(&world);
     let other = Other::new(&world, "apart", false);
@@ -258,7 +258,7 @@ fn the_other_repository_is_opened_with_its_own_key_and_mistakes_are_answered() {
     assert!(missing.status == Some(10) && missing.stderr.contains("lifeboat init --repo"), "{missing:?}");
     let itself = world.run(&["copy", "--to", world.path("repo").to_str().unwrap()]);
     assert!(itself.status == Some(2) && itself.stderr.contains("the source repository"), "{itself:?}");
-    // A configured repository brings its own keys.
+    // A configured repository uses its own configured keys.
     let config = format!(
         "[repository.first]\nurl = {:?}\nidentity_file = {:?}\n[repository.second]\nurl = {to:?}\n\
          passphrase_file = {:?}\n",
@@ -274,7 +274,7 @@ fn the_other_repository_is_opened_with_its_own_key_and_mistakes_are_answered() {
 }
 
 #[test]
-fn where_the_other_repository_keeps_less_only_newer_snapshots_are_copied() {
+fn only_newer_snapshots_are_copied_to_a_repository_with_shorter_retention() {
     let world = World::new();
     history(&world);
     let other = Other::new(&world, "alike", true);
@@ -288,7 +288,7 @@ fn where_the_other_repository_keeps_less_only_newer_snapshots_are_copied() {
 }
 
 #[test]
-fn a_copy_of_a_whole_repository_is_not_taken_for_one_that_lost_snapshots() {
+fn a_copy_of_a_whole_repository_is_not_mistaken_for_one_that_lost_snapshots() {
     let world = World::new();
     history(&world);
     let copy = world.path("copied-by-hand");
@@ -301,7 +301,7 @@ fn a_copy_of_a_whole_repository_is_not_taken_for_one_that_lost_snapshots() {
         let run = world.run(&[words, &["--repo", older]].concat());
         assert!(run.status == Some(0) && !run.stderr.contains("warning"), "{words:?}: {run:?}");
     }
-    // Where it stands in the place of the newer one, it is an alarm.
+    // If the old copy replaces the newer repository, that raises an alarm.
     fs::rename(world.path("repo"), world.path("newer")).unwrap();
     fs::rename(&copy, world.path("repo")).unwrap();
     let run = world.run(&["snapshots"]);
@@ -309,7 +309,7 @@ fn a_copy_of_a_whole_repository_is_not_taken_for_one_that_lost_snapshots() {
 }
 
 #[test]
-fn what_is_taken_out_of_old_snapshots_leaves_the_repository_with_the_next_thorough_prune() {
+fn files_removed_from_old_snapshots_are_deleted_by_the_next_thorough_prune() {
     let world = World::new();
     make_sample(&world.path("source"));
     fs::create_dir(world.path("source/keys")).unwrap();
@@ -334,7 +334,7 @@ fn what_is_taken_out_of_old_snapshots_leaves_the_repository_with_the_next_thorou
     }
     let found = world.run(&["find", "secret"]);
     assert!(!found.stdout.contains("secret"), "{found:?}");
-    // A restore that deletes what the snapshot does not have leaves the file alone.
+    // A restore with `--delete` leaves the file alone.
     let in_place = world.run(&["restore", "latest", "--in-place", "--delete"]);
     assert!(world.path("source/keys/secret").exists(), "{in_place:?}");
     let size = bytes_below(&world.path("repo/packs"));
@@ -372,8 +372,8 @@ fn tags_change_and_protected_snapshots_are_refused() {
 }
 
 #[test]
-fn a_copy_keeps_protection_and_sends_again_what_was_lost_there() {
-    let _bare = NoSideFiles::begin();
+fn a_copy_keeps_protection_and_resends_data_that_the_destination_lost() {
+    let _bare = NoSidecars::begin();
     for like in [true, false] {
         let world = World::new();
         history(&world);
@@ -388,7 +388,7 @@ fn a_copy_keeps_protection_and_sends_again_what_was_lost_there() {
         }
         assert_eq!(other.copy(&["latest"]).status, Some(4), "the older ones are still damaged");
         assert_eq!(results(&other.copied(&[])), ["present"; 3]);
-        other.assert_sound();
+        other.assert_intact();
         assert_eq!(other.json(&["forget", "--keep-last", "1", "--json"])["forgotten"], 1);
     }
 }
@@ -434,7 +434,7 @@ fn wrong_clocks_mislead_neither_copies_nor_rewritten_snapshots_nor_a_protection(
 }
 
 #[test]
-fn a_rewrite_names_the_hard_links_that_keep_a_removed_file() {
+fn a_rewrite_lists_the_hard_links_that_keep_a_removed_file() {
     let world = World::new();
     fs::create_dir_all(world.path("source/private")).unwrap();
     fs::write(world.path("source/private/key"), "secret").unwrap();
@@ -447,7 +447,7 @@ fn a_rewrite_names_the_hard_links_that_keep_a_removed_file() {
 }
 
 #[test]
-fn a_rewrite_does_not_displace_the_copies_and_a_snapshot_that_is_asked_for_is_not_skipped() {
+fn a_rewrite_does_not_displace_the_copies_and_an_explicitly_selected_snapshot_is_not_skipped() {
     let world = World::new();
     history(&world);
     let other = Other::new(&world, "other", true);
@@ -471,7 +471,7 @@ fn a_rewrite_does_not_displace_the_copies_and_a_snapshot_that_is_asked_for_is_no
 }
 
 #[test]
-fn a_rewritten_snapshot_is_copied_unless_that_very_backup_is_there() {
+fn a_rewritten_snapshot_is_copied_unless_the_destination_has_the_same_backup() {
     let world = World::new();
     let other = Other::new(&world, "other", true);
     for name in ["one", "two"] {
@@ -487,8 +487,8 @@ fn a_rewritten_snapshot_is_copied_unless_that_very_backup_is_there() {
 }
 
 #[test]
-fn a_copy_of_everything_ends_with_4_while_a_snapshot_is_lost() {
-    let _bare = NoSideFiles::begin();
+fn copying_everything_exits_with_status_4_while_a_snapshot_is_lost() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     history(&world);
     let other = Other::new(&world, "other", true);
@@ -500,7 +500,7 @@ fn a_copy_of_everything_ends_with_4_while_a_snapshot_is_lost() {
 }
 
 #[test]
-fn a_snapshot_that_is_pruned_during_a_copy_is_left_out_and_is_no_damage() {
+fn a_snapshot_pruned_during_a_copy_is_skipped_and_not_reported_as_damage() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     let back_up = |number| {
@@ -529,7 +529,7 @@ fn a_snapshot_that_is_pruned_during_a_copy_is_left_out_and_is_no_damage() {
     assert!(pruned.status == Some(0) && ended.status.success(), "{pruned:?} {ended:?}");
     let document: Value = serde_json::from_slice(&ended.stdout).unwrap();
     assert_eq!(results(document["snapshots"].as_array().unwrap())[1..], ["pruned", "copied"]);
-    other.assert_sound();
+    other.assert_intact();
     assert_same(&world.path("source"), &restore_from(&other, "latest", "out"));
     assert_eq!(world.run(&["check"]).status, Some(0));
 }

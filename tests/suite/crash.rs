@@ -1,4 +1,4 @@
-//! What is killed at any moment, and what is damaged on this machine, loses nothing that was acknowledged.
+//! Crash safety: no acknowledged data is lost if a command is killed at any point, or if local files are corrupt.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,7 +10,7 @@ use crate::killing::Killer;
 use crate::world::{World, assert_same, files_below, make_sample, noise};
 
 #[test]
-fn a_backup_killed_at_any_time_leaves_a_sound_repository() {
+fn a_backup_killed_at_any_time_leaves_an_intact_repository() {
     let (world, killer, mut stages) = (World::new(), Killer::new(), BTreeSet::new());
     make_sample(&world.path("source"));
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
@@ -73,7 +73,7 @@ fn damaged_local_files_never_make_a_snapshot_that_cannot_be_restored() {
                 2 => bytes[whole.len() / 3] ^= 0x10,
                 _ => bytes[whole.len() - 1] ^= 0x10,
             }
-            // A run that was merged meanwhile is made anew where it stood.
+            // An index run that has been merged since is recreated at its old path.
             let _ = fs::write(&path, bytes);
             let cell = format!("{} damage {damage}", path.display());
             let run = world.run(&["backup", "source"]);

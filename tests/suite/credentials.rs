@@ -1,5 +1,5 @@
-//! Where credentials come from: each member of the SDK's chain, through the program, with services on
-//! loopback in place of those that give credentials. None of them ends up in what is printed.
+//! S3 credentials: each provider in the SDK's chain, tested through the CLI against mock services on loopback. No
+//! secret may appear in the output.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,17 +13,17 @@ use crate::program::{Run, Sandbox, finish};
 
 const SECRET: &str = "hush-hush-secret";
 const TOKEN: &str = "hush-hush-session-token";
-/// Long after every test.
+/// An expiry time far in the future.
 const EXPIRES: &str = "2099-01-01T00:00:00Z";
 
-/// Whatever gives credentials: STS, SSO, a container's agent, and a machine's metadata.
+/// A mock of all credential services: STS, SSO, the container agent, and instance metadata.
 #[derive(Clone)]
-struct Giver {
+struct CredentialServer {
     port: u16,
     log: Arc<Mutex<Vec<String>>>,
 }
 
-impl Giver {
+impl CredentialServer {
     fn new() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let giver = Self { port: listener.local_addr().unwrap().port(), log: Arc::default() };
@@ -41,8 +41,8 @@ impl Giver {
         format!("http://127.0.0.1:{}{path}", self.port)
     }
 
-    /// Whether it was asked in a request that has all of `parts`.
-    fn was_asked(&self, parts: &[&str]) -> bool {
+    /// Whether it has received a request that contains all of `parts`.
+    fn has_request(&self, parts: &[&str]) -> bool {
         self.log.lock().unwrap().iter().any(|request| parts.iter().all(|part| request.contains(part)))
     }
 }
@@ -65,13 +65,13 @@ fn serve(log: &Mutex<Vec<String>>, stream: &TcpStream) -> Option<()> {
     let answer = answer(&request);
     log.lock().unwrap().push(request);
     let (status, text) = answer.map_or((404, String::new()), |text| (200, text));
-    // A machine says how long its token holds.
+    // The instance metadata service reports its token's lifetime.
     let holds = "x-aws-ec2-metadata-token-ttl-seconds: 21600";
     let answer = format!("HTTP/1.1 {status} Told\r\n{holds}\r\ncontent-length: {}\r\n\r\n{text}", text.len());
     (&*stream).write_all(answer.as_bytes()).ok()
 }
 
-/// What is given for what is asked: an access key that says by which way it came.
+/// The response to `request`. Its access key identifies the provider.
 fn answer(request: &str) -> Option<String> {
     let sts = |action: &str, key: &str| {
         format!(
@@ -114,8 +114,8 @@ fn answer(request: &str) -> Option<String> {
     has("GET /container").then(|| json("BY-CONTAINER", "Token"))
 }
 
-/// Asks a bucket for a repository with what `environment` and the files in `.aws` say; the access key that
-/// the bucket's server saw, the session token that went with it, and how it ended.
+/// Opens a repository in a bucket with `environment` and the given files in `.aws`. Returns the access key that the
+/// server saw, whether the session token came with it, and the run.
 fn seen(environment: &[(&str, String)], files: &[(&str, &str)], more: &str) -> (Option<String>, bool, Run) {
     let (sandbox, fake) = (Sandbox::new(), Fake::new());
     for (name, text) in files {
@@ -144,69 +144,69 @@ fn seen(environment: &[(&str, String)], files: &[(&str, &str)], more: &str) -> (
     (key, is_with_token, run)
 }
 
-fn assert_seen(key: &str, seen: (Option<String>, bool, Run)) {
+fn assert_key_used(key: &str, seen: (Option<String>, bool, Run)) {
     let (found, is_with_token, run) = seen;
     assert_eq!((found.as_deref(), is_with_token), (Some(key), true), "{run:?}");
-    // There is no repository, which the server said to whoever was let in.
+    // The request was authenticated, so the server reported that there is no repository.
     assert_eq!(run.status, Some(10), "{run:?}");
 }
 
 #[test]
-fn a_session_of_the_environment_and_a_profile_are_used() {
+fn session_credentials_from_the_environment_and_profiles_are_used() {
     let environment = [
         ("AWS_ACCESS_KEY_ID", "BY-ENVIRONMENT".to_owned()),
         ("AWS_SECRET_ACCESS_KEY", SECRET.to_owned()),
         ("AWS_SESSION_TOKEN", TOKEN.to_owned()),
     ];
-    assert_seen("BY-ENVIRONMENT", seen(&environment, &[], ""));
+    assert_key_used("BY-ENVIRONMENT", seen(&environment, &[], ""));
     let profile = format!(
         "[backup]\naws_access_key_id = BY-PROFILE\naws_secret_access_key = {SECRET}\n\
          aws_session_token = {TOKEN}\n"
     );
-    assert_seen("BY-PROFILE", seen(&[], &[("credentials", &profile)], "&profile=backup"));
-    // A profile that the URL names beats the environment, and one that is not there is not made up for by it.
-    assert_seen("BY-PROFILE", seen(&environment, &[("credentials", &profile)], "&profile=backup"));
+    assert_key_used("BY-PROFILE", seen(&[], &[("credentials", &profile)], "&profile=backup"));
+    // A profile in the URL overrides the environment. If that profile is missing, there is no fallback.
+    assert_key_used("BY-PROFILE", seen(&environment, &[("credentials", &profile)], "&profile=backup"));
     let (key, _, run) = seen(&environment, &[("credentials", &profile)], "&profile=missing");
     assert!(key.is_none() && run.status == Some(1) && run.stderr.contains("missing"), "{run:?}");
     let by_environment = [("AWS_PROFILE", "backup".to_owned())];
-    assert_seen("BY-PROFILE", seen(&by_environment, &[("credentials", &profile)], ""));
-    // A process that gives them.
+    assert_key_used("BY-PROFILE", seen(&by_environment, &[("credentials", &profile)], ""));
+    // Credentials from an external process.
     let script = format!(
         "[profile backup]\ncredential_process = printf '{{\"Version\":1,\"AccessKeyId\":\"BY-PROCESS\",\
          \"SecretAccessKey\":\"{SECRET}\",\"SessionToken\":\"{TOKEN}\",\"Expiration\":\"{EXPIRES}\"}}'\n"
     );
-    assert_seen("BY-PROCESS", seen(&[], &[("config", &script)], "&profile=backup"));
+    assert_key_used("BY-PROCESS", seen(&[], &[("config", &script)], "&profile=backup"));
 }
 
 #[test]
 fn a_role_is_assumed_with_the_credentials_of_another_profile() {
-    let giver = Giver::new();
+    let giver = CredentialServer::new();
     let config = "[profile base]\naws_access_key_id = base-key\naws_secret_access_key = base-secret\n\
          [profile backup]\nrole_arn = arn:aws:iam::1:role/backup\nsource_profile = base\nregion = eu-west-1\n\
          external_id = xyz\n";
     let environment = [("AWS_ENDPOINT_URL_STS", giver.url(""))];
-    assert_seen("BY-ASSUMED-ROLE", seen(&environment, &[("config", config)], "&profile=backup"));
+    assert_key_used("BY-ASSUMED-ROLE", seen(&environment, &[("config", config)], "&profile=backup"));
     let parts = ["Action=AssumeRole", "role%2Fbackup", "ExternalId=xyz", "Credential=base-key/"];
-    assert!(giver.was_asked(&parts), "{:?}", giver.log.lock().unwrap());
+    assert!(giver.has_request(&parts), "{:?}", giver.log.lock().unwrap());
 }
 
 #[test]
-fn a_web_identity_becomes_a_role() {
-    let giver = Giver::new();
+fn a_web_identity_assumes_a_role() {
+    let giver = CredentialServer::new();
     let environment = [
         ("AWS_ENDPOINT_URL_STS", giver.url("")),
         ("AWS_WEB_IDENTITY_TOKEN_FILE", "HOME/.aws/token".to_owned()),
         ("AWS_ROLE_ARN", "arn:aws:iam::1:role/pod".to_owned()),
         ("AWS_REGION", "eu-west-1".to_owned()),
     ];
-    assert_seen("BY-WEB-IDENTITY", seen(&environment, &[("token", "the.web.token")], ""));
+    assert_key_used("BY-WEB-IDENTITY", seen(&environment, &[("token", "the.web.token")], ""));
     let parts = ["Action=AssumeRoleWithWebIdentity", "WebIdentityToken=the.web.token", "role%2Fpod"];
-    assert!(giver.was_asked(&parts), "{:?}", giver.log.lock().unwrap());
+    assert!(giver.has_request(&parts), "{:?}", giver.log.lock().unwrap());
 }
 
 #[test]
-fn a_session_of_single_sign_on_is_taken_from_its_cache() {
-    let giver = Giver::new();
+fn an_sso_session_is_read_from_its_cache() {
+    let giver = CredentialServer::new();
     let config = "[sso-session corp]\nsso_region = eu-west-1\nsso_start_url = https://corp.example/start\n\
          [profile backup]\nsso_session = corp\nsso_account_id = 123456789012\nsso_role_name = Backup\n";
     // The SHA-1 of `corp`, as `aws sso login` names the file.
@@ -220,9 +220,9 @@ fn a_session_of_single_sign_on_is_taken_from_its_cache() {
     let environment = [("AWS_ENDPOINT_URL_SSO", giver.url(""))];
     let good = token(EXPIRES);
     let found = seen(&environment, &[("config", config), (&cache, &good)], "&profile=backup");
-    assert_seen("BY-SSO", found);
-    assert!(giver.was_asked(&["role_name=Backup", "account_id=123456789012", "the-sso-token"]));
-    // One that has ended is said to have, and what to do.
+    assert_key_used("BY-SSO", found);
+    assert!(giver.has_request(&["role_name=Backup", "account_id=123456789012", "the-sso-token"]));
+    // An expired session is reported, with the remedy.
     for files in [vec![("config", config), (&*cache, "gone")], vec![("config", config)]] {
         let (key, _, run) = seen(&environment, &files, "&profile=backup");
         assert_eq!((key, run.status), (None, Some(1)), "{run:?}");
@@ -234,16 +234,16 @@ fn a_session_of_single_sign_on_is_taken_from_its_cache() {
     assert!(run.stderr.contains("sso login"), "{run:?}");
 }
 
-/// The name of the cache of the session `corp`.
+/// The name of the cache file for the session `corp`.
 const CORP_SHA1: &str = "ee0bfd2552fbd840c02cc48b6e823320543c450f";
 
 #[test]
-fn a_container_and_a_machine_have_a_role() {
-    let giver = Giver::new();
+fn container_and_instance_roles_are_used() {
+    let giver = CredentialServer::new();
     let container = [("AWS_CONTAINER_CREDENTIALS_FULL_URI", giver.url("/container"))];
-    assert_seen("BY-CONTAINER", seen(&container, &[], ""));
+    assert_key_used("BY-CONTAINER", seen(&container, &[], ""));
     let machine =
         [("AWS_EC2_METADATA_DISABLED", String::new()), ("AWS_EC2_METADATA_SERVICE_ENDPOINT", giver.url(""))];
-    assert_seen("BY-MACHINE", seen(&machine, &[], ""));
-    assert!(giver.was_asked(&["security-credentials/role", "a-token-of-the-machine"]));
+    assert_key_used("BY-MACHINE", seen(&machine, &[], ""));
+    assert!(giver.has_request(&["security-credentials/role", "a-token-of-the-machine"]));
 }

@@ -1,4 +1,4 @@
-//! No damage goes unnoticed, and nothing wrong is ever restored: object kinds, damages, commands.
+//! Every kind of damage to every kind of object is detected, and no command restores wrong data.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::campaign;
-use crate::program::{NoSideFiles, Run, finish};
+use crate::program::{NoSidecars, Run, finish};
 use crate::world::{World, assert_same, make_sample, noise, tree};
 
-/// What is done to an object.
+/// A way to damage an object.
 #[derive(Clone, Copy, Debug)]
 enum Damage {
     Deleted,
@@ -53,7 +53,7 @@ fn apply(damage: Damage, object: &Path, other: &Path) {
     fs::write(object, bytes).unwrap();
 }
 
-/// A repository with two snapshots, and each kind of object with another of its kind.
+/// A repository with two snapshots, and two objects of each kind.
 fn base() -> (World, Vec<(&'static str, PathBuf, PathBuf)>) {
     let world = World::new();
     make_sample(&world.path("source"));
@@ -87,21 +87,21 @@ fn base() -> (World, Vec<(&'static str, PathBuf, PathBuf)>) {
     (world, kinds)
 }
 
-/// What no run may ever say or do.
-fn check_manners(run: &Run, cell: &str) {
+/// Checks for output and behaviour that no run may ever have.
+fn check_invariants(run: &Run, cell: &str) {
     assert!(!run.stderr.contains("internal error"), "{cell}: {run:?}");
     assert!(matches!(run.status, Some(0 | 1 | 2 | 3 | 4 | 10 | 12)), "{cell}: {run:?}");
     let silent = run.stderr.is_empty() && run.stdout.is_empty();
     assert!(run.status == Some(0) || !silent, "{cell}: {run:?}");
 }
 
-/// A restore is right, or it says that it is not, and nothing that it leaves is wrong.
+/// A restore is either correct or reports that it is not, and it never leaves a wrong file.
 fn check_restore(world: &World, cell: &str, snapshot: &str, want: &Path) {
     let source = format!("{snapshot}:{}", world.path("source").display());
     let out = world.path("out");
     let _ = fs::remove_dir_all(&out);
     let run = world.run(&["restore", &source, "--target", out.to_str().unwrap()]);
-    check_manners(&run, cell);
+    check_invariants(&run, cell);
     if run.status == Some(0) {
         return assert_same(want, &out);
     }
@@ -145,15 +145,15 @@ fn every_damage_to_every_kind_of_object_is_found_and_nothing_wrong_is_restored()
             let _ = fs::remove_dir_all(world.path("cache"));
         }
         let run = world.run(&["check", "--read-data"]);
-        check_manners(&run, &cell);
+        check_invariants(&run, &cell);
         assert_ne!(run.status, Some(0), "{cell}: nothing was found: {run:?}");
-        check_manners(&world.run(&["snapshots"]), &cell);
-        // That the newest snapshot is gone is for `check` to say: what is latest then is another one.
+        check_invariants(&world.run(&["snapshots"]), &cell);
+        // Reporting a missing newest snapshot is up to `check`. For a restore, `latest` is then another snapshot.
         if !(kind.ends_with("snapshot") && matches!(damage, Damage::Deleted)) {
             check_restore(&world, &cell, "latest", &world.path("source"));
         }
         let run = world.run(&["backup", "source", "--json"]);
-        check_manners(&run, &cell);
+        check_invariants(&run, &cell);
         if run.status == Some(0) {
             let report: serde_json::Value = serde_json::from_str(&run.stdout).unwrap();
             let id = report["snapshot"].as_str().unwrap().to_owned();
@@ -200,7 +200,7 @@ fn with_history() -> (World, Vec<String>) {
 }
 
 #[test]
-fn what_everything_depends_on_is_there_twice_and_made_anew() {
+fn critical_objects_are_stored_twice_and_recreated() {
     let (world, objects) = with_history();
     assert_eq!(objects.len(), 8, "{objects:?}");
     let places = ["repo", "state", "cache"].map(|name| world.path(name));
@@ -215,7 +215,7 @@ fn what_everything_depends_on_is_there_twice_and_made_anew() {
     ];
     for (number, object) in objects.iter().enumerate() {
         for round in campaign::sample(number..number + 3, 3).map(|round| round % 3) {
-            // Each object meets half of the damages, each damage every way of looking.
+            // Each object gets half of the kinds of damage, and each kind of damage is tried with every check.
             let damage = damages[(number + 2 * round) % damages.len()];
             let (is_cold, is_exported) = (round == 1, (number + round) % 2 == 0);
             let cell = format!("{object} {damage:?}, cold cache: {is_cold}, exported key: {is_exported}");
@@ -248,7 +248,7 @@ fn what_everything_depends_on_is_there_twice_and_made_anew() {
 }
 
 #[test]
-fn what_was_deleted_on_purpose_does_not_come_back_from_its_spare_copy() {
+fn a_deliberately_deleted_object_is_not_restored_from_its_redundant_copy() {
     let (world, _) = with_history();
     let ok = |words: &[&str]| {
         let run = world.run(words);
@@ -269,7 +269,7 @@ fn what_was_deleted_on_purpose_does_not_come_back_from_its_spare_copy() {
     let mut lists: Vec<(PathBuf, Vec<u8>)> =
         world.objects("epochs").into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect();
     lists.retain(|(path, _)| path.file_name().unwrap().len() > 30 && path.extension().is_some());
-    // Another collection makes the lists of the last one garbage; and a slot is removed by hand.
+    // Another prune makes the previous prune's lists garbage. A slot is also deleted by hand.
     fs::write(world.path("source/later"), "again").unwrap();
     ok(&["backup", "source"]);
     ok(&["forget", "latest"]);
@@ -291,7 +291,7 @@ fn what_was_deleted_on_purpose_does_not_come_back_from_its_spare_copy() {
 }
 
 #[test]
-fn a_removed_key_changes_nothing_where_its_slot_comes_back() {
+fn a_removed_key_changes_nothing_if_its_slot_reappears() {
     let (world, _) = with_history();
     let passphrase = world.path("passphrase").to_str().unwrap().to_owned();
     fs::write(&passphrase, "hush\n").unwrap();
@@ -300,7 +300,7 @@ fn a_removed_key_changes_nothing_where_its_slot_comes_back() {
     let slots: Vec<(PathBuf, Vec<u8>)> =
         world.objects("keys").into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect();
     assert_eq!(world.run(&["key", "remove", "gone"]).status, Some(0));
-    // A replica that was away brings it back.
+    // A replica that was offline reintroduces the slot.
     slots.iter().for_each(|(path, body)| fs::write(path, body).unwrap());
     for words in [&["forget", "latest"][..], &["protect", "latest"], &["undelete"], &["prune"], &add] {
         let mut command = world.command(words);
@@ -312,8 +312,8 @@ fn a_removed_key_changes_nothing_where_its_slot_comes_back() {
 }
 
 #[test]
-fn a_published_configuration_that_vanished_and_a_snapshot_without_its_root_are_named() {
-    let _bare = NoSideFiles::begin();
+fn a_missing_published_configuration_and_a_snapshot_without_its_root_are_reported() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     make_sample(&world.path("source"));
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
@@ -338,7 +338,7 @@ fn a_published_configuration_that_vanished_and_a_snapshot_without_its_root_are_n
 }
 
 #[test]
-fn a_config_of_which_no_copy_is_left_is_made_from_the_exported_key() {
+fn a_config_with_no_copy_left_is_recreated_from_the_exported_key() {
     let (world, _) = with_history();
     fs::remove_file(world.path("repo/config")).unwrap();
     fs::remove_file(world.path("repo/keys/config.spare")).unwrap();
@@ -353,7 +353,7 @@ fn a_config_of_which_no_copy_is_left_is_made_from_the_exported_key() {
 }
 
 #[test]
-fn a_decision_that_nobody_can_read_is_given_up_without_losing_a_snapshot() {
+fn an_unreadable_decision_is_given_up_without_losing_a_snapshot() {
     let (world, _) = with_history();
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     assert_eq!(world.run(&["forget", "latest"]).status, Some(0));
@@ -374,7 +374,7 @@ fn a_decision_that_nobody_can_read_is_given_up_without_losing_a_snapshot() {
 
 #[test]
 #[ignore = "system"]
-fn what_root_writes_into_a_users_repository_is_the_users() {
+fn files_that_root_writes_into_a_users_repository_belong_to_the_user() {
     let world = World::new();
     make_sample(&world.path("source"));
     if !crate::skip::has_root() {
@@ -398,7 +398,7 @@ fn what_root_writes_into_a_users_repository_is_the_users() {
         }
     };
     all((1234, 5678), (0o600, 0o700));
-    // A directory that a group may write to is shared with it.
+    // A group-writable directory is shared with that group.
     for name in ["packs", "index", "snapshots", "tmp", "sessions", "parity"] {
         fs::remove_dir_all(root.join(name)).unwrap();
     }
@@ -409,7 +409,7 @@ fn what_root_writes_into_a_users_repository_is_the_users() {
 }
 
 #[test]
-fn a_pack_that_is_gone_is_stored_again_by_the_next_backup() {
+fn a_missing_pack_is_stored_again_by_the_next_backup() {
     let (world, kinds) = base();
     for (_, object, _) in &kinds[..2] {
         fs::remove_file(world.path("repo").join(object)).unwrap();
@@ -423,7 +423,7 @@ fn a_pack_that_is_gone_is_stored_again_by_the_next_backup() {
 }
 
 #[test]
-fn what_is_no_repository_is_told_from_one() {
+fn a_location_that_is_not_a_repository_is_recognized() {
     let world = World::new();
     fs::create_dir(world.path("plain")).unwrap();
     fs::write(world.path("file"), "x").unwrap();
@@ -437,7 +437,7 @@ fn what_is_no_repository_is_told_from_one() {
 
 #[test]
 #[ignore = "system"]
-fn a_full_disk_is_told_and_loses_nothing() {
+fn a_full_disk_is_reported_and_loses_nothing() {
     let world = World::new();
     let disk = world.path("disk");
     fs::create_dir(&disk).unwrap();
@@ -475,8 +475,8 @@ fn a_full_disk_is_told_and_loses_nothing() {
 }
 
 #[test]
-fn a_few_damaged_bytes_cost_no_file_that_lies_before_them() {
-    let _bare = NoSideFiles::begin();
+fn a_few_damaged_bytes_do_not_affect_files_stored_before_them() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     for number in 0..300 {
@@ -509,8 +509,8 @@ fn a_few_damaged_bytes_cost_no_file_that_lies_before_them() {
 }
 
 #[test]
-fn what_a_restore_finds_damaged_is_stored_again_by_the_next_backup() {
-    let _bare = NoSideFiles::begin();
+fn data_that_a_restore_finds_damaged_is_stored_again_by_the_next_backup() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     fs::write(world.path("source/file"), noise(3_000_000, 9)).unwrap();
@@ -527,7 +527,7 @@ fn what_a_restore_finds_damaged_is_stored_again_by_the_next_backup() {
 }
 
 #[test]
-fn stores_that_are_away_are_not_taken_for_damage_or_for_no_repository() {
+fn an_offline_store_is_not_mistaken_for_damage_or_a_missing_repository() {
     let world = World::new();
     make_sample(&world.path("source"));
     let at = |name: &str| world.path(name).display().to_string();
@@ -552,7 +552,7 @@ fn stores_that_are_away_are_not_taken_for_damage_or_for_no_repository() {
     let pruned = run(&["prune"]);
     assert!(pruned.status != Some(0) && !pruned.stderr.contains("lifeboat forget"), "{pruned:?}");
     assert!(pruned.stderr.contains("two"), "{pruned:?}");
-    // The disk of a repository that is not mounted leaves an empty directory.
+    // When a repository's disk is not mounted, an empty directory remains.
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     fs::rename(world.path("repo"), world.path("disk")).unwrap();
     fs::create_dir(world.path("repo")).unwrap();
@@ -573,7 +573,7 @@ fn lose_snapshots(world: &World, id: &str, to: &str) {
 
 #[test]
 fn nothing_is_pruned_while_the_record_of_a_snapshot_is_lost() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     for (is_pruned_before, all) in [(false, false), (true, false), (false, true), (true, true)] {
         let world = World::new();
         fs::create_dir(world.path("source")).unwrap();

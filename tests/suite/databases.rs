@@ -1,8 +1,7 @@
-//! Databases that are in use, dumped and restored elsewhere: what is restored is one moment of what was
-//! there.
+//! Live databases are dumped and restored elsewhere. The result must be a consistent point-in-time state.
 //!
-//! Every writer moves amounts between rows and notes each move in the same transaction. So in one moment of
-//! the database the sum is what it was at the beginning, and the number of notes is the number of moves.
+//! Every writer transfers amounts between rows and logs each transfer in the same transaction. So in a consistent
+//! state the sum is unchanged, and the number of log rows equals the number of transfers.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -13,14 +12,14 @@ use crate::program::Run;
 use crate::servers::{Server, Writer, are_there, directory, find, succeed, unprivileged};
 use crate::world::World;
 
-/// Fails unless the writer wrote while the backup ran, and what was restored is a moment of that time.
+/// Asserts that the writer was active during the backup, and that the restored state is from that interval.
 fn assert_between(before: &str, restored: &str, after: &str) {
     let [before, restored, after] = [before, restored, after].map(|text| text.parse::<u64>().unwrap());
     assert!(before < after, "nothing was written meanwhile: {before}, {after}");
     assert!((before..=after).contains(&restored), "{before} ≤ {restored} ≤ {after}");
 }
 
-/// Backups under load, each restored and compared.
+/// The number of backups under load. Each is restored and compared.
 const ROUNDS: usize = 3;
 
 /// A job `db` with the database `main`.
@@ -77,7 +76,7 @@ pub fn psql(dir: &Path, database: &str) -> Command {
     command
 }
 
-pub fn pg_ask(dir: &Path, database: &str, query: &str) -> String {
+pub fn pg_query(dir: &Path, database: &str, query: &str) -> String {
     let mut command = psql(dir, database);
     command.args(["-c", query]);
     succeed(command)
@@ -113,35 +112,35 @@ pub const PG_MOVE: &str =
     "BEGIN; UPDATE account SET balance = balance - 7 WHERE id = 1 + (SELECT moves FROM counted) % 40;
     UPDATE account SET balance = balance + 7 WHERE id = 50; UPDATE counted SET moves = moves + 1;
     INSERT INTO moved(amount) VALUES (7); COMMIT;\n";
-/// Two values that are the same in one moment; a lost or gained amount would show in the first.
+/// Two invariants of a consistent state. A lost or gained amount would show in the first.
 const PG_INVARIANT: &str = "SELECT (SELECT sum(balance) FROM account) || ' ' || \
     ((SELECT moves FROM counted) = (SELECT count(*) FROM moved))";
 
 #[test]
 #[ignore = "system"]
-fn postgres_under_load_comes_back_as_one_moment() {
+fn postgres_under_load_is_restored_to_a_consistent_state() {
     if !are_there(PG_PROGRAMS) {
         return;
     }
     let world = World::new();
     let server = pg_new(&world.path("one"));
     let dir = server.dir.clone();
-    pg_ask(&dir, "postgres", "CREATE ROLE app LOGIN PASSWORD 'secret'");
+    pg_query(&dir, "postgres", "CREATE ROLE app LOGIN PASSWORD 'secret'");
     for name in ["shop", "it's \"odd\"=x"] {
-        pg_ask(&dir, "postgres", &format!("CREATE DATABASE \"{}\" OWNER app", name.replace('"', "\"\"")));
-        pg_ask(&dir, &format!("dbname='{}'", name.replace('\'', "\\'")), PG_SHOP);
+        pg_query(&dir, "postgres", &format!("CREATE DATABASE \"{}\" OWNER app", name.replace('"', "\"\"")));
+        pg_query(&dir, &format!("dbname='{}'", name.replace('\'', "\\'")), PG_SHOP);
     }
-    let before = pg_ask(&dir, "shop", PG_INVARIANT);
+    let before = pg_query(&dir, "shop", PG_INVARIANT);
     assert_eq!(before, "10000 true");
     let bin = find("pg_dump").unwrap().parent().unwrap().to_owned();
     let reach = format!("engine = 'postgres'\nsocket = {dir:?}\nuser = 'postgres'\nbin_dir = {bin:?}\n");
 
-    // The whole cluster first: what comes of it is the server that the dumps are restored to.
+    // Restore the whole cluster first. It becomes the server that the dumps are restored into.
     configure(&world, &format!("{reach}method = 'base'"));
     let mut writer = Writer::start(psql(&dir, "shop"), PG_MOVE);
-    let before_it = pg_ask(&dir, "shop", "SELECT count(*) FROM moved");
+    let before_it = pg_query(&dir, "shop", "SELECT count(*) FROM moved");
     let attachment = back_up(&world);
-    let after_it = pg_ask(&dir, "shop", "SELECT count(*) FROM moved");
+    let after_it = pg_query(&dir, "shop", "SELECT count(*) FROM moved");
     assert!(attachment["position"].as_str().unwrap().contains("timeline 1"), "{attachment}");
     let copy = directory(&world.path("two"));
     let data = copy.join("data");
@@ -156,8 +155,8 @@ fn postgres_under_load_comes_back_as_one_moment() {
         command
     });
     let other = pg_start(&copy, &data);
-    assert_eq!(pg_ask(&other.dir, "shop", PG_INVARIANT), before);
-    assert_between(&before_it, &pg_ask(&other.dir, "shop", "SELECT count(*) FROM moved"), &after_it);
+    assert_eq!(pg_query(&other.dir, "shop", PG_INVARIANT), before);
+    assert_between(&before_it, &pg_query(&other.dir, "shop", "SELECT count(*) FROM moved"), &after_it);
     assert_eq!(restore(&world, &["--to", text(&data)]).status, Some(1), "a directory that is not empty");
 
     configure(&world, &reach);
@@ -167,27 +166,27 @@ fn postgres_under_load_comes_back_as_one_moment() {
     let moved = "SELECT count(*) FROM moved";
     let still = "SELECT md5(string_agg(md5(x), '' ORDER BY x)) FROM \"odd \"\"name\"";
     for round in 0..ROUNDS {
-        let before_it = pg_ask(&dir, "shop", moved);
+        let before_it = pg_query(&dir, "shop", moved);
         let attachment = back_up(&world);
-        let after_it = pg_ask(&dir, "shop", moved);
+        let after_it = pg_query(&dir, "shop", moved);
         assert!(writer.is_writing());
         let files = attachment["files"].as_array().unwrap();
         assert_eq!(files.len(), 5, "globals, three dumps, manifest: {attachment}");
         // Rows are counted in the snapshot of the dump; restoring compares them.
         assert_restored(&world, &more);
-        assert_eq!(pg_ask(&other.dir, "shop", PG_INVARIANT), before, "round {round}");
-        assert_between(&before_it, &pg_ask(&other.dir, "shop", moved), &after_it);
-        assert_eq!(pg_ask(&other.dir, "shop", still), pg_ask(&dir, "shop", still), "round {round}");
-        seen.push(pg_ask(&other.dir, "shop", moved));
+        assert_eq!(pg_query(&other.dir, "shop", PG_INVARIANT), before, "round {round}");
+        assert_between(&before_it, &pg_query(&other.dir, "shop", moved), &after_it);
+        assert_eq!(pg_query(&other.dir, "shop", still), pg_query(&dir, "shop", still), "round {round}");
+        seen.push(pg_query(&other.dir, "shop", moved));
     }
     seen.dedup();
     assert_eq!(seen.len(), ROUNDS, "the writer wrote: {seen:?}");
     let owner = "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = 'shop'";
-    assert_eq!(pg_ask(&other.dir, "postgres", owner), "app");
+    assert_eq!(pg_query(&other.dir, "postgres", owner), "app");
     let refused = restore(&world, &["--to", &to, "--bin-dir", text(&bin), "--only", "shop"]);
     assert!(refused.stderr.contains("already exist: shop"), "{refused:?}");
     assert!(refused.stderr.contains("--to loads the dump elsewhere; --replace"), "{refused:?}");
-    // A database that was changed after its dump is told from it.
+    // A database that has changed since its dump is reported as different.
     let manifest = run(&world, &["cat", "latest:/.lifeboat/databases/main/manifest.json"]);
     assert!(manifest.stdout.contains("SELECT count(*) FROM ONLY public.account"), "{manifest:?}");
     drop(writer);
@@ -197,27 +196,27 @@ fn postgres_under_load_comes_back_as_one_moment() {
 
 #[test]
 #[ignore = "system"]
-fn a_bad_part_of_a_servers_dump_holds_back_no_other() {
+fn a_bad_part_of_a_server_dump_does_not_block_the_other_parts() {
     if !are_there(PG_PROGRAMS) {
         return;
     }
     let world = World::new();
     let server = pg_new(&world.path("one"));
     let (dir, space) = (server.dir.clone(), directory(&world.path("fast")));
-    let ask = |query: &str| pg_ask(&dir, "postgres", query);
+    let ask = |query: &str| pg_query(&dir, "postgres", query);
     ask("CREATE ROLE app LOGIN PASSWORD 'secret'");
     ask(&format!("CREATE TABLESPACE fast OWNER app LOCATION {:?}", space).replace('"', "'"));
     for (name, more) in [("shop", ""), ("blog", ""), ("wiki", " TABLESPACE fast")] {
         ask(&format!("CREATE DATABASE {name} OWNER app{more}"));
-        pg_ask(&dir, name, "CREATE TABLE t(a int); ALTER TABLE t OWNER TO app; INSERT INTO t VALUES (7)");
+        pg_query(&dir, name, "CREATE TABLE t(a int); ALTER TABLE t OWNER TO app; INSERT INTO t VALUES (7)");
     }
     configure(
         &world,
         &format!("engine = 'postgres'\nsocket = {dir:?}\nuser = 'postgres'\nrun_as = 'nobody'"),
     );
-    // Nothing is found without its schema while a dump is loaded.
-    pg_ask(&dir, "blog", "CREATE FUNCTION f() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM t'");
-    pg_ask(&dir, "blog", "CREATE MATERIALIZED VIEW m AS SELECT f()");
+    // While a dump is loaded, only schema-qualified names resolve.
+    pg_query(&dir, "blog", "CREATE FUNCTION f() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM t'");
+    pg_query(&dir, "blog", "CREATE MATERIALIZED VIEW m AS SELECT f()");
     back_up(&world);
     let roles = "/.lifeboat/databases/main/globals.sql";
     let rewritten = run(&world, &["rewrite", "latest", "--exclude", roles]);
@@ -231,7 +230,7 @@ fn a_bad_part_of_a_servers_dump_holds_back_no_other() {
     let is_named = |what: &str| restored.stderr.contains(what);
     assert!(is_named("cannot load the database blog") && is_named("with --only blog\n"), "{restored:?}");
     for name in ["shop", "wiki"] {
-        assert_eq!(pg_ask(&dir, name, "SELECT a FROM t"), "7");
+        assert_eq!(pg_query(&dir, name, "SELECT a FROM t"), "7");
         let owner = format!("SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = '{name}'");
         assert_eq!(ask(&owner), "app");
     }
@@ -240,7 +239,7 @@ fn a_bad_part_of_a_servers_dump_holds_back_no_other() {
 
 #[test]
 #[ignore = "system"]
-fn a_cluster_with_further_tablespaces_is_refused_as_a_tar_and_saved_in_the_other_ways() {
+fn a_cluster_with_extra_tablespaces_is_refused_as_a_tar_and_saved_by_the_other_methods() {
     if !are_there(PG_PROGRAMS) {
         return;
     }
@@ -248,8 +247,8 @@ fn a_cluster_with_further_tablespaces_is_refused_as_a_tar_and_saved_in_the_other
     let server = pg_new(&world.path("one"));
     let dir = server.dir.clone();
     let space = directory(&dir.join("elsewhere"));
-    pg_ask(&dir, "postgres", &format!("CREATE TABLESPACE fast LOCATION '{}'", text(&space)));
-    pg_ask(&dir, "postgres", "CREATE TABLE t(x int) TABLESPACE fast; INSERT INTO t VALUES (7)");
+    pg_query(&dir, "postgres", &format!("CREATE TABLESPACE fast LOCATION '{}'", text(&space)));
+    pg_query(&dir, "postgres", "CREATE TABLE t(x int) TABLESPACE fast; INSERT INTO t VALUES (7)");
     let bin = find("pg_dump").unwrap().parent().unwrap().to_owned();
     let reach = format!("engine = 'postgres'\nsocket = {dir:?}\nuser = 'postgres'\nbin_dir = {bin:?}\n");
     configure(&world, &format!("{reach}method = 'base'\noptions = ['--max-rate=1000M']"));
@@ -273,7 +272,7 @@ pub fn mariadb(dir: &Path) -> Command {
     command
 }
 
-pub fn mariadb_ask(dir: &Path, query: &str) -> String {
+pub fn mariadb_query(dir: &Path, query: &str) -> String {
     let mut command = mariadb(dir);
     command.args(["-e", query]);
     succeed(command)
@@ -289,7 +288,7 @@ pub fn mariadb_start(dir: &Path) -> Server {
 
 pub fn mariadb_with(dir: &Path, options: &[&str]) -> Server {
     let mut command = unprivileged("mariadbd");
-    // A server that starts deletes the temporary tables that others have in the same directory.
+    // At startup, a server deletes other servers' temporary tables in the same directory.
     command.env("TMPDIR", dir);
     command.args(["--no-defaults", "--skip-networking"]).args(options);
     command.arg(format!("--datadir={}", text(&dir.join("data"))));
@@ -319,14 +318,14 @@ pub fn mariadb_install(dir: &Path) -> PathBuf {
 
 #[test]
 #[ignore = "system"]
-fn mariadb_under_load_comes_back_as_one_moment() {
+fn mariadb_under_load_is_restored_to_a_consistent_state() {
     if !are_there(MARIADB_PROGRAMS) {
         return;
     }
     let world = World::new();
     let (server, other) = (mariadb_new(&world.path("one")), mariadb_new(&world.path("two")));
     let (one, two) = (server.dir.clone(), other.dir.clone());
-    mariadb_ask(
+    mariadb_query(
         &one,
         "CREATE DATABASE shop; USE shop; CREATE TABLE account(id INT PRIMARY KEY, balance INT NOT NULL);
         INSERT INTO account SELECT seq, 100 FROM seq_1_to_100;
@@ -339,7 +338,7 @@ fn mariadb_under_load_comes_back_as_one_moment() {
     );
     let invariant = "SELECT CONCAT((SELECT SUM(balance) FROM shop.account), ' ', \
         (SELECT moves FROM shop.counted) = (SELECT COUNT(*) FROM shop.moved))";
-    assert_eq!(mariadb_ask(&one, invariant), "10000 1");
+    assert_eq!(mariadb_query(&one, invariant), "10000 1");
     let mut writing = mariadb(&one);
     writing.arg("shop");
     let mut writer = Writer::start(
@@ -354,30 +353,30 @@ fn mariadb_under_load_comes_back_as_one_moment() {
     let mut seen = Vec::new();
     let moved = "SELECT COUNT(*) FROM shop.moved";
     for round in 0..ROUNDS {
-        let before_it = mariadb_ask(&one, moved);
+        let before_it = mariadb_query(&one, moved);
         let made = run(&world, &["backup", "db", "--json"]);
-        let after_it = mariadb_ask(&one, moved);
+        let after_it = mariadb_query(&one, moved);
         assert!(made.stderr.contains("shop.old (MyISAM)"), "a warning: {made:?}");
         let report: serde_json::Value = serde_json::from_str(&made.stdout).unwrap();
         let position = report["attachments"][0]["position"].as_str().unwrap();
         assert!(position.starts_with("GTID 0-1-") && position.contains("bin.0000"), "{position}");
         assert!(writer.is_writing());
         assert_restored(&world, &["--to", &to, "--replace"]);
-        assert_eq!(mariadb_ask(&two, invariant), "10000 1", "round {round}");
-        assert_between(&before_it, &mariadb_ask(&two, moved), &after_it);
-        seen.push(mariadb_ask(&two, moved));
+        assert_eq!(mariadb_query(&two, invariant), "10000 1", "round {round}");
+        assert_between(&before_it, &mariadb_query(&two, moved), &after_it);
+        seen.push(mariadb_query(&two, moved));
     }
     seen.dedup();
     assert_eq!(seen.len(), ROUNDS, "the writer wrote: {seen:?}");
     drop(writer);
-    assert_eq!(mariadb_ask(&two, "SELECT HEX(b) FROM shop.bin"), "00FF27");
-    // With the writer gone, contents are the same, table by table.
+    assert_eq!(mariadb_query(&two, "SELECT HEX(b) FROM shop.bin"), "00FF27");
+    // With the writer stopped, the contents match table by table.
     assert_eq!(run(&world, &["backup", "db"]).status, Some(0));
     assert_restored(&world, &["--to", &to, "--replace"]);
     let sums = "CHECKSUM TABLE shop.account, shop.moved, shop.counted, shop.bin, shop.old, `it's odd`.t";
-    assert_eq!(mariadb_ask(&two, sums), mariadb_ask(&one, sums));
-    assert!(mariadb_ask(&two, "SHOW GRANTS FOR app@localhost").contains("shop"));
-    assert_eq!(mariadb_ask(&two, "CALL shop.p()"), "1");
+    assert_eq!(mariadb_query(&two, sums), mariadb_query(&one, sums));
+    assert!(mariadb_query(&two, "SHOW GRANTS FOR app@localhost").contains("shop"));
+    assert_eq!(mariadb_query(&two, "CALL shop.p()"), "1");
     let refused = restore(&world, &["--to", &to]);
     assert!(
         refused.status == Some(1)
@@ -390,13 +389,13 @@ fn mariadb_under_load_comes_back_as_one_moment() {
 
 #[test]
 #[ignore = "system"]
-fn a_mariadb_user_who_may_not_see_or_load_everything_is_told_how_to() {
+fn a_mariadb_user_without_enough_privileges_is_told_how_to_get_them() {
     if !are_there(MARIADB_PROGRAMS) {
         return;
     }
     let world = World::new();
     let server = mariadb_new(&world.path("one"));
-    let (ask, socket) = (|sql: &str| mariadb_ask(&server.dir, sql), server.dir.join("s"));
+    let (ask, socket) = (|sql: &str| mariadb_query(&server.dir, sql), server.dir.join("s"));
     ask("CREATE DATABASE my_crm; USE my_crm; CREATE TABLE t(x INT); CREATE PROCEDURE p() SELECT 1;
         CREATE TRIGGER tr BEFORE INSERT ON t FOR EACH ROW SET NEW.x = 7; CREATE VIEW v AS SELECT * FROM t;
         CREATE USER backup@localhost; GRANT SELECT, SHOW VIEW, EVENT ON `my\\_crm`.* TO backup@localhost");
@@ -414,13 +413,13 @@ fn a_mariadb_user_who_may_not_see_or_load_everything_is_told_how_to() {
     let grants = refused.stderr.split_once("the missing privileges: ").unwrap().1.lines().next().unwrap();
     assert!(grants.contains("GRANT TRIGGER ON `my\\_crm`.* TO `backup`@`localhost`;"), "{grants}");
     ask(grants);
-    // Other databases would be invisible, and missing in silence.
+    // Other databases would be invisible, and silently omitted.
     let part = run(&world, &["backup", "db"]);
     assert_eq!(part.status, Some(3), "{part:?}");
     ask(part.stderr.split_once("see all: ").unwrap().1.lines().next().unwrap());
     assert_whole();
 
-    // The guide's statement is enough for everything, users among it.
+    // The statement in the guide grants enough for everything, including users.
     let guide = include_str!("../../docs/mysql.md");
     let grant = guide.lines().find(|line| line.starts_with("    GRANT ")).unwrap();
     ask(&format!("REVOKE ALL PRIVILEGES, GRANT OPTION FROM backup@localhost; {grant}"));
@@ -439,7 +438,7 @@ fn a_mariadb_user_who_may_not_see_or_load_everything_is_told_how_to() {
 
 #[test]
 #[ignore = "system"]
-fn sqlite_under_load_comes_back_as_one_moment() {
+fn sqlite_under_load_is_restored_to_a_consistent_state() {
     if !are_there(&["sqlite3"]) {
         return;
     }
@@ -494,7 +493,7 @@ fn sqlite_under_load_comes_back_as_one_moment() {
         drop(writer);
         assert_eq!(ask(&restored, "PRAGMA user_version; PRAGMA application_id"), "42\n7");
         assert_eq!(ask(&restored, "PRAGMA journal_mode"), mode);
-        // With the writer gone, contents are the same to the last bit.
+        // With the writer stopped, the contents match exactly.
         back_up(&world);
         assert_restored(&world, &["--to", text(&restored), "--replace"]);
         assert_eq!(ask(&restored, ".sha3sum"), ask(&path, ".sha3sum"));
@@ -518,7 +517,7 @@ const SQLITE_HARD: &str = "
     PRAGMA writable_schema = 1; INSERT INTO sqlite_master VALUES ('table', 'own', 'own', 0,
         'CREATE VIRTUAL TABLE own USING a_module_of_the_application(x)')";
 
-/// A database file without the fields that count its changes.
+/// The bytes of a database file, without its change counters.
 fn sqlite_pages(path: &Path) -> Vec<u8> {
     let mut bytes = fs::read(path).unwrap();
     bytes[24..28].fill(0);
@@ -529,7 +528,7 @@ fn sqlite_pages(path: &Path) -> Vec<u8> {
 
 #[test]
 #[ignore = "system"]
-fn sqlite_comes_back_page_by_page_with_its_owner_and_mode() {
+fn sqlite_is_restored_page_by_page_with_its_owner_and_mode() {
     if !are_there(&["sqlite3"]) {
         return;
     }
@@ -546,7 +545,7 @@ fn sqlite_comes_back_page_by_page_with_its_owner_and_mode() {
     assert!(sqlite_pages(&restored) == sqlite_pages(&path), "every page is the same");
     assert_eq!(fs::metadata(&restored).unwrap().permissions().mode() & 0o777, 0o640);
 
-    // A program that has it open would go on writing to what nobody sees any more.
+    // A program that has the file open would keep writing to the unlinked file.
     let open = fs::File::open(&restored).unwrap();
     let refused = restore(&world, &["--to", text(&restored), "--replace"]);
     assert!(refused.status == Some(1) && refused.stderr.contains("is open in process"), "{refused:?}");
@@ -561,7 +560,7 @@ fn sqlite_comes_back_page_by_page_with_its_owner_and_mode() {
 
 #[test]
 #[ignore = "system"]
-fn a_damaged_sqlite_file_or_one_without_room_for_its_copy_is_named_and_no_dump() {
+fn a_damaged_sqlite_file_or_no_space_for_its_copy_is_reported_and_gives_no_dump() {
     if !are_there(&["sqlite3"]) {
         return;
     }
@@ -606,7 +605,7 @@ fn a_damaged_sqlite_file_or_one_without_room_for_its_copy_is_named_and_no_dump()
     assert_eq!(back_up("").status, Some(0));
 }
 
-/// Without a log, a reader of SQLite holds writers up, so that perhaps nothing was written meanwhile.
+/// Without a WAL, a SQLite reader blocks writers, so there may have been no writes during the backup.
 fn assert_between_or_held(mode: &str, before: &str, restored: &str, after: &str) {
     match mode {
         "wal" => assert_between(before, restored, after),
@@ -655,7 +654,7 @@ pub fn redis_with(dir: &Path, more: &[&str]) -> Server {
 
 #[test]
 #[ignore = "system"]
-fn redis_under_load_comes_back_as_one_moment_by_either_method() {
+fn redis_under_load_is_restored_to_a_consistent_state_by_either_method() {
     if !are_there(&["redis-server", "redis-cli"]) {
         return;
     }
@@ -668,7 +667,7 @@ fn redis_under_load_comes_back_as_one_moment_by_either_method() {
     let server = redis_start(&directory(&world.path("one")));
     ask(&server.dir, &["EVAL", "for i = 1, 20000 do redis.call('SET', 'key' .. i, 'value' .. i) end", "0"]);
     let mut writer = Writer::start(redis(&server.dir), "MULTI\nINCR a\nINCR b\nEXEC\n");
-    // Its first move, so that there is something to count.
+    // Wait for the writer's first transfer, so that there is something to count.
     while ask(&server.dir, &["GET", "a"]).is_empty() {}
     fs::write(world.path("password"), "secret word\n").unwrap();
     let password = format!("password_file = {:?}", world.path("password"));
@@ -683,7 +682,7 @@ fn redis_under_load_comes_back_as_one_moment_by_either_method() {
         assert!(writer.is_writing());
         let copy = directory(&world.path(format!("copy{round}")));
         let to = text(&copy).to_owned();
-        // Where the server runs that would write over it, nothing is put.
+        // Nothing is restored while a server is running that would overwrite the file.
         let running = restore(&world, &["--replace"]);
         assert!(running.stderr.contains("is running, and would write over it"), "{running:?}");
         let nowhere = world.path("nobody");
@@ -701,18 +700,18 @@ fn redis_under_load_comes_back_as_one_moment_by_either_method() {
         assert_between(&before_it, &a, &after_it);
     }
     drop(writer);
-    // With the writer gone, contents are the same to the last key.
+    // With the writer stopped, every key matches.
     back_up(&world);
     let digest = ask(&server.dir, &["DEBUG", "DIGEST"]);
     drop(server);
-    // The server is gone: its file is put where it reads it.
+    // With the server stopped, the file is restored to where the server reads it.
     assert_restored(&world, &["--replace"]);
     let again = redis_start(&world.path("one"));
     assert_eq!(ask(&again.dir, &["DBSIZE"]), "20002");
     assert_eq!(ask(&again.dir, &["DEBUG", "DIGEST"]), digest);
 }
 
-/// Everything that a server can hold beside plain strings.
+/// All the data types that a server supports besides plain strings.
 const REDIS_HARD: &str = "
     redis.call('XADD', 'stream', '1-1', 'a', 'b') redis.call('XADD', 'stream', '2-1', 'a', 'c')
     redis.call('XGROUP', 'CREATE', 'stream', 'group', '0')
@@ -724,7 +723,7 @@ const REDIS_HARD: &str = "
 
 #[test]
 #[ignore = "system"]
-fn redis_with_an_append_only_file_comes_back_and_not_empty() {
+fn redis_with_an_append_only_file_is_restored_with_its_data() {
     if !are_there(&["redis-server", "redis-cli"]) {
         return;
     }
@@ -765,10 +764,10 @@ fn redis_with_an_append_only_file_comes_back_and_not_empty() {
     assert_eq!(state(&again.dir), before);
 }
 
-// --- What fails
+// --- Failures
 
 #[test]
-fn a_dump_that_fails_is_no_dump() {
+fn a_failed_dump_is_not_stored_as_a_dump() {
     let world = World::new();
     fs::create_dir(world.path("files")).unwrap();
     let configure = |required: bool, script: &str| {
@@ -815,7 +814,7 @@ fn a_dump_that_fails_is_no_dump() {
 }
 
 #[test]
-fn a_missing_password_costs_only_the_database_that_is_not_required() {
+fn a_missing_password_affects_only_the_optional_database() {
     let world = World::new();
     let configure = |required: bool| {
         let text = format!(
@@ -837,7 +836,7 @@ fn a_missing_password_costs_only_the_database_that_is_not_required() {
 }
 
 #[test]
-fn mistakes_in_the_configuration_are_found_before_anything_is_run() {
+fn configuration_errors_are_found_before_anything_is_run() {
     let world = World::new();
     for (keys, complaint) in [
         ("", "lacks the key `engine`"),

@@ -1,5 +1,5 @@
-//! Databases that take the place of others: everything that a server can hold comes back the same, and a load
-//! that is cut off leaves the old data, and is gone on with.
+//! Replacing existing databases: every kind of server object is restored unchanged, and an interrupted load keeps the
+//! old data and can be resumed.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::databases::{
-    MARIADB_PROGRAMS, PG_PROGRAMS, back_up, configure, json, mariadb, mariadb_ask, mariadb_new, pg_ask,
-    pg_new, psql, run, text,
+    MARIADB_PROGRAMS, PG_PROGRAMS, back_up, configure, json, mariadb, mariadb_new, mariadb_query, pg_new,
+    pg_query, psql, run, text,
 };
 use crate::program::Run;
 use crate::servers::{Server, are_there, directory, find, succeed};
 use crate::world::World;
 
-/// A directory of programs that are the real ones, except for `name`, which is `script`.
+/// Creates a directory of the real programs, in which `name` is replaced by `script`.
 fn programs(world: &World, name: &str, script: &str) -> PathBuf {
     let dir = world.path(format!("bin-{name}"));
     fs::create_dir_all(&dir).unwrap();
@@ -28,15 +28,15 @@ fn programs(world: &World, name: &str, script: &str) -> PathBuf {
     dir
 }
 
-/// Ends lifeboat, as the loss of its machine would, when a database is loaded whose name begins with `shop`.
+/// Kills lifeboat, as a machine crash would, while it loads a database whose name begins with `shop`.
 const CUT_OFF: &str = r#"case "$*" in *shop_lifeboat_*)
   [ -e "$0.done" ] || { : > "$0.done"; head -c 3000 > /dev/null; kill -9 "$PPID"; sleep 1; exit 1; }
   ;; esac"#;
 
-/// The process of lifeboat, as a program sees it that a script of lifeboat has started.
+/// A shell expression for lifeboat's process id, for use in a program started by one of lifeboat's scripts.
 const LIFEBOAT: &str = r#""$(cut -d ' ' -f 4 "/proc/$(cut -d ' ' -f 5 /proc/$$/stat)/stat")""#;
 
-/// Ends lifeboat when the tables change places: at the first try before they do, at the second after it.
+/// Kills lifeboat when the tables are swapped: before the swap on the first attempt, after it on the second.
 const CUT_OFF_IN_PLACE: &str = r#"case "$*" in *--database=*) ;; *)
   input=$(cat)
   end() { kill -9 "$(cut -d ' ' -f 4 "/proc/$PPID/stat")"; sleep 1; exit 1; }
@@ -87,7 +87,7 @@ const PG_HARD: &str = "
     GRANT SELECT ON ALL TABLES IN SCHEMA sales TO reader; GRANT SELECT ON sales.item TO app;
     COMMENT ON TABLE wide IS 'it''s wide'";
 
-/// All that `pg_dump` says of a database, its settings and rights among it.
+/// The full `pg_dump` output for a database, including its settings and privileges.
 fn pg_text(dir: &Path, database: &str) -> String {
     let mut command = Command::new(find("pg_dump").unwrap());
     command.args(["-U", "postgres", "-h", text(dir), "--create", "-d", database]);
@@ -97,13 +97,13 @@ fn pg_text(dir: &Path, database: &str) -> String {
 
 #[test]
 #[ignore = "system"]
-fn postgres_comes_back_the_same_and_replaces_only_what_is_whole() {
+fn postgres_is_restored_unchanged_and_replaced_only_by_a_complete_load() {
     if !are_there(PG_PROGRAMS) {
         return;
     }
     let world = World::new();
     let (one, two) = (pg_new(&world.path("one")), pg_new(&world.path("two")));
-    let ask = |sql: &str| pg_ask(&one.dir, "postgres", sql);
+    let ask = |sql: &str| pg_query(&one.dir, "postgres", sql);
     ask("CREATE ROLE app LOGIN PASSWORD 'new'");
     ask("CREATE ROLE reader");
     ask("GRANT reader TO app");
@@ -114,18 +114,18 @@ fn postgres_comes_back_the_same_and_replaces_only_what_is_whole() {
     ask("COMMENT ON DATABASE shop IS 'the DATABASE shop'");
     ask("REVOKE CONNECT ON DATABASE shop FROM PUBLIC");
     ask("GRANT CONNECT ON DATABASE shop TO reader");
-    pg_ask(&one.dir, "shop", PG_HARD);
+    pg_query(&one.dir, "shop", PG_HARD);
     configure(&world, &format!("engine = 'postgres'\nsocket = {:?}\nuser = 'postgres'", one.dir));
     back_up(&world);
     // A newer snapshot of another job does not hide the dump.
     ok(&run(&world, &["backup", text(&world.path("lifeboat.toml"))]));
 
     // The other server has older data, a client, and a role with another password.
-    pg_ask(&two.dir, "postgres", "CREATE ROLE app LOGIN PASSWORD 'old'");
-    pg_ask(&two.dir, "postgres", "CREATE DATABASE shop");
-    pg_ask(&two.dir, "shop", "CREATE TABLE old(x int); INSERT INTO old VALUES (7)");
+    pg_query(&two.dir, "postgres", "CREATE ROLE app LOGIN PASSWORD 'old'");
+    pg_query(&two.dir, "postgres", "CREATE DATABASE shop");
+    pg_query(&two.dir, "shop", "CREATE TABLE old(x int); INSERT INTO old VALUES (7)");
     let password = "SELECT rolpassword FROM pg_authid WHERE rolname = 'app'";
-    let before = pg_ask(&two.dir, "postgres", password);
+    let before = pg_query(&two.dir, "postgres", password);
     let mut client = psql(&two.dir, "shop");
     client.args(["-c", "SELECT pg_sleep(600)"]);
     let mut client =
@@ -138,7 +138,7 @@ fn postgres_comes_back_the_same_and_replaces_only_what_is_whole() {
     let again = ["latest", "main", "--to", &to, "--bin-dir", text(&bin), "--replace"];
     let cut = restore(&world, &again);
     assert_ne!(cut.status, Some(0), "{cut:?}");
-    assert_eq!(pg_ask(&two.dir, "shop", "SELECT x FROM old"), "7", "what was there is untouched");
+    assert_eq!(pg_query(&two.dir, "shop", "SELECT x FROM old"), "7", "what was there is untouched");
     let done = restore(&world, &again);
     ok(&done);
     assert!(done.stdout.contains("load the database a \"b\" c: was done by an earlier attempt"), "{done:?}");
@@ -148,13 +148,13 @@ fn postgres_comes_back_the_same_and_replaces_only_what_is_whole() {
     }
     let names = "SELECT string_agg(datname, ' ' ORDER BY datname) FROM pg_database";
     assert_eq!(
-        pg_ask(&two.dir, "postgres", names),
-        pg_ask(&one.dir, "postgres", names),
+        pg_query(&two.dir, "postgres", names),
+        pg_query(&one.dir, "postgres", names),
         "nothing is left over"
     );
-    assert_eq!(pg_ask(&two.dir, "postgres", password), before, "a login of the server itself stays");
+    assert_eq!(pg_query(&two.dir, "postgres", password), before, "a login of the server itself stays");
 
-    // Tables of any size are compared, and whatever differs is named.
+    // Tables of any size are compared, and every difference is reported.
     let counted = run(&world, &["cat", "latest@/db:/.lifeboat/databases/main/manifest.json"]);
     assert!(counted.stdout.contains("ONLY public.wide\": \"18000\""), "{counted:?}");
     let lossy =
@@ -176,7 +176,7 @@ fn postgres_comes_back_the_same_and_replaces_only_what_is_whole() {
 
 #[test]
 #[ignore = "system"]
-fn without_arguments_the_dumps_are_listed_and_without_a_server_its_command_is_named() {
+fn without_arguments_the_dumps_are_listed_and_without_a_server_its_command_is_shown() {
     if !are_there(PG_PROGRAMS) {
         return;
     }
@@ -240,7 +240,7 @@ const MARIADB_HARD: &str = "
     CREATE TABLE blog.gone(x INT); CREATE VIEW broken AS SELECT * FROM blog.gone; DROP TABLE blog.gone;
     GRANT SELECT ON shop.item TO app@localhost; GRANT EXECUTE ON PROCEDURE shop.p TO app@localhost";
 
-/// All that the dump program says of `database`.
+/// The dump program's full output for `database`.
 fn mariadb_text(dir: &Path, database: &str) -> String {
     let mut command = Command::new(find("mariadb-dump").unwrap());
     command.args([
@@ -257,7 +257,7 @@ fn mariadb_text(dir: &Path, database: &str) -> String {
 
 #[test]
 #[ignore = "system"]
-fn mariadb_comes_back_the_same_and_replaces_only_what_is_whole() {
+fn mariadb_is_restored_unchanged_and_replaced_only_by_a_complete_load() {
     if !are_there(MARIADB_PROGRAMS) {
         return;
     }
@@ -273,7 +273,7 @@ fn mariadb_comes_back_the_same_and_replaces_only_what_is_whole() {
         "{made:?}"
     );
 
-    mariadb_ask(
+    mariadb_query(
         &two.dir,
         "CREATE DATABASE shop; CREATE TABLE shop.old(x INT); INSERT INTO shop.old VALUES (7);
          CREATE TRIGGER shop.t BEFORE INSERT ON shop.old FOR EACH ROW SET NEW.x = 1;
@@ -284,45 +284,48 @@ fn mariadb_comes_back_the_same_and_replaces_only_what_is_whole() {
     let refused = restore(&world, &["main", "--to", &to]);
     assert!(refused.status == Some(1) && refused.stderr.contains("already exist"), "{refused:?}");
 
-    // One database alone, into a server that has the others not yet.
+    // Restore one database into a server that does not have the others yet.
     let only = restore(&world, &["main", "--to", &to, "--only", "blog"]);
     ok(&only);
-    assert_eq!(mariadb_ask(&two.dir, "SELECT COUNT(*) FROM blog.post"), "2");
+    assert_eq!(mariadb_query(&two.dir, "SELECT COUNT(*) FROM blog.post"), "2");
 
     let cut_off = CUT_OFF.replace("*shop_lifeboat_*", "*database=shop_lifeboat_*");
     let bin = programs(&world, "mariadb", &cut_off);
     let again = ["latest", "main", "--to", &to, "--bin-dir", text(&bin), "--replace"];
     let cut = restore(&world, &again);
     assert_ne!(cut.status, Some(0), "{cut:?}");
-    assert_eq!(mariadb_ask(&two.dir, "SELECT x FROM shop.old"), "7", "what was there is untouched");
+    assert_eq!(mariadb_query(&two.dir, "SELECT x FROM shop.old"), "7", "what was there is untouched");
     programs(&world, "mariadb", CUT_OFF_IN_PLACE);
     for (query, answer) in [("SELECT x FROM shop.old", "7"), ("SELECT COUNT(*) FROM shop.customer", "500")] {
         let cut = restore(&world, &again);
         assert_ne!(cut.status, Some(0), "{cut:?}");
-        assert_eq!(mariadb_ask(&two.dir, query), answer, "either the old ones or the new ones are there");
+        assert_eq!(mariadb_query(&two.dir, query), answer, "either the old ones or the new ones are there");
     }
     // Tables that are in place are in use, so the earlier load no longer counts.
-    mariadb_ask(&two.dir, "UPDATE shop.customer SET name = CONCAT(name, '!') LIMIT 1");
+    mariadb_query(&two.dir, "UPDATE shop.customer SET name = CONCAT(name, '!') LIMIT 1");
     ok(&restore(&world, &again));
     for name in ["shop", "blog", "it's odd", "empty_one"] {
         assert_eq!(mariadb_text(&two.dir, name), mariadb_text(&one.dir, name));
     }
     let schemas = "SELECT GROUP_CONCAT(schema_name ORDER BY 1) FROM information_schema.schemata";
-    assert_eq!(mariadb_ask(&two.dir, schemas), mariadb_ask(&one.dir, schemas), "nothing is left over");
-    let grants = mariadb_ask(&two.dir, "SHOW GRANTS FOR app@localhost");
+    assert_eq!(mariadb_query(&two.dir, schemas), mariadb_query(&one.dir, schemas), "nothing is left over");
+    let grants = mariadb_query(&two.dir, "SHOW GRANTS FOR app@localhost");
     assert!(grants.contains("`shop`.`item`") && grants.contains("PROCEDURE `shop`.`p`"), "{grants}");
     let login = "SELECT authentication_string = PASSWORD('old') FROM mysql.user WHERE user = 'app'";
-    assert_eq!(mariadb_ask(&two.dir, login), "1", "a login of the server itself stays");
-    assert_eq!(mariadb_ask(&two.dir, "INSERT INTO shop.customer(name) VALUES ('x'); CALL shop.p(1)"), "502");
+    assert_eq!(mariadb_query(&two.dir, login), "1", "a login of the server itself stays");
+    assert_eq!(
+        mariadb_query(&two.dir, "INSERT INTO shop.customer(name) VALUES ('x'); CALL shop.p(1)"),
+        "502"
+    );
 
-    // What was placed before the run was cut off is loaded again if somebody drops it.
+    // Tables that were swapped in before the interruption are loaded again if somebody drops them.
     fs::remove_file(bin.join("mariadb.two")).unwrap();
-    mariadb_ask(&two.dir, "DROP TABLE blog.visit");
+    mariadb_query(&two.dir, "DROP TABLE blog.visit");
     let shop = [&again[..], &["--only", "shop"]].concat();
     assert_ne!(restore(&world, &shop).status, Some(0));
-    mariadb_ask(&two.dir, "DROP DATABASE shop");
+    mariadb_query(&two.dir, "DROP DATABASE shop");
     // Another database refers to what an earlier run left.
-    mariadb_ask(
+    mariadb_query(
         &two.dir,
         "CREATE DATABASE IF NOT EXISTS shop_lifeboat_old;
          CREATE TABLE IF NOT EXISTS shop_lifeboat_old.customer(id INT PRIMARY KEY);
@@ -330,7 +333,7 @@ fn mariadb_comes_back_the_same_and_replaces_only_what_is_whole() {
     );
     ok(&restore(&world, &shop));
     assert_eq!(mariadb_text(&two.dir, "shop"), mariadb_text(&one.dir, "shop"));
-    assert!(mariadb_ask(&two.dir, "SHOW CREATE TABLE blog.child").contains("REFERENCES `shop`.`customer`"));
+    assert!(mariadb_query(&two.dir, "SHOW CREATE TABLE blog.child").contains("REFERENCES `shop`.`customer`"));
 }
 
 // --- MySQL
@@ -353,7 +356,7 @@ const MYSQL_HARD: &str = "
 
 #[test]
 #[ignore = "system"]
-fn mysql_comes_back_the_same_with_logins_that_work() {
+fn mysql_is_restored_unchanged_with_working_logins() {
     // Debian has only MariaDB.
     let Some(bin) = std::env::var_os("LIFEBOAT_TEST_MYSQL").map(PathBuf::from) else {
         crate::skip::skip("LIFEBOAT_TEST_MYSQL does not say where MySQL's programs are");
@@ -372,7 +375,7 @@ fn mysql_comes_back_the_same_with_logins_that_work() {
     let start = |dir: &Path| {
         let dir = directory(dir);
         let server = || {
-            // It gives up its privileges itself, once it has read programs that only root may reach.
+            // The server drops its privileges itself, after it has read programs that only root can access.
             let mut command = Command::new(bin.join("mysqld"));
             command.args(["--no-defaults", &format!("--datadir={}", text(&dir.join("data")))]);
             command.args(rustix::process::geteuid().is_root().then_some("--user=nobody"));

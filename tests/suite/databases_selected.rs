@@ -1,4 +1,5 @@
-//! The restore of one database brings back no login that its server has dropped, and no load discards later rows unasked.
+//! Restoring one database does not recreate logins that its server has dropped, and no load discards newer rows unless
+//! asked to.
 
 use std::fs;
 use std::path::Path;
@@ -6,8 +7,8 @@ use std::path::Path;
 use recovery::plan::artefact::{BuiltPlan, StepWork};
 
 use crate::databases::{
-    MARIADB_PROGRAMS, PG_PROGRAMS, back_up, configure, json, mariadb_ask, mariadb_new, pg_ask, pg_new, run,
-    text,
+    MARIADB_PROGRAMS, PG_PROGRAMS, back_up, configure, json, mariadb_new, mariadb_query, pg_new, pg_query,
+    run, text,
 };
 use crate::killing::Killer;
 use crate::program::Run;
@@ -19,8 +20,8 @@ fn restore_shop(world: &World, more: &[&str]) -> Run {
     run(world, &[&["database", "restore", "latest", "main", "--only", "shop"], more].concat())
 }
 
-fn pg_play(dir: &Path, database: &str, statements: &str) {
-    statements.split(';').for_each(|statement| drop(pg_ask(dir, database, statement)));
+fn pg_execute(dir: &Path, database: &str, statements: &str) {
+    statements.split(';').for_each(|statement| drop(pg_query(dir, database, statement)));
 }
 
 #[test]
@@ -31,14 +32,14 @@ fn one_postgres_database_gets_only_its_roles_and_no_login_on_its_own_server() {
     }
     let world = World::new();
     let (own, other) = (pg_new(&world.path("own")), pg_new(&world.path("other")));
-    pg_play(
+    pg_execute(
         &own.dir,
         "postgres",
         "CREATE ROLE former LOGIN SUPERUSER PASSWORD 'a'; CREATE ROLE author LOGIN SUPERUSER PASSWORD 'b'; CREATE ROLE readers;
         CREATE ROLE app LOGIN PASSWORD 'c' IN ROLE readers; CREATE ROLE payroll; CREATE ROLE intern LOGIN IN ROLE payroll;
         CREATE DATABASE shop; CREATE DATABASE wages OWNER payroll",
     );
-    pg_play(
+    pg_execute(
         &own.dir,
         "shop",
         "CREATE TABLE t AS SELECT 7; ALTER TABLE t OWNER TO author; GRANT SELECT ON t TO readers",
@@ -48,24 +49,24 @@ fn one_postgres_database_gets_only_its_roles_and_no_login_on_its_own_server() {
     let roles = |dir: &Path| {
         let facts = "concat_ws(' ', rolname, CASE WHEN rolcanlogin THEN 'login' END, CASE WHEN rolpassword > '' THEN 'password' END,
             (SELECT string_agg('in ' || roleid::regrole, ' ') FROM pg_auth_members WHERE member = a.oid))";
-        pg_ask(
+        pg_query(
             dir,
             "postgres",
             &format!("SELECT string_agg({facts}, ', ' ORDER BY rolname) FROM pg_authid a WHERE oid > 16383"),
         )
     };
 
-    pg_play(
+    pg_execute(
         &own.dir,
         "shop",
         "DROP TABLE t; DROP ROLE former, author; REVOKE payroll FROM intern; ALTER ROLE app NOLOGIN",
     );
-    pg_play(&own.dir, "postgres", "REVOKE CONNECT ON DATABASE shop FROM PUBLIC");
+    pg_execute(&own.dir, "postgres", "REVOKE CONNECT ON DATABASE shop FROM PUBLIC");
     let replaced = restore_shop(&world, &["--replace"]);
     expect(&replaced, 0, "without login, password or membership: author");
     expect(&replaced, 0, "can again, as at the backup: intern\n");
     assert_eq!(roles(&own.dir), "app password in readers, author, intern login, payroll, readers");
-    assert_eq!(pg_ask(&own.dir, "shop", "TABLE t"), "7");
+    assert_eq!(pg_query(&own.dir, "shop", "TABLE t"), "7");
 
     expect(
         &restore_shop(&world, &["--to", text(&other.dir)]),
@@ -83,7 +84,7 @@ fn one_mariadb_database_gets_only_its_accounts_and_no_login_on_its_own_server() 
     }
     let world = World::new();
     let own = mariadb_new(&world.path("own"));
-    mariadb_ask(
+    mariadb_query(
         &own.dir,
         "CREATE DATABASE shop; CREATE DATABASE wages; CREATE TABLE shop.t SELECT 7 AS i;
         GRANT ALL ON *.* TO former@localhost IDENTIFIED BY 'a'; GRANT ALL ON *.* TO author@localhost IDENTIFIED BY 'b';
@@ -99,27 +100,27 @@ fn one_mariadb_database_gets_only_its_accounts_and_no_login_on_its_own_server() 
         let query = format!(
             "SELECT GROUP_CONCAT({facts} ORDER BY user) FROM mysql.user WHERE user NOT IN ('root', 'mariadb.sys')"
         );
-        mariadb_ask(dir, &query)
+        mariadb_query(dir, &query)
     };
 
-    mariadb_ask(
+    mariadb_query(
         &own.dir,
         "DROP USER former@localhost, author@localhost, guest@localhost; REVOKE ALL ON wages.* FROM app@localhost;
         REVOKE readers FROM app@localhost; DELETE FROM shop.t",
     );
-    let grants = mariadb_ask(&own.dir, "SHOW GRANTS FOR app@localhost");
+    let grants = mariadb_query(&own.dir, "SHOW GRANTS FOR app@localhost");
     expect(&restore_shop(&world, &["--replace", "--table", "t"]), 0, "stay dropped: guest@localhost");
     assert_eq!(accounts(&own.dir), "app password,readers");
     expect(&restore_shop(&world, &["--replace"]), 0, "locked and without their passwords: author@localhost");
     assert_eq!(accounts(&own.dir), "app password,author,readers");
-    assert_eq!(mariadb_ask(&own.dir, "SHOW GRANTS FOR app@localhost"), grants);
-    assert_eq!(mariadb_ask(&own.dir, "SELECT * FROM shop.v"), "7");
+    assert_eq!(mariadb_query(&own.dir, "SHOW GRANTS FOR app@localhost"), grants);
+    assert_eq!(mariadb_query(&own.dir, "SELECT * FROM shop.v"), "7");
 
     let other = mariadb_new(&world.path("other"));
     let created = "with their passwords: app@localhost, author@localhost, guest@localhost, readers";
     expect(&restore_shop(&world, &["--to", text(&other.dir.join("s"))]), 0, created);
     assert_eq!(accounts(&other.dir), "app password,author password super,guest,readers");
-    let grants = mariadb_ask(&other.dir, "SHOW GRANTS FOR app@localhost");
+    let grants = mariadb_query(&other.dir, "SHOW GRANTS FOR app@localhost");
     assert!(grants.contains("GRANT `readers` TO") && !grants.contains("wages"), "{grants}");
 }
 
@@ -173,8 +174,8 @@ fn a_killed_plan_keeps_the_rows_written_after_its_load_into_postgres() {
     }
     let world = World::new();
     let pg = pg_new(&world.path("pg"));
-    pg_play(&pg.dir, "postgres", "CREATE ROLE own LOGIN; CREATE DATABASE shop OWNER own");
-    pg_play(&pg.dir, "shop", "CREATE TABLE t AS SELECT 7 AS i; ALTER TABLE t OWNER TO own");
+    pg_execute(&pg.dir, "postgres", "CREATE ROLE own LOGIN; CREATE DATABASE shop OWNER own");
+    pg_execute(&pg.dir, "shop", "CREATE TABLE t AS SELECT 7 AS i; ALTER TABLE t OWNER TO own");
     configure(
         &world,
         &format!(
@@ -183,7 +184,7 @@ fn a_killed_plan_keeps_the_rows_written_after_its_load_into_postgres() {
         ),
     );
     back_up(&world);
-    let ask = |query: &str| pg_ask(&pg.dir, "shop", query);
+    let ask = |query: &str| pg_query(&pg.dir, "shop", query);
     let rows = || ask("SELECT string_agg(i::text, ',' ORDER BY i) FROM t");
     for component in ["", "tables = 't'"] {
         kill_at_each_write(
@@ -229,11 +230,11 @@ fn another_plan_keeps_the_database_that_a_failed_run_has_loaded_and_restores_the
     }
     let world = World::new();
     let pg = pg_new(&world.path("pg"));
-    let rows = |name: &str| pg_ask(&pg.dir, name, "SELECT string_agg(i::text, ',' ORDER BY i) FROM t");
-    let write = |name: &str| pg_play(&pg.dir, name, "INSERT INTO t VALUES (8)");
+    let rows = |name: &str| pg_query(&pg.dir, name, "SELECT string_agg(i::text, ',' ORDER BY i) FROM t");
+    let write = |name: &str| pg_execute(&pg.dir, name, "INSERT INTO t VALUES (8)");
     for name in ["shop", "blog"] {
-        pg_play(&pg.dir, "postgres", &format!("CREATE DATABASE {name}"));
-        pg_play(&pg.dir, name, "CREATE TABLE t AS SELECT 7 AS i");
+        pg_execute(&pg.dir, "postgres", &format!("CREATE DATABASE {name}"));
+        pg_execute(&pg.dir, name, "CREATE TABLE t AS SELECT 7 AS i");
     }
     configure(&world, &format!("engine = 'postgres'\nuser = 'postgres'\nsocket = {:?}", pg.dir));
     back_up(&world);

@@ -1,4 +1,4 @@
-//! Nothing of a database server is left out of its dump or of a restore without a word.
+//! No part of a database server is silently omitted from a dump or a restore.
 
 use database::load::actions;
 use database::manifest::DumpManifest;
@@ -7,7 +7,7 @@ use engine::repo::snapshot::attachment::{AttachedFile, Attachment};
 use machine::action::{ActionOperation, StdinSource};
 
 use crate::databases::{
-    MARIADB_PROGRAMS, PG_PROGRAMS, configure, mariadb_ask, mariadb_new, pg_ask, pg_new, run, text,
+    MARIADB_PROGRAMS, PG_PROGRAMS, configure, mariadb_new, mariadb_query, pg_new, pg_query, run, text,
 };
 use crate::servers::{are_there, directory, unprivileged};
 use crate::world::{World, this_machine};
@@ -24,13 +24,13 @@ const PLAN: &str = "schema = 'lifeboat.plan-file/1'\nname = 'load'\n[target]\nki
 
 #[test]
 #[ignore = "system"]
-fn templates_and_settings_of_a_postgres_server_come_back_and_what_cannot_is_named() {
+fn postgres_templates_and_settings_are_restored_and_omissions_are_reported() {
     if !are_there(PG_PROGRAMS) {
         return;
     }
     let world = World::new();
     let (one, two) = (pg_new(&world.path("one")), pg_new(&world.path("two")));
-    let ask = |sql: &str| pg_ask(&one.dir, "postgres", sql);
+    let ask = |sql: &str| pg_query(&one.dir, "postgres", sql);
     for sql in [
         "CREATE ROLE app LOGIN CREATEDB PASSWORD 'new'",
         "ALTER ROLE app SET work_mem = '3MB'",
@@ -46,7 +46,7 @@ fn templates_and_settings_of_a_postgres_server_come_back_and_what_cannot_is_name
     ] {
         ask(sql);
     }
-    pg_ask(&one.dir, "tenants", "CREATE TABLE tenant(x int); INSERT INTO tenant VALUES (7)");
+    pg_query(&one.dir, "tenants", "CREATE TABLE tenant(x int); INSERT INTO tenant VALUES (7)");
     let reach = format!("engine = 'postgres'\nsocket = {:?}\nuser = 'postgres'\n", one.dir);
     configure(&world, &format!("{reach}databases = ['tenants']"));
     let named = run(&world, &["backup", "db"]);
@@ -56,7 +56,7 @@ fn templates_and_settings_of_a_postgres_server_come_back_and_what_cannot_is_name
     let files = run(&world, &["database", "list", "latest"]).stdout;
     assert!(files.contains("tenants.dump") && !files.contains("template"), "{files}");
 
-    pg_ask(&one.dir, "template1", "CREATE TABLE everywhere(x int); INSERT INTO everywhere VALUES (8)");
+    pg_query(&one.dir, "template1", "CREATE TABLE everywhere(x int); INSERT INTO everywhere VALUES (8)");
     configure(&world, &reach);
     let partial = run(&world, &["backup", "db"]);
     assert_eq!(partial.status, Some(3), "{partial:?}");
@@ -71,7 +71,7 @@ fn templates_and_settings_of_a_postgres_server_come_back_and_what_cannot_is_name
     }
 
     // An existing role is not changed, unless it has no settings.
-    let other = |sql: &str| pg_ask(&two.dir, "postgres", sql);
+    let other = |sql: &str| pg_query(&two.dir, "postgres", sql);
     other("CREATE ROLE app LOGIN PASSWORD 'old'");
     let to = format!("postgres@{}", text(&two.dir));
     let restore = ["database", "restore", "latest", "main", "--to", &to, "--replace"];
@@ -85,8 +85,8 @@ fn templates_and_settings_of_a_postgres_server_come_back_and_what_cannot_is_name
         assert_eq!(whole.status, Some(0), "{whole:?}");
         assert_eq!(other(SETTINGS), ask(SETTINGS));
         assert_eq!(other(DATABASES), ask(DATABASES));
-        assert_eq!(pg_ask(&two.dir, "tenants", "SELECT x FROM tenant"), "7");
-        assert_eq!(pg_ask(&two.dir, "template1", "SELECT x FROM everywhere"), "8");
+        assert_eq!(pg_query(&two.dir, "tenants", "SELECT x FROM tenant"), "7");
+        assert_eq!(pg_query(&two.dir, "template1", "SELECT x FROM everywhere"), "8");
     }
 }
 
@@ -99,11 +99,11 @@ fn databases_in_tablespaces_are_loaded_beside_their_own_server() {
     let world = World::new();
     let (one, two) = (pg_new(&world.path("one")), pg_new(&world.path("two")));
     let space = directory(&world.path("fast"));
-    pg_ask(&one.dir, "postgres", &format!("CREATE TABLESPACE fast LOCATION '{}'", text(&space)));
-    pg_ask(&one.dir, "postgres", "CREATE DATABASE wiki TABLESPACE fast");
-    pg_ask(&one.dir, "postgres", "CREATE DATABASE shop");
-    pg_ask(&one.dir, "wiki", "CREATE TABLE t(x int); INSERT INTO t VALUES (7)");
-    pg_ask(&one.dir, "shop", "CREATE TABLE t(x int) TABLESPACE fast; INSERT INTO t VALUES (8)");
+    pg_query(&one.dir, "postgres", &format!("CREATE TABLESPACE fast LOCATION '{}'", text(&space)));
+    pg_query(&one.dir, "postgres", "CREATE DATABASE wiki TABLESPACE fast");
+    pg_query(&one.dir, "postgres", "CREATE DATABASE shop");
+    pg_query(&one.dir, "wiki", "CREATE TABLE t(x int); INSERT INTO t VALUES (7)");
+    pg_query(&one.dir, "shop", "CREATE TABLE t(x int) TABLESPACE fast; INSERT INTO t VALUES (8)");
     configure(&world, &format!("engine = 'postgres'\nsocket = {:?}\nuser = 'postgres'", one.dir));
     assert_eq!(run(&world, &["backup", "db"]).status, Some(0));
     let to = format!("postgres@{}", text(&two.dir));
@@ -111,21 +111,21 @@ fn databases_in_tablespaces_are_loaded_beside_their_own_server() {
     assert_eq!(restored.status, Some(3), "{restored:?}");
     assert!(restored.stderr.contains("already in use as a tablespace"), "{restored:?}");
     assert!(restored.stderr.contains("default tablespace instead"), "{restored:?}");
-    assert_eq!(pg_ask(&two.dir, "wiki", "SELECT x FROM t"), "7");
-    assert_eq!(pg_ask(&two.dir, "shop", "SELECT x FROM t"), "8");
-    // A rescue and a plan load into the server of the dump, where a file is in the directory's place by now.
+    assert_eq!(pg_query(&two.dir, "wiki", "SELECT x FROM t"), "7");
+    assert_eq!(pg_query(&two.dir, "shop", "SELECT x FROM t"), "8");
+    // A rescue and a plan load into the original server, where a file has since replaced the directory.
     std::fs::write(world.path("plan.toml"), PLAN).unwrap();
     for words in [["rescue", "--target", "new"], ["plan", "apply", "plan.toml"]] {
         for what in ["DATABASE wiki", "DATABASE shop", "TABLESPACE IF EXISTS fast"] {
-            pg_ask(&one.dir, "postgres", &format!("DROP {what}"));
+            pg_query(&one.dir, "postgres", &format!("DROP {what}"));
         }
         let _ = std::fs::remove_dir(&space);
         std::fs::write(&space, "").unwrap();
         let loaded = run(&world, &[&words[..], &["--confirm", &this_machine()]].concat());
         assert_ne!(loaded.status, Some(0), "{loaded:?}");
         assert!(loaded.stderr.contains("default tablespace instead"), "{loaded:?}");
-        assert_eq!(pg_ask(&one.dir, "wiki", "SELECT x FROM t"), "7");
-        assert_eq!(pg_ask(&one.dir, "shop", "SELECT x FROM t"), "8");
+        assert_eq!(pg_query(&one.dir, "wiki", "SELECT x FROM t"), "7");
+        assert_eq!(pg_query(&one.dir, "shop", "SELECT x FROM t"), "8");
     }
     let dump = run(&world, &["cat", "latest:/.lifeboat/databases/main/shop.dump"]);
     assert!(dump.status == Some(0) && dump.stdout.starts_with("PGDMP"), "{:?}", dump.status);
@@ -133,13 +133,13 @@ fn databases_in_tablespaces_are_loaded_beside_their_own_server() {
 
 #[test]
 #[ignore = "system"]
-fn a_view_whose_definer_lacks_a_right_makes_a_mariadb_dump_partial() {
+fn a_view_whose_definer_lacks_a_privilege_makes_a_mariadb_dump_partial() {
     if !are_there(MARIADB_PROGRAMS) {
         return;
     }
     let world = World::new();
     let server = mariadb_new(&world.path("one"));
-    let ask = |sql: &str| mariadb_ask(&server.dir, sql);
+    let ask = |sql: &str| mariadb_query(&server.dir, sql);
     ask("CREATE DATABASE shop; USE shop; CREATE TABLE t(a INT); CREATE USER weak@localhost;
          CREATE DEFINER=weak@localhost VIEW v AS SELECT a FROM t; CREATE TABLE gone(a INT);
          CREATE VIEW broken AS SELECT a FROM gone; DROP TABLE gone");
@@ -157,7 +157,7 @@ fn a_view_whose_definer_lacks_a_right_makes_a_mariadb_dump_partial() {
 
 #[test]
 #[ignore = "system"]
-fn a_base_backup_needs_room_and_is_repeated_over_its_own_leftovers_only() {
+fn a_base_backup_needs_free_space_and_a_retry_overwrites_only_its_own_leftovers() {
     if !are_there(PG_PROGRAMS) {
         return;
     }
@@ -184,7 +184,7 @@ fn a_base_backup_needs_room_and_is_repeated_over_its_own_leftovers_only() {
     crate::restoring::in_namespace(&world, script);
 }
 
-/// Rescues, loses `gone` by `lose`, and expects the next rescue to print a command that brings it back.
+/// Runs a rescue, calls `lose` to drop `gone`, and expects the next rescue to print a command that restores it.
 fn rescue_twice(world: &World, lose: impl Fn() -> String) -> String {
     let rescue = ["rescue", "--target", "new", "--identity", "identity", "--confirm", &this_machine()];
     let first = run(world, &rescue);
@@ -201,13 +201,13 @@ fn rescue_twice(world: &World, lose: impl Fn() -> String) -> String {
 
 #[test]
 #[ignore = "system"]
-fn public_grants_foreign_servers_and_merge_tables_of_mariadb_come_back() {
+fn mariadb_public_grants_foreign_servers_and_merge_tables_are_restored() {
     if !are_there(MARIADB_PROGRAMS) {
         return;
     }
     let world = World::new();
     let server = mariadb_new(&world.path("one"));
-    let ask = |sql: &str| mariadb_ask(&server.dir, sql);
+    let ask = |sql: &str| mariadb_query(&server.dir, sql);
     ask("CREATE DATABASE d; CREATE DATABASE gone; USE d; CREATE TABLE m1(a INT) ENGINE=MyISAM;
          INSERT m1 VALUES (1); CREATE TABLE mm(a INT) ENGINE=MERGE UNION=(m1);
          CREATE TABLE p(id INT PRIMARY KEY);
@@ -231,17 +231,17 @@ fn public_grants_foreign_servers_and_merge_tables_of_mariadb_come_back() {
 
 #[test]
 #[ignore = "system"]
-fn what_postgres_restores_differently_is_named_and_a_new_cluster_gets_its_password() {
+fn differences_in_a_postgres_restore_are_reported_and_a_new_cluster_gets_its_password() {
     if !are_there(PG_PROGRAMS) {
         return;
     }
     let world = World::new();
     let server = pg_new(&world.path("one"));
-    let ask = |sql: &str| pg_ask(&server.dir, "postgres", sql);
+    let ask = |sql: &str| pg_query(&server.dir, "postgres", sql);
     for sql in ["CREATE DATABASE d", "CREATE DATABASE gone", "ALTER ROLE postgres PASSWORD 'zz'"] {
         ask(sql);
     }
-    let in_d = |sql: &str| pg_ask(&server.dir, "d", sql);
+    let in_d = |sql: &str| pg_query(&server.dir, "d", sql);
     in_d("CREATE UNLOGGED TABLE fast(a int)");
     in_d("CREATE SUBSCRIPTION feed CONNECTION 'host=/none' PUBLICATION p WITH (connect = false)");
     in_d("ALTER SUBSCRIPTION feed ENABLE");
@@ -271,7 +271,7 @@ fn expect_caveat(world: &World, named: &str) {
 
 #[test]
 #[ignore = "system"]
-fn a_sqlite_path_that_is_a_link_is_named() {
+fn a_sqlite_path_that_is_a_symlink_is_reported() {
     if !are_there(&["sqlite3"]) {
         return;
     }
@@ -290,7 +290,7 @@ fn row_counts_belong_to_their_tables_and_only_older_dumps_may_mix_them_up() {
     }
     let world = World::new();
     let server = pg_new(&world.path("one"));
-    let ask = |sql: &str| pg_ask(&server.dir, "postgres", sql);
+    let ask = |sql: &str| pg_query(&server.dir, "postgres", sql);
     // Large enough for a parallel plan.
     for size in [40, 10, 60, 20, 50, 30] {
         ask(&format!("CREATE TABLE t{size} AS SELECT generate_series(1, {size}000) x; ANALYZE t{size}"));

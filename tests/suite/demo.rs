@@ -1,15 +1,15 @@
-//! The demo, as a newcomer runs it.
+//! `lifeboat demo`, as a new user runs it.
 
 use std::fs;
 
 use crate::program::{Sandbox, finish};
 
 #[test]
-fn the_demo_brings_everything_back_and_leaves_nothing_behind() {
+fn the_demo_restores_everything_and_cleans_up() {
     let sandbox = Sandbox::new();
     let mut command = sandbox.command(&["demo"]);
     command.env("TMPDIR", sandbox.home.path());
-    // What is set in the user's environment must not matter.
+    // The user's environment variables must have no effect.
     command.env("LIFEBOAT_REPO", "/nowhere").env("LIFEBOAT_PASSPHRASE_COMMAND", "exit 1");
     let run = finish(command);
     assert_eq!(run.status, Some(0), "{run:?}");
@@ -23,7 +23,7 @@ fn the_demo_brings_everything_back_and_leaves_nothing_behind() {
 }
 
 #[test]
-fn under_json_the_demo_is_one_document_with_each_steps_own() {
+fn with_json_the_demo_prints_one_document_that_includes_each_steps_document() {
     let sandbox = Sandbox::new();
     let run = sandbox.run(&["demo", "--json", "--dir", "here", "--keep"]);
     assert_eq!(run.status, Some(0), "{run:?}");
@@ -44,14 +44,14 @@ fn under_json_the_demo_is_one_document_with_each_steps_own() {
         assert!(comparison["entries"].as_u64().unwrap() > 300, "{comparison}");
         assert_eq!(comparison["differences"], serde_json::json!([]));
     }
-    // It is all there, and usable.
+    // The demo's files are all kept, and usable.
     let run = sandbox.run(&["snapshots", "--json", "--config", "here/lifeboat.toml"]);
     let document: serde_json::Value = serde_json::from_str(&run.stdout).unwrap();
     assert_eq!(document["snapshots"].as_array().unwrap().len(), 2);
 }
 
 #[test]
-fn a_directory_that_is_there_already_is_not_touched() {
+fn an_existing_directory_is_not_touched() {
     let sandbox = Sandbox::new();
     fs::create_dir(sandbox.path("mine")).unwrap();
     fs::write(sandbox.path("mine/precious"), "x").unwrap();

@@ -1,4 +1,4 @@
-//! Random numbers that a seed repeats.
+//! A seeded, reproducible random number generator.
 
 /// SplitMix64.
 pub struct Dice(u64);

@@ -1,4 +1,4 @@
-//! Block devices are saved with their contents, and written back only where that is safe and needed.
+//! Block devices are backed up with their contents, and written back only where that is safe and needed.
 
 use std::fs;
 
@@ -20,7 +20,7 @@ const DEVICES: &str = "devices=
         test $got = $want && grep -q -- \"$text\" told ||
             { echo \"$* ends with $got\"; cat told; exit 1; } >&2; }\n";
 
-/// Runs `script`, which must succeed; none where there are no loop devices.
+/// Runs `script`, which must succeed. Returns `None` if loop devices are unavailable.
 fn on_disks(world: &World, script: &str) -> Option<Run> {
     let run = crate::skip::has_loop_devices()
         .then(|| among_mounts(world, &format!("{PRELUDE}{DEVICES}{script}")))??;
@@ -90,7 +90,7 @@ fn the_script_that_needs_no_lifeboat_restores_a_disk() {
 
 #[test]
 #[ignore = "system"]
-fn a_disk_that_is_gone_or_empty_is_no_success() {
+fn a_missing_or_empty_disk_is_not_a_success() {
     let script = ": > empty.img; attach empty; echo x > file; ln -s /dev/lifeboat-test/none gone
         ends 3 'does not exist' $LB backup ./gone ./file
         ends 3 'no medium' $LB backup $empty ./file; ends 1 'no medium' $LB backup $empty";
@@ -138,7 +138,7 @@ fn a_disk_that_is_written_to_while_it_is_read_is_partial() {
 
 #[test]
 #[ignore = "system"]
-fn only_what_differs_is_written_to_a_device_zeros_too() {
+fn only_differing_ranges_are_written_to_a_device_including_zeros() {
     let (world, image) = world();
     let old = noise(image.len() + MIB, 9);
     fs::write(world.path("other.img"), &old).unwrap();
@@ -195,7 +195,7 @@ fn a_device_that_is_unconfirmed_small_busy_or_protected_is_not_touched() {
 
 #[test]
 #[ignore = "system"]
-fn bytes_that_would_be_of_no_use_on_a_device_are_refused_before_any_is_written() {
+fn contents_unsuitable_for_a_device_are_refused_before_anything_is_written() {
     if !crate::skip::are_there(&["sfdisk", "mkfs.ext4", "gzip"]) {
         return;
     }
@@ -246,7 +246,7 @@ fn at_a_terminal_the_name_of_the_device_must_be_typed() {
 
 #[test]
 #[ignore = "system"]
-fn damage_costs_a_device_only_the_ranges_that_are_named() {
+fn damage_affects_only_the_reported_ranges_of_a_device() {
     let (world, mut image) = world();
     let old = noise(image.len(), 9);
     fs::write(world.path("other.img"), &old).unwrap();
@@ -263,7 +263,7 @@ fn damage_costs_a_device_only_the_ranges_that_are_named() {
 
 #[test]
 #[ignore = "system"]
-fn one_file_is_taken_from_a_saved_disk_by_a_loop_mount_out_of_the_mount() {
+fn one_file_is_extracted_from_a_saved_disk_by_loop_mounting_it_from_the_fuse_mount() {
     if !can_fuse() {
         return;
     }

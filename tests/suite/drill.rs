@@ -1,4 +1,4 @@
-//! Drills find whatever does not come back as it was, leave nothing behind, and prove it to others.
+//! Drills detect anything that is not restored correctly, clean up after themselves, and produce verifiable evidence.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -9,9 +9,9 @@ use std::time::Duration;
 use lifeboat::cli::guides::GUIDES;
 use serde_json::Value;
 
-use crate::databases::{PG_PROGRAMS, PG_SHOP, pg_ask, pg_new, text};
+use crate::databases::{PG_PROGRAMS, PG_SHOP, pg_new, pg_query, text};
 use crate::plan_runs::can_confine;
-use crate::program::{NoSideFiles, Run, finish};
+use crate::program::{NoSidecars, Run, finish};
 use crate::servers::{are_there, directory, find, succeed};
 use crate::world::{World, make_sample, noise, wait_for};
 
@@ -31,7 +31,7 @@ fn drill(world: &World, words: &[&str]) -> Run {
     run
 }
 
-/// Runs a drill that must end with `status`; its record.
+/// Runs a drill that must exit with `status`, and returns its record.
 fn record(world: &World, words: &[&str], status: i32) -> Value {
     let run = drill(world, &[words, &["--json"]].concat());
     assert_eq!(run.status, Some(status), "{run:?}");
@@ -56,7 +56,7 @@ fn a_drill_restores_compares_and_removes_everything_and_snapshots_show_it() {
     let done = record(&world, &["--approved-by", "Chief", "--rto", "1h", "--rpo", "1h"], 0);
     assert_eq!((&done["result"], &done["approved_by"]), (&"passed".into(), &"Chief".into()), "{done}");
     let compared = &done["rehearsals"][0]["compared"];
-    // `second name` is another name of `dir/text`, and read again.
+    // `second name` is a hard link to `dir/text`, and is read again.
     assert_eq!((&compared["files"], &compared["entries"]), (&55.into(), &59.into()), "{done}");
     assert!(!done["rehearsals"][0]["not_compared"].as_array().unwrap().is_empty());
     let listed = world.run(&["snapshots"]);
@@ -70,7 +70,7 @@ fn a_drill_restores_compares_and_removes_everything_and_snapshots_show_it() {
 
 #[test]
 #[ignore = "system"]
-fn device_nodes_that_nobody_can_make_here_are_named_and_no_failure() {
+fn device_nodes_that_cannot_be_created_are_reported_but_are_not_a_failure() {
     let world = backed_up();
     if !crate::skip::has_root() || !are_there(&["setpriv"]) {
         return;
@@ -80,7 +80,7 @@ fn device_nodes_that_nobody_can_make_here_are_named_and_no_failure() {
         return crate::skip::skip("devices cannot be made here");
     }
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
-    // As a container does it.
+    // A container imposes the same restriction.
     let mut confined = Command::new("setpriv");
     confined.args(["--bounding-set=-mknod", "--inh-caps=-mknod"]);
     let drill = world.command(&["drill", "--json", "--dir", text(&world.path("scratch"))]);
@@ -124,8 +124,8 @@ fn without_privileges_a_drill_still_reads_what_its_owner_may_not() {
 }
 
 #[test]
-fn a_planted_corruption_is_found_and_its_files_are_named() {
-    let _bare = NoSideFiles::begin();
+fn injected_corruption_is_found_and_the_affected_files_are_listed() {
+    let _bare = NoSidecars::begin();
     let world = backed_up();
     fs::write(world.path("source/later"), noise(200_000, 5)).unwrap();
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
@@ -141,8 +141,8 @@ fn a_planted_corruption_is_found_and_its_files_are_named() {
     assert!(found[0].contains("pack") && found[0].contains("is damaged"), "{found:?}");
 }
 
-/// A plan file whose second component of files comes after `command`.
-fn tampering(world: &World, command: &str) -> String {
+/// A plan file that runs `command` before its second files component.
+fn tampering_plan(world: &World, command: &str) -> String {
     let (source, plan) = (world.path("source"), world.path("plan.toml"));
     let files = |name: &str, more: &str, path: &Path| {
         format!("[component.{name}]\nkind = \"files\"\nowners = \"numeric\"\npaths = [{path:?}]\n{more}")
@@ -159,13 +159,13 @@ fn tampering(world: &World, command: &str) -> String {
 
 #[test]
 #[ignore = "system"]
-fn a_wrong_mode_a_missing_file_and_changed_contents_are_named() {
+fn a_wrong_mode_a_missing_file_and_changed_contents_are_reported() {
     if !can_confine() {
         return;
     }
     let world = backed_up();
     let source = world.path("source");
-    let plan = tampering(
+    let plan = tampering_plan(
         &world,
         &format!(
             "cd \"$LIFEBOAT_ROOT{}\" && chmod 4711 small-1 && rm small-2 && touch -r small-3 /tmp/t && \
@@ -207,7 +207,7 @@ fn back_up_shop(world: &World, bin: &Path) {
 
 #[test]
 #[ignore = "system"]
-fn databases_are_loaded_and_a_table_that_its_dump_lost_is_named() {
+fn databases_are_loaded_and_a_table_missing_from_its_dump_is_reported() {
     if !are_there(PG_PROGRAMS) || !are_there(&["sqlite3"]) || !can_confine() {
         return;
     }
@@ -215,9 +215,9 @@ fn databases_are_loaded_and_a_table_that_its_dump_lost_is_named() {
     let server = pg_new(&world.path("one"));
     // The server of a drill has no tablespaces.
     let space = directory(&world.path("fast"));
-    pg_ask(&server.dir, "postgres", &format!("CREATE TABLESPACE fast LOCATION '{}'", text(&space)));
-    pg_ask(&server.dir, "postgres", "CREATE DATABASE shop TABLESPACE fast");
-    pg_ask(&server.dir, "shop", PG_SHOP);
+    pg_query(&server.dir, "postgres", &format!("CREATE TABLESPACE fast LOCATION '{}'", text(&space)));
+    pg_query(&server.dir, "postgres", "CREATE DATABASE shop TABLESPACE fast");
+    pg_query(&server.dir, "shop", PG_SHOP);
     let mut sqlite = Command::new("sqlite3");
     succeed({
         sqlite.args(["-batch", text(&world.path("app.db")), "CREATE TABLE t(a); INSERT INTO t VALUES (1)"]);
@@ -269,7 +269,7 @@ fn the_next_drill_removes_what_a_killed_one_left() {
 
 #[test]
 #[ignore = "system"]
-fn scenarios_and_samples_say_what_they_left_out() {
+fn scenarios_and_samples_report_what_they_skipped() {
     let world = backed_up();
     for number in 0..400 {
         fs::write(world.path(format!("source/more-{number}")), noise(50, number)).unwrap();
@@ -293,7 +293,7 @@ fn scenarios_and_samples_say_what_they_left_out() {
 
 #[test]
 #[ignore = "system"]
-fn the_evidence_is_verified_by_public_tools_and_no_altered_file_is() {
+fn public_tools_verify_the_evidence_and_reject_any_altered_file() {
     let world = backed_up();
     record(&world, &[], 0);
     let file = evidence(&world);
@@ -313,7 +313,7 @@ fn the_evidence_is_verified_by_public_tools_and_no_altered_file_is() {
     });
     fs::write(&forged, altered.to_string()).unwrap();
     assert_eq!(world.run(&["drill", "verify", text(&forged)]).status, Some(4));
-    // What the guide tells others to run, as it stands there.
+    // Run the guide's verification commands verbatim.
     let guide = GUIDES.iter().find(|guide| guide.name == "drills").unwrap().markdown;
     let lines = guide.lines().skip_while(|line| *line != "    import base64, json, sys");
     let script: String = lines.map(|line| format!("{}\n", line.trim_start())).collect();

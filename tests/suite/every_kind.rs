@@ -13,7 +13,7 @@ use rustix::fs::{CWD, FileType, Mode, XattrFlags, makedev, mknodat};
 
 use crate::world::{assert_same, make_sample, noise, tree};
 
-/// Fills `root`. Devices and foreign owners need root, and attributes a file system that has them.
+/// Fills `root`. Devices and other owners require root, and extended attributes a file system that supports them.
 pub fn make(root: &Path) {
     make_sample(root);
     let deep = root.join("d".repeat(120)).join("e".repeat(120));

@@ -1,4 +1,4 @@
-//! What is backed up comes back as it was.
+//! Restore fidelity: files are restored exactly as they were backed up.
 
 use std::fs::{self, File};
 use std::os::unix::ffi::OsStrExt as _;
@@ -9,7 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use crate::world::{World, assert_same, make_sample, noise};
 
 #[test]
-fn every_kind_of_entry_comes_back_with_all_that_belongs_to_it() {
+fn every_kind_of_entry_is_restored_with_all_its_metadata() {
     let world = World::new();
     let source = world.path("source");
     make_sample(&source);
@@ -54,7 +54,7 @@ fn holes_stay_holes_in_the_repository_and_on_disk() {
 }
 
 #[test]
-fn paths_longer_than_the_system_takes_in_one_piece_come_back() {
+fn paths_longer_than_the_system_limit_are_restored() {
     let world = World::new();
     let deep = "for i in $(seq 30); do mkdir $(printf 'd%.0s' $(seq 200)) && cd ./d* || exit 1; done; \
         echo deep > file";
@@ -74,7 +74,7 @@ fn paths_longer_than_the_system_takes_in_one_piece_come_back() {
 
 #[test]
 #[ignore = "system"]
-fn attributes_and_acls_come_back() {
+fn attributes_and_acls_are_restored() {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir(&source).unwrap();
@@ -102,7 +102,7 @@ fn attributes_and_acls_come_back() {
 }
 
 #[test]
-fn setuid_bits_come_back_unless_the_snapshot_is_not_trusted() {
+fn setuid_bits_are_restored_unless_the_snapshot_is_untrusted() {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir(&source).unwrap();
@@ -116,7 +116,7 @@ fn setuid_bits_come_back_unless_the_snapshot_is_not_trusted() {
 }
 
 #[test]
-fn twenty_thousand_entries_in_one_directory_come_back() {
+fn twenty_thousand_entries_in_one_directory_are_restored() {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir(&source).unwrap();
@@ -134,7 +134,7 @@ fn twenty_thousand_entries_in_one_directory_come_back() {
 }
 
 #[test]
-fn a_large_file_comes_back_and_a_change_in_it_costs_only_what_changed() {
+fn a_large_file_is_restored_and_a_change_in_it_stores_only_the_changed_part() {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir(&source).unwrap();
@@ -154,8 +154,8 @@ fn a_large_file_comes_back_and_a_change_in_it_costs_only_what_changed() {
 
 #[test]
 #[ignore = "system"]
-fn root_also_gets_back_what_only_root_can_read() {
+fn root_also_restores_files_that_only_root_can_read() {
     if crate::skip::has_root() {
-        every_kind_of_entry_comes_back_with_all_that_belongs_to_it();
+        every_kind_of_entry_is_restored_with_all_its_metadata();
     }
 }

@@ -1,5 +1,4 @@
-//! File systems with other habits, as sources, targets and repositories. The oracle is `diff -r` against the
-//! source's bytes.
+//! File systems with quirks, as sources, targets and repositories. The oracle is `diff -r` against the source.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,8 +7,8 @@ use crate::skip::{are_there, has_loop_devices};
 use crate::sources::among_mounts;
 use crate::world::World;
 
-/// `odd HABIT…` mounts `behind` at `odd`; `ends STATUSES COMMAND…` expects one of the statuses; `build DIR
-/// TEXT` makes a tree whose sizes and times are the same for every text of one length.
+/// Shell functions. `odd QUIRK…` mounts `behind` at `odd`. `ends STATUSES COMMAND…` expects one of the exit statuses.
+/// `build DIR TEXT` creates a tree whose sizes and times depend only on the length of TEXT.
 const TOOLS: &str = r#"
     trap 'umount -l odd 2> /dev/null || true' EXIT
     odd() {
@@ -28,10 +27,10 @@ const TOOLS: &str = r#"
     set -x
 "#;
 
-/// The habits of `tests/support/odd_fs.py`, alone and together.
-const HABITS: [&str; 5] = ["one-case", "steps", "no-links", "no-modes", "one-case steps no-links no-modes"];
+/// The quirks that `tests/support/odd_fs.py` simulates, singly and combined.
+const QUIRKS: [&str; 5] = ["one-case", "steps", "no-links", "no-modes", "one-case steps no-links no-modes"];
 
-fn holds(script: &str) {
+fn run_script(script: &str) {
     let odd_fs = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/odd_fs.py");
     let Some(run) = among_mounts(&World::new(), &format!("ODD_FS='{odd_fs}'\n{TOOLS}\n{script}")) else {
         return;
@@ -49,12 +48,12 @@ pub fn has_fuse() -> bool {
 }
 
 /// Runs `script` with `odd` as each of the file systems.
-fn holds_on_each(script: &str) {
+fn run_on_each_file_system(script: &str) {
     if has_fuse() {
-        HABITS.iter().for_each(|habits| holds(&format!("odd {habits}\n{script}")));
+        QUIRKS.iter().for_each(|habits| run_script(&format!("odd {habits}\n{script}")));
     }
     if has_loop_devices() && are_there(&["mkfs.exfat", "mount.exfat-fuse"]) {
-        holds(&format!(
+        run_script(&format!(
             "mkdir odd; truncate -s 64M image; mkfs.exfat image > out; loop=$(losetup --find --show image)
             mount.exfat-fuse $loop odd > out 2>&1 || echo not mounted; losetup -d $loop; mountpoint odd
             {script}"
@@ -64,8 +63,8 @@ fn holds_on_each(script: &str) {
 
 #[test]
 #[ignore = "system"]
-fn a_backup_has_the_bytes_of_the_source_even_if_they_change_within_one_step_of_time() {
-    holds_on_each(
+fn a_backup_has_the_bytes_of_the_source_even_if_they_change_within_one_timestamp_tick() {
+    run_on_each_file_system(
         "for text in 1 2; do
             build odd/src $text; echo $text > odd/src/recent; sleep 0.1; ends 0 $LB backup odd/src
         done
@@ -75,8 +74,8 @@ fn a_backup_has_the_bytes_of_the_source_even_if_they_change_within_one_step_of_t
 
 #[test]
 #[ignore = "system"]
-fn a_restore_leaves_the_bytes_and_names_of_the_source_whatever_was_there() {
-    holds_on_each(
+fn a_restore_reproduces_the_bytes_and_names_of_the_source_over_any_existing_files() {
+    run_on_each_file_system(
         "build src 1; ln src/File src/link; ends 0 $LB backup src
         ends '0 3' $LB restore latest:$PWD/src -t odd/t; diff -r src odd/t
         test $(date -r odd/t/Dir/one +%Y) = 1985
@@ -89,8 +88,8 @@ fn a_restore_leaves_the_bytes_and_names_of_the_source_whatever_was_there() {
 
 #[test]
 #[ignore = "system"]
-fn a_repository_gives_back_the_bytes_of_the_source() {
-    holds_on_each(
+fn a_repository_on_each_file_system_restores_the_source() {
+    run_on_each_file_system(
         "cp -r repo odd/repo; export LIFEBOAT_REPO=$PWD/odd/repo
         for text in 1 2; do build src $text; ends 0 $LB backup src; done
         ends 0 $LB forget --keep-last 1 --prune; ends 0 $LB check --read-data
@@ -100,9 +99,9 @@ fn a_repository_gives_back_the_bytes_of_the_source() {
 
 #[test]
 #[ignore = "system"]
-fn a_repository_on_a_mount_of_rclone_has_no_conditional_writes_and_gives_back_the_source() {
+fn a_repository_on_an_rclone_mount_has_no_conditional_writes_and_restores_the_source() {
     if has_fuse() && are_there(&["rclone"]) {
-        holds(
+        run_script(
             "mkdir odd behind; rclone mount --config /dev/null --daemon behind odd
             export LIFEBOAT_REPO=$PWD/odd/repo
             recipient=$(age-keygen -y identity); ends 0 $LB init --recipient $recipient --json
@@ -116,9 +115,9 @@ fn a_repository_on_a_mount_of_rclone_has_no_conditional_writes_and_gives_back_th
 
 #[test]
 #[ignore = "system"]
-fn names_that_are_one_at_the_target_never_replace_each_other_unnoticed() {
+fn names_that_collide_at_the_target_never_silently_replace_each_other() {
     if has_fuse() {
-        holds(
+        run_script(
             "odd one-case; mkdir src; echo upper > src/NAME; echo lower > src/name; echo A > src/A
             echo 0 > src/0; ln src/0 src/a; ends 0 $LB backup src
             for run in 1 2 3; do
@@ -132,9 +131,9 @@ fn names_that_are_one_at_the_target_never_replace_each_other_unnoticed() {
 
 #[test]
 #[ignore = "system"]
-fn a_write_that_fails_only_at_close_or_fsync_is_no_success() {
+fn a_write_that_fails_only_at_close_or_fsync_is_an_error() {
     for call in ["close", "fsync"].into_iter().filter(|_| has_fuse()) {
-        holds(&format!(
+        run_script(&format!(
             "mkdir small large; head -c 9000000 /dev/urandom > large/file
             for name in 1 2 3 4; do head -c 30000 /dev/urandom > small/$name; done
             mkdir behind; cp -r repo behind/repo; ends 0 $LB backup small large
@@ -153,7 +152,7 @@ fn a_write_that_fails_only_at_close_or_fsync_is_no_success() {
 #[test]
 #[ignore = "system"]
 fn a_mounted_file_is_overwritten_even_in_a_read_only_directory() {
-    holds(
+    run_script(
         "mkdir src; echo good > outside; : > src/file; mount --bind outside src/file; ends 0 $LB backup src
         for text in bad 'much worse' ''; do
             echo $text > outside; chmod 666 outside; ends 0 $LB restore latest:$PWD/src --in-place
@@ -168,7 +167,7 @@ fn a_mounted_file_is_overwritten_even_in_a_read_only_directory() {
 #[ignore = "system"]
 fn a_file_is_read_unless_it_is_known_to_be_the_one_that_was_saved_or_restored() {
     if are_there(&["strace"]) {
-        holds(
+        run_script(
             r#"unread() { ends 0 strace -f -o calls -e trace=openat "$@"; test $(grep -c '"two"' calls) = 0; }
             build src 1; build other 3; sleep 0.1; ends 0 $LB backup src
             unread $LB restore latest:$PWD/src --in-place; unread $LB diff latest live:
@@ -188,7 +187,7 @@ fn a_file_is_read_unless_it_is_known_to_be_the_one_that_was_saved_or_restored() 
 #[test]
 #[ignore = "system"]
 fn the_difference_to_the_live_tree_is_the_difference_to_the_next_backup() {
-    holds(
+    run_script(
         r#"save() { ends '0 3' $LB backup src src/cache/kept 'back\slash' file gone -x -e cache -e '*.tmp'; }
         build src 1; build src/cache 1; build src/cache/kept 1; build 'back\slash' 1; build gone 1
         echo 1 > file; echo '*.log' > src/.lifeboatignore; mkdir src/disk src/later
@@ -206,9 +205,9 @@ fn the_difference_to_the_live_tree_is_the_difference_to_the_next_backup() {
 
 #[test]
 #[ignore = "system"]
-fn on_ext4_spares_lie_far_from_their_objects_and_a_bad_inode_costs_no_file() {
+fn on_ext4_redundant_copies_are_far_from_their_objects_and_a_bad_inode_loses_no_file() {
     if has_loop_devices() && are_there(&["mkfs.ext4", "debugfs"]) {
-        holds(
+        run_script(
             r#"mkdir odd; truncate -s 20G image; mkfs.ext4 -q -J size=4 image; mount -o loop,noinit_itable image odd
             mkdir -p odd/backups/repo; cp -a repo/config repo/keys odd/backups/repo; export LIFEBOAT_REPO=$PWD/odd/backups/repo
             build src 1; ends 0 $LB backup src; cd $LIFEBOAT_REPO

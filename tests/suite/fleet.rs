@@ -25,7 +25,7 @@ struct Fleet {
 }
 
 impl Fleet {
-    /// `None` if the clock cannot be set. `more` is appended to the configuration of `admin`.
+    /// Returns `None` if the clock cannot be faked. `more` is appended to the configuration of `admin`.
     fn new(more: &str) -> Option<Self> {
         let fleet = crate::skip::are_there(&["faketime"]).then(|| Self { world: World::new() })?;
         fs::create_dir(fleet.path(ADMIN, "")).unwrap();
@@ -46,13 +46,13 @@ impl Fleet {
         fs::write(self.path(host, "lifeboat.toml"), text).unwrap();
     }
 
-    /// Makes the machine `host` with some data, and nothing else.
+    /// Creates the machine `host` with some data, and nothing else.
     fn machine(&self, host: &str) {
         fs::create_dir_all(self.path(host, "data")).unwrap();
         fs::write(self.path(host, "data/file"), host).unwrap();
     }
 
-    /// Makes `host` with a writer's key of a month ago, and `more` in its configuration.
+    /// Creates `host` with a month-old writer key, and `more` in its configuration.
     fn writer(&self, host: &str, more: &str) {
         self.machine(host);
         self.ends(ADMIN, "-30d", &format!("host add {host}"), 0);
@@ -62,7 +62,7 @@ impl Fleet {
         self.configure(host, more);
     }
 
-    /// The command `line` on `host`, whose clock is off by `when`.
+    /// The command `line` on `host`, whose clock is offset by `when`.
     fn command(&self, host: &str, when: &str, line: &str) -> Command {
         let mut command = Command::new("faketime");
         command.args(["-f", when, env!("CARGO_BIN_EXE_lifeboat")]).args(line.split(' '));

@@ -1,4 +1,4 @@
-//! What belongs to another program or repository is named, and left as it is.
+//! Data that belongs to another program or repository is reported and left untouched.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,8 +11,8 @@ fn contents(place: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     files_below(place).into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
-/// A repository with a snapshot and an exported key, and other places, each with what a message calls it.
-fn neighbours() -> (World, Vec<(String, &'static str)>) {
+/// A repository with a snapshot and an exported key, and foreign locations, each with its description in messages.
+fn foreign_locations() -> (World, Vec<(String, &'static str)>) {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     fs::write(world.path("source/file"), "text").unwrap();
@@ -42,8 +42,8 @@ fn neighbours() -> (World, Vec<(String, &'static str)>) {
 }
 
 #[test]
-fn no_entrance_takes_another_programs_repository_for_a_damaged_or_an_empty_one() {
-    let (world, places) = neighbours();
+fn no_command_mistakes_another_programs_repository_for_a_damaged_or_empty_one() {
+    let (world, places) = foreign_locations();
     let recipient = Identity::generate().to_recipient().to_string();
     for (place, called) in &places {
         let before = contents(Path::new(place));
@@ -67,8 +67,8 @@ fn no_entrance_takes_another_programs_repository_for_a_damaged_or_an_empty_one()
 }
 
 #[test]
-fn nothing_is_written_to_a_replica_that_holds_something_else() {
-    let (world, mut places) = neighbours();
+fn nothing_is_written_to_a_replica_that_contains_foreign_data() {
+    let (world, mut places) = foreign_locations();
     let other = World::new();
     fs::remove_file(other.path("repo/config")).unwrap();
     places.push((other.path("repo").display().to_string(), "another repository"));
@@ -92,7 +92,7 @@ fn nothing_is_written_to_a_replica_that_holds_something_else() {
 
 #[test]
 fn the_exported_key_of_one_repository_writes_no_config_for_another() {
-    let ((world, _), (other, _)) = (neighbours(), neighbours());
+    let ((world, _), (other, _)) = (foreign_locations(), foreign_locations());
     ["config", "keys/config.spare"]
         .iter()
         .for_each(|name| fs::remove_file(other.path("repo").join(name)).unwrap());

@@ -1,4 +1,4 @@
-//! A repository is read without lifeboat, and old ones stay readable.
+//! A repository can be read without lifeboat, and old repositories stay readable.
 
 use std::fs;
 use std::path::Path;
@@ -37,12 +37,12 @@ fn stock_age_zstd_and_python_restore_a_whole_snapshot() {
     std::os::unix::fs::FileExt::write_all_at(&sparse, b"end", (3 << 20) - 3).unwrap();
     drop(sparse);
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
-    // A repository that has lived: one newer snapshot is collected, and one is forgotten.
+    // A repository with history: one newer snapshot is pruned, and one is forgotten.
     for words in ["backup identity", "forget latest --prune", "backup identity", "forget latest"] {
         assert_eq!(world.run(&words.split(' ').collect::<Vec<_>>()).status, Some(0), "{words}");
     }
     fs::write(&world.objects("decisions")[0], "damaged").unwrap();
-    // File managers have been there too.
+    // File managers have left their own files in it too.
     for object in world.objects("") {
         fs::write(object.with_file_name("Thumbs.db"), "litter").unwrap();
         fs::create_dir_all(object.with_file_name("@eaDir")).unwrap();
@@ -50,7 +50,7 @@ fn stock_age_zstd_and_python_restore_a_whole_snapshot() {
     let out = world.path("out");
     recover(&world.path("repo"), &world.path("identity"), &out);
     assert_same(&source, &out.join(source.strip_prefix("/").unwrap()));
-    // An exported key opens it too. One path that is too long for the target costs nothing but itself.
+    // An exported key opens it too. A path that is too long for the target does not affect other files.
     let export = world.path("export");
     assert_eq!(world.run(&["key", "export", "--output", export.to_str().unwrap()]).status, Some(0));
     let name = "n".repeat(250);
@@ -178,7 +178,7 @@ fn the_model_of_the_protocol_holds_and_fails_without_any_of_its_rules() {
 
 #[test]
 #[ignore = "system"]
-fn the_script_needs_no_side_files_and_falls_back_on_spares() {
+fn the_script_needs_no_sidecars_and_falls_back_on_redundant_copies() {
     if !has_tools() {
         return;
     }
@@ -199,7 +199,7 @@ fn the_script_needs_no_side_files_and_falls_back_on_spares() {
 
 #[test]
 #[ignore = "system"]
-fn bad_sectors_cost_the_script_only_what_lies_behind_them_in_a_pack() {
+fn with_bad_sectors_the_script_loses_only_the_rest_of_the_affected_pack() {
     if !has_tools() {
         return;
     }

@@ -1,4 +1,4 @@
-//! Commands, keys and JSON fields of the first release do what they did.
+//! Deprecated commands, configuration keys and JSON fields of the first release still work.
 
 use std::fs;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -58,7 +58,7 @@ fn a_replica_is_added_verified_and_healed() {
 }
 
 #[test]
-fn watch_expects_what_former_keys_say_and_knows_what_the_first_release_recorded() {
+fn watch_honours_deprecated_keys_and_reads_the_records_of_the_first_release() {
     let world = World::new();
     let text = "[repository.main]\nurl = 'repo'\ncheck_every = '1d'\nreplica_sync_every = '1w'\n\
                 [job.files]\nsources = 'identity'\nexpect_every = '2d'\n\
@@ -91,7 +91,7 @@ fn watch_expects_what_former_keys_say_and_knows_what_the_first_release_recorded(
 }
 
 #[test]
-fn config_check_says_what_took_the_place_of_former_keys() {
+fn config_check_lists_the_replacements_for_deprecated_keys() {
     let world = World::new();
     let text = "[repository.main]\nurl = 's3://bucket/p?settle=60s'\ncheck_every = '1d'\n\
                 s3 = { sse = 'AES256', connect_timeout = '5s' }\n\
@@ -144,7 +144,7 @@ fn a_plan_has_the_target_converge_and_its_run_says_whether_steps_took_as_long_as
     let built = run(&world, 0, "plan build plan.toml");
     let files = &built["content"]["steps"][0]["work"]["files"];
     assert_eq!((&files["allow_devices"], &files["allow_setuid"]), (&json!(true), &json!(true)));
-    // What is printed is a plan as well, unless it is changed.
+    // The printed document is also a valid plan, unless it is modified.
     fs::write(world.path("plan.json"), built.to_string().replace("if-changed", "always")).unwrap();
     run(&world, 2, "plan show plan.json");
     fs::write(world.path("plan.json"), built.to_string()).unwrap();

@@ -1,6 +1,6 @@
-//! man/ and completions/ are what the definitions say, byte for byte and set for set.
+//! man/ and completions/ match the CLI definitions: the same set of files, with the same bytes.
 //!
-//! `LIFEBOAT_REGENERATE=1 cargo test --test suite generated` writes them anew.
+//! `LIFEBOAT_REGENERATE=1 cargo test --test suite generated` regenerates them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -12,7 +12,7 @@ use lifeboat::cli::guides::GUIDES;
 use lifeboat::cli::{commands, manual};
 
 #[test]
-fn manual_pages_are_those_of_the_definitions() {
+fn manual_pages_match_the_definitions() {
     compare(
         "man",
         manual::pages(Cli::command())
@@ -23,7 +23,7 @@ fn manual_pages_are_those_of_the_definitions() {
 }
 
 #[test]
-fn completions_are_those_of_the_definitions() {
+fn completions_match_the_definitions() {
     compare("completions", commands::completions::files(Cli::command()).into_iter().collect());
 }
 
@@ -48,7 +48,7 @@ fn compare(directory: &str, wanted: BTreeMap<String, Vec<u8>>) {
     }
 }
 
-/// Every `lifeboat.NAME/VERSION` in the sources, tests and what is stored rather than printed left out.
+/// Collects every `lifeboat.NAME/VERSION` in the sources, except in tests and for stored (not printed) documents.
 fn schemas_in(directory: &Path, found: &mut BTreeSet<String>) {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
@@ -78,7 +78,7 @@ pub fn documents() -> BTreeMap<&'static str, BTreeSet<&'static str>> {
 }
 
 #[test]
-fn every_json_document_is_in_the_manual_and_none_besides() {
+fn the_manual_lists_exactly_the_json_documents_that_exist() {
     let mut found = BTreeSet::new();
     schemas_in(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut found);
     found.remove("lifeboat.plan-file/1");
@@ -100,7 +100,7 @@ fn every_json_document_is_in_the_manual_and_none_besides() {
 }
 
 #[test]
-fn the_fields_of_real_documents_are_those_in_the_manual() {
+fn the_fields_of_real_documents_match_the_manual() {
     let area = tempfile::tempdir().unwrap();
     let run = |args: &[&str]| {
         let output = std::process::Command::new(env!("CARGO_BIN_EXE_lifeboat"))

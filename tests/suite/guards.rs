@@ -1,4 +1,4 @@
-//! Every guard holds at every entrance: `files` for restores, `databases` for loads.
+//! Every safety check applies at every entry point: `files` tests restores, and `databases` tests loads.
 //!
 //! The oracles are the bytes and modes on the disk. A plan is built before the danger arises, so that only
 //! the run can notice it.
@@ -16,7 +16,7 @@ use crate::program::{Run, Sandbox, finish};
 use crate::world::this_machine;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Entrance {
+enum EntryPoint {
     /// `restore` or `database restore`.
     Command,
     PlanFile,
@@ -101,10 +101,10 @@ impl Scene {
         self.run(&["runbook", "run", "one", "--mode", "live"])
     }
 
-    /// Everything that a run has printed, and for a runbook what its step has.
-    fn told(&self, run: &Run, entrance: Entrance) -> String {
+    /// The full output of a run. For a runbook, this includes the output of its step.
+    fn told(&self, run: &Run, entrance: EntryPoint) -> String {
         let report =
-            (entrance == Entrance::Runbook).then(|| self.run(&["runbook", "report", "latest"]).stdout);
+            (entrance == EntryPoint::Runbook).then(|| self.run(&["runbook", "report", "latest"]).stdout);
         format!("{}{}{}", run.stdout, run.stderr, report.unwrap_or_default())
     }
 }

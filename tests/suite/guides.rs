@@ -1,4 +1,4 @@
-//! The options and settings that the README and the guides name exist.
+//! Every option and setting that the README and the guides mention exists.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,14 +10,14 @@ use lifeboat::cli::args::Cli;
 use lifeboat::cli::guides::GUIDES;
 use lifeboat::cli::manual;
 
-/// Each page's name and text. The description of JSON names fields, which `generated` compares.
+/// Each page's name and text. The JSON reference lists fields, which `generated` checks instead.
 fn pages() -> Vec<(&'static str, String)> {
     let readme = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md")).unwrap();
     let guides = GUIDES.iter().filter(|guide| guide.name != "json");
     guides.map(|guide| (guide.name, guide.markdown.to_owned())).chain([("README", readme)]).collect()
 }
 
-/// The pieces of code in `markdown`: what stands in ticks, and each line of a block.
+/// The code in `markdown`: each inline span, and each line of a code block.
 fn code(markdown: &str) -> Vec<String> {
     let mut pieces = Vec::new();
     for (index, part) in markdown.split("```").enumerate() {
@@ -39,7 +39,7 @@ fn has_option_below(command: &clap::Command, name: &str) -> bool {
     has_option(command, name) || command.get_subcommands().any(|below| has_option_below(below, name))
 }
 
-/// The options in `piece` that its command lacks, or, if it names none, that every command lacks.
+/// The options in `piece` that its command does not have. If it mentions no command, those that no command has.
 fn unknown_options(piece: &str, root: &clap::Command) -> Vec<String> {
     let typed = piece.split_once("lifeboat ").map_or(piece, |(_, typed)| typed);
     let mut words = typed.split(['|', '#', ';']).next().unwrap().split_whitespace().peekable();
@@ -57,7 +57,7 @@ fn unknown_options(piece: &str, root: &clap::Command) -> Vec<String> {
 }
 
 #[test]
-fn every_option_that_a_guide_names_exists() {
+fn every_option_that_a_guide_mentions_exists() {
     let mut root = Cli::command();
     root.build();
     for (name, text) in pages() {
@@ -74,7 +74,7 @@ fn every_option_that_a_guide_names_exists() {
 }
 
 #[test]
-fn every_setting_that_a_guide_names_exists() {
+fn every_setting_that_a_guide_mentions_exists() {
     // Names in other programs' files and in a dump's manifest, metrics, and an example of a restore point.
     const FOREIGN: &[&str] = &[
         "pg_",

@@ -1,5 +1,5 @@
-//! Servers that treat conditions on writes in ways of their own: a repository works on each, and people are
-//! told where the server picks no winner.
+//! S3 servers differ in their support for conditional writes. A repository works on each, and the user is warned if
+//! the server lets two competing writes both succeed.
 
 use std::fs;
 use std::process::Stdio;
@@ -10,7 +10,7 @@ use crate::cold::fake::{Conditions, Fake};
 use crate::program::{Run, Sandbox, finish};
 use crate::world::{assert_same, make_sample};
 
-/// A home with an identity, and a bucket of a server with a habit.
+/// A home directory with an identity, and a bucket on a server with a quirk.
 struct Site {
     sandbox: Sandbox,
     url: String,
@@ -45,7 +45,7 @@ impl Site {
 
 #[test]
 #[ignore = "system"]
-fn a_repository_works_whatever_the_server_does_with_conditions() {
+fn a_repository_works_however_the_server_handles_conditional_writes() {
     for conditions in [Conditions::Honoured, Conditions::Ignored, Conditions::Refused] {
         let fake = Fake::new();
         fake.treat_conditions(conditions);
@@ -76,14 +76,14 @@ fn a_repository_works_whatever_the_server_does_with_conditions() {
 
 #[test]
 #[ignore = "system"]
-fn a_place_where_a_repository_was_is_neither_taken_for_new_nor_built_over() {
+fn the_location_of_a_hidden_repository_is_neither_treated_as_new_nor_overwritten() {
     let fake = Fake::locking();
     let site = Site::new(&fake);
     assert_eq!(site.run(&["init", "--recipient", &site.recipient]).status, Some(0));
     assert_eq!(site.run(&["backup", "source"]).status, Some(0));
     let names: Vec<String> = fake.bucket(|bucket| bucket.listed().map(|(key, _)| key.clone()).collect());
     fake.pass(60);
-    // All that a thief of a writer's credentials can do is hide.
+    // With stolen writer credentials, an attacker can only hide objects.
     fake.bucket(|bucket| names.iter().for_each(|name| bucket.delete(name)));
     for words in [&["snapshots"][..], &["init", "--recipient", &site.recipient]] {
         let run = site.run(words);
@@ -94,7 +94,7 @@ fn a_place_where_a_repository_was_is_neither_taken_for_new_nor_built_over() {
 
 #[test]
 #[ignore = "system"]
-fn a_bucket_that_holds_anything_else_is_not_taken_for_a_repository() {
+fn a_bucket_with_other_contents_is_not_mistaken_for_a_repository() {
     for name in ["photos/one.jpg", "a name that no object of a repository can have"] {
         let fake = Fake::new();
         let mut site = Site::new(&fake);
@@ -110,7 +110,7 @@ fn a_bucket_that_holds_anything_else_is_not_taken_for_a_repository() {
 
 #[test]
 #[ignore = "system"]
-fn a_host_whose_url_names_no_lock_locks_as_the_repository_records_it() {
+fn a_host_whose_url_has_no_lock_option_uses_the_repositorys_lock_settings() {
     let fake = Fake::locking();
     let mut site = Site::new(&fake);
     let plain = site.url.clone();

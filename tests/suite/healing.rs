@@ -1,6 +1,6 @@
-//! One bad sector loses nothing. A seed chooses the object and the harm; the original bytes judge the outcome.
+//! One bad sector loses no data. A seed chooses the object and the fault, and the original bytes are the oracle.
 //!
-//! `LIFEBOAT_TEST_SECTORS=2000` plays a longer campaign.
+//! `LIFEBOAT_TEST_SECTORS=2000` runs a longer soak test.
 
 mod beyond;
 mod upkeep;
@@ -25,11 +25,11 @@ const SECTOR: usize = 4096;
 const FETCH: &str = "wal fetch --system 7723674612090485386";
 const SEGMENT: &str = "00000001000000000000000A";
 
-/// A repository with objects of every kind. `repair` has protected those of an earlier release, among them a
-/// disk; files and a large segment of a log are new.
+/// A repository with objects of every kind. Some, including a disk image, come from an earlier release, and `repair`
+/// has added their sidecars. The files and one large WAL segment are new.
 struct Fixture {
     objects: Objects,
-    /// The new snapshot with the path of its source, and what that held.
+    /// The new snapshot, with the path and the contents of its source.
     source: String,
     files: Objects,
     segment: Vec<u8>,
@@ -102,9 +102,9 @@ fn expect_every_byte(site: &Site) -> String {
     warnings
 }
 
-/// Every object is as it was, and a full check has nothing to say.
+/// Asserts that every object has its original bytes, and that a full check finds nothing.
 #[track_caller]
-fn expect_sound(site: &Site) {
+fn expect_intact(site: &Site) {
     let now = objects_below(&site.sandbox.path("one"));
     let changed = FIXTURE.objects.iter().filter(|(key, body)| now.get(*key) != Some(body));
     assert_eq!(changed.map(|(key, _)| key.as_str()).collect::<Vec<_>>(), [""; 0]);
@@ -113,7 +113,7 @@ fn expect_sound(site: &Site) {
     assert_eq!(report["counts"]["unprotected_objects"], 0);
 }
 
-/// The repository, shown at `disk` by a file system that answers EIO for some sectors of one file.
+/// The repository, mounted at `disk` through a file system that returns EIO for some sectors of one file.
 struct FailingDisk(PathBuf);
 
 impl FailingDisk {
@@ -151,14 +151,14 @@ impl Drop for FailingDisk {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Harm {
+enum SectorFault {
     Zero,
     Flip,
     Cut,
     Unreadable,
 }
 
-/// The keys by their kinds, so that rare kinds get their turn. Large objects, trees and copies count apart.
+/// The keys grouped by kind, so that rare kinds are tested too. Large objects, trees and copies form their own groups.
 fn classes() -> Vec<Vec<&'static str>> {
     let mut classes: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for (key, body) in FIXTURE.objects.iter().filter(|(key, _)| *key != "gc/state") {
@@ -168,7 +168,7 @@ fn classes() -> Vec<Vec<&'static str>> {
     classes.into_values().collect()
 }
 
-fn play(seed: u64, class: &[&str], harm: Harm) {
+fn run_seed(seed: u64, class: &[&str], harm: SectorFault) {
     let (site, mut dice) = (site_with(&FIXTURE.objects), Dice::new(seed));
     let mut below = |sides: usize| dice.roll(sides as u64) as usize;
     let key = class[below(class.len())];
@@ -177,13 +177,13 @@ fn play(seed: u64, class: &[&str], harm: Harm) {
     eprintln!("seed {seed}: {harm:?} at {at} of {key}");
     let mut _disk = None;
     match harm {
-        Harm::Zero => zero(&site, key, at / SECTOR),
-        Harm::Flip => change(&site, key, |body| body[at] ^= 1 << below(8)),
-        Harm::Cut => {
+        SectorFault::Zero => zero(&site, key, at / SECTOR),
+        SectorFault::Flip => change(&site, key, |body| body[at] ^= 1 << below(8)),
+        SectorFault::Cut => {
             let cut = [1, 4 * SECTOR, 1 + below(len.min(4 * SECTOR))][below(3)];
             change(&site, key, |body| body.truncate(len.saturating_sub(cut)));
         }
-        Harm::Unreadable => _disk = Some(FailingDisk::mount(&site, key, at / SECTOR, 1)),
+        SectorFault::Unreadable => _disk = Some(FailingDisk::mount(&site, key, at / SECTOR, 1)),
     }
     expect_every_byte(&site);
     if below(2) == 0 {
@@ -194,15 +194,15 @@ fn play(seed: u64, class: &[&str], harm: Harm) {
     } else {
         site.ok("repair");
     }
-    expect_sound(&site);
+    expect_intact(&site);
 }
 
-fn campaign(harms: &[Harm]) {
+fn campaign(harms: &[SectorFault]) {
     let classes = classes();
     let asked = std::env::var("LIFEBOAT_TEST_SECTORS").map(|count| count.parse::<usize>().unwrap() / 4);
     let has_failed = |seed: &usize| {
         let (class, harm) = (&classes[seed / harms.len() % classes.len()], harms[seed % harms.len()]);
-        catch_unwind(AssertUnwindSafe(|| play(*seed as u64, class, harm))).is_err()
+        catch_unwind(AssertUnwindSafe(|| run_seed(*seed as u64, class, harm))).is_err()
     };
     let every = if asked.is_ok() { 1 } else { 5 };
     let seeds = crate::campaign::sample(0..asked.unwrap_or(classes.len()) * harms.len(), every);
@@ -210,21 +210,21 @@ fn campaign(harms: &[Harm]) {
 }
 
 #[test]
-fn any_one_sector_may_turn_to_zeros_flip_or_be_cut_off() {
-    campaign(&[Harm::Zero, Harm::Flip, Harm::Cut]);
+fn any_one_sector_may_be_zeroed_flipped_or_truncated() {
+    campaign(&[SectorFault::Zero, SectorFault::Flip, SectorFault::Cut]);
 }
 
 #[test]
 #[ignore = "system"]
 fn any_one_sector_may_become_unreadable() {
     if FailingDisk::is_possible() {
-        campaign(&[Harm::Unreadable]);
+        campaign(&[SectorFault::Unreadable]);
     }
 }
 
 #[test]
 #[ignore = "system"]
-fn an_unreadable_sector_is_mended_over_ssh() {
+fn an_unreadable_sector_is_repaired_over_ssh() {
     let Some(sshd) = crate::sshd::Sshd::start("").filter(|_| FailingDisk::is_possible()) else { return };
     for scheme in ["sftp", "ssh"] {
         let site = site_with(&FIXTURE.objects);
@@ -237,7 +237,7 @@ fn an_unreadable_sector_is_mended_over_ssh() {
 }
 
 #[test]
-fn all_trees_and_records_may_be_lost_or_empty_and_prune_takes_nothing_meanwhile() {
+fn all_trees_and_records_may_be_lost_or_empty_and_prune_deletes_nothing_meanwhile() {
     for is_lost in [true, false] {
         let site = site_with(&FIXTURE.objects);
         for key in
@@ -252,12 +252,12 @@ fn all_trees_and_records_may_be_lost_or_empty_and_prune_takes_nothing_meanwhile(
         let report = json(&site, 4, "check");
         assert_eq!(report["damage_count"], report["mendable_count"], "{report}");
         site.ok("repair");
-        expect_sound(&site);
+        expect_intact(&site);
     }
 }
 
 #[test]
-fn a_copy_of_a_repository_with_a_bad_sector_in_every_object_is_whole_and_has_parity_of_its_own() {
+fn a_copy_of_a_repository_with_a_bad_sector_in_every_object_is_intact_and_has_its_own_parity() {
     let site = site_with(&FIXTURE.objects);
     FIXTURE.objects.keys().filter_map(|key| key.strip_prefix("parity/")).for_each(|key| zero(&site, key, 0));
     site.ok(&format!("init --repo copy --recipient {}", site.recipient()));
@@ -266,5 +266,5 @@ fn a_copy_of_a_repository_with_a_bad_sector_in_every_object_is_whole_and_has_par
     site.ok(&format!("restore {} --target out --repo copy", FIXTURE.source));
     assert!(objects_below(&site.sandbox.path("out")) == FIXTURE.files);
     site.ok("repair");
-    expect_sound(&site);
+    expect_intact(&site);
 }

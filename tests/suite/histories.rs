@@ -1,7 +1,7 @@
-//! Seeded lives of a repository on three replicas, with a database's log, protections, clones, policies, prunes
-//! and a copy. Whatever is owed must be on every replica and in the copy at the end.
+//! Seeded random histories of a repository on three replicas, with a database log, protections, clones, policies,
+//! prunes and a copy. At the end, everything that must be retained is on every replica and in the copy.
 //!
-//! `LIFEBOAT_TEST_HISTORIES=100` plays so many.
+//! `LIFEBOAT_TEST_HISTORIES=100` sets the number of histories.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,7 +14,7 @@ use crate::kinds::{EVERYTHING, Site};
 
 const MACHINES: [&str; 3] = ["first", "second", "third"];
 
-struct Life {
+struct Simulation {
     site: Site,
     dice: Dice,
     /// The text in the last snapshot of each machine, with that snapshot.
@@ -24,7 +24,7 @@ struct Life {
     steps: Vec<u64>,
 }
 
-impl Life {
+impl Simulation {
     fn new(seed: u64) -> Self {
         let site = Site::new();
         ["a", "b", "c"].iter().for_each(|name| site.fill(name, &EVERYTHING));
@@ -45,7 +45,7 @@ impl Life {
         self.newest.insert(machine, (text, report["snapshot"].as_str().unwrap().to_owned()));
     }
 
-    fn bring_replica_back(&mut self) {
+    fn reconnect_replica(&mut self) {
         let Some(name) = self.away.take() else { return };
         fs::rename(self.site.sandbox.path("away"), self.site.sandbox.path(name)).unwrap();
     }
@@ -64,7 +64,7 @@ impl Life {
         match step {
             0..=4 => {
                 if !self.newest.contains_key(machine) {
-                    // A new machine is a clone of the first, in everything that it knows.
+                    // A new machine is a clone of the first, including all its local state.
                     let [from, to] = [MACHINES[0], machine].map(|name| self.site.sandbox.path(name));
                     assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
                     self.back_up(MACHINES[0]);
@@ -77,7 +77,7 @@ impl Life {
                 self.protected.insert(chosen);
             }
             6 | 7 => admin("forget --keep-last 1 --host app --host db1", &[0, 3, 6]),
-            // It waits for all replicas.
+            // Prune waits for all replicas.
             8 => admin("prune", if self.away.is_some() { &[6, 14] } else { &[0, 6] }),
             9 => admin("copy --to copy", &[0, 6]),
             10 if self.away.is_none() => {
@@ -85,11 +85,11 @@ impl Life {
                 fs::rename(self.site.sandbox.path(name), self.site.sandbox.path("away")).unwrap();
                 self.away = Some(name);
             }
-            _ => self.bring_replica_back(),
+            _ => self.reconnect_replica(),
         }
     }
 
-    fn assert_all_is_there(&self, place: &str) {
+    fn assert_all_retained(&self, place: &str) {
         self.site.ok(&format!("check --read-data --repo {place}"));
         self.site
             .ok(&format!("database restore main --host db1 --at latest --to then --dry-run --repo {place}"));
@@ -113,13 +113,13 @@ impl Life {
 #[test]
 fn protected_snapshots_the_last_of_each_clone_and_the_log_are_on_every_replica_and_in_the_copy() {
     for seed in 0..std::env::var("LIFEBOAT_TEST_HISTORIES").map_or(1, |text| text.parse().unwrap()) {
-        let mut life = Life::new(seed);
+        let mut life = Simulation::new(seed);
         life.back_up(MACHINES[0]);
         (0..20).for_each(|_| life.step());
-        life.bring_replica_back();
+        life.reconnect_replica();
         for line in ["replica sync", "prune", "copy --to copy"] {
             life.site.ok(line);
         }
-        ["./a", "./b", "./c", "./copy"].iter().for_each(|place| life.assert_all_is_there(place));
+        ["./a", "./b", "./c", "./copy"].iter().for_each(|place| life.assert_all_retained(place));
     }
 }

@@ -1,4 +1,5 @@
-//! The fuzz targets' seeds and findings, and random changes of them, break no promise of the parsers.
+//! Runs the fuzz targets on their seeds, past findings and random mutations of them. The parsers' invariants must
+//! hold.
 
 #[path = "../../fuzz/parsers.rs"]
 mod parsers;

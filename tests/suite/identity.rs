@@ -1,4 +1,4 @@
-//! Which machine made a snapshot, which repository is meant, and when a snapshot was made.
+//! Identity: which machine made a snapshot, which repository an address refers to, and when a snapshot was made.
 
 use std::fs;
 use std::process::Command;
@@ -75,7 +75,7 @@ impl Site {
         self.0.path("data/file").display().to_string()
     }
 
-    /// What the snapshots have in their file, oldest first.
+    /// The contents of the test file in each snapshot, oldest first.
     fn texts(&self) -> Vec<String> {
         let listed: Value = serde_json::from_str(&self.ends(0, "snapshots --json").stdout).unwrap();
         let text = |one: &Value| {
@@ -132,7 +132,7 @@ fn a_container_with_a_new_host_name_each_night_is_one_machine() {
 }
 
 #[test]
-fn clones_that_differ_in_nothing_are_kept_and_raise_an_alarm_but_a_rollback_only_once() {
+fn identical_clones_are_kept_and_raise_an_alarm_but_a_rollback_only_once() {
     let site = Site::new();
     site.back_up(&[], "one", "base", "--host app");
     site.clone_machine("one", "two");
@@ -183,7 +183,7 @@ fn a_renamed_host_is_rescued_with_the_jobs_that_have_not_run_since() {
 }
 
 #[test]
-fn a_record_in_the_folder_of_its_host_in_another_case_is_read() {
+fn a_record_is_read_if_its_host_folder_differs_in_letter_case() {
     let site = Site::new();
     site.back_up(&[], "one", "upper", "--host LAPTOP");
     site.back_up(&[], "one", "lower", "--host laptop");
@@ -209,7 +209,7 @@ fn a_retirement_outlives_the_key_that_signed_it() {
 }
 
 #[test]
-fn what_was_learned_under_an_address_counts_for_the_name_that_the_repository_gets_later() {
+fn state_recorded_under_an_address_still_applies_once_the_repository_has_a_name() {
     let site = Site::new();
     fs::write(site.0.path("lifeboat.toml"), "").unwrap();
     site.ends(0, "host add web1 --repo ./repo");
@@ -230,7 +230,7 @@ fn what_was_learned_under_an_address_counts_for_the_name_that_the_repository_get
 
 #[test]
 #[ignore = "system"]
-fn a_backdated_snapshot_is_named_and_skipped_in_the_repository_its_copy_and_after_a_move() {
+fn a_backdated_snapshot_is_reported_and_skipped_in_the_repository_its_copy_and_after_a_move() {
     let site = Site::new();
     site.key("web1", "--role writer --host web1");
     let writer = "--host web1 --identity web1";
@@ -248,7 +248,7 @@ fn a_backdated_snapshot_is_named_and_skipped_in_the_repository_its_copy_and_afte
     site.ends(0, &format!("init --repo ./copy --recipient {}", identity.to_recipient()));
     site.ends(0, "copy --to ./copy --other-identity other");
     assert_eq!(site.rescued(0, &format!("--before {clean} --repo ./copy --identity other")).0, "precious");
-    // Every object has a new date after this, which must not speak against the honest snapshot.
+    // This gives every object a new date, which must not make the legitimate snapshot look backdated.
     assert!(
         Command::new("cp")
             .args(["-r", "repo", "moved"])
@@ -262,7 +262,7 @@ fn a_backdated_snapshot_is_named_and_skipped_in_the_repository_its_copy_and_afte
 }
 
 #[test]
-fn a_host_that_has_only_backdated_snapshots_is_rescued_but_not_called_done() {
+fn a_host_with_only_backdated_snapshots_is_rescued_but_not_reported_as_complete() {
     let site = Site::new();
     site.back_up(&[], "one", "of 2020", "--host web1 --time 2020-01-01");
     let (text, told) = site.rescued(3, "--before 2021-01-01");
@@ -291,7 +291,7 @@ fn latest_of_another_host_comes_with_the_command_for_this_machine() {
 
 #[test]
 #[ignore = "system"]
-fn a_quarter_of_the_files_that_turn_into_noise_behind_their_sizes_and_times_mark_the_snapshot() {
+fn encrypting_a_quarter_of_the_files_with_unchanged_sizes_and_times_marks_the_snapshot() {
     let site = Site::new();
     let path = |number: u64| site.0.path(format!("data/{number}"));
     (0..20).for_each(|number| fs::write(path(number), "a line of text\n".repeat(200)).unwrap());

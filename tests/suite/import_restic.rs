@@ -1,4 +1,4 @@
-//! restic makes a history, and whatever `restic restore` brings back, Lifeboat brings back after an import.
+//! Importing a history made by real restic. Lifeboat must then restore the same files as `restic restore`.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -7,23 +7,23 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use engine::remake::import::restic::address::{in_home, translate};
+use engine::remake::import::restic::address::{home_relative_url, translate};
 use serde_json::Value;
 
 use crate::every_kind::{self, assert_identical};
-use crate::program::{NoSideFiles, Run, finish};
+use crate::program::{NoSidecars, Run, finish};
 use crate::sshd::Sshd;
 use crate::world::{World, files_below, noise, tree};
 
 const PASSWORD: &str = "the old password";
 
-/// A repository of restic at `old`, beside one of Lifeboat.
-struct Both {
+/// A restic repository at `old`, and a Lifeboat repository.
+struct Repositories {
     world: World,
     program: OsString,
 }
 
-impl Both {
+impl Repositories {
     fn new(format: &str) -> Option<Self> {
         let program = std::env::var_os("LIFEBOAT_TEST_RESTIC").unwrap_or_else(|| "restic".into());
         if Command::new(&program).arg("version").output().is_err() {
@@ -98,7 +98,7 @@ fn results(report: &Value) -> Vec<&str> {
 #[test]
 #[ignore = "system"]
 fn a_history_with_every_kind_of_entry_is_restored_as_restic_restores_it() {
-    let Some(both) = Both::new("2") else { return };
+    let Some(both) = Repositories::new("2") else { return };
     let (world, source) = (&both.world, both.world.path("source"));
     every_kind::make(&source);
     both.back_up(1);
@@ -109,7 +109,7 @@ fn a_history_with_every_kind_of_entry_is_restored_as_restic_restores_it() {
     let untouched = tree(&world.path("old"));
     assert_eq!(results(&both.import(&["--dry-run"], 0).0), ["planned"; 2]);
     assert!(world.objects("snapshots").is_empty());
-    // With a limit, a directory is read as a distant store is.
+    // With a limit, a local directory is read like a remote store.
     let (report, _) = both.import(&["--limit-download", "100G"], 0);
     assert_eq!(tree(&world.path("old")), untouched);
     report["snapshots"].as_array().unwrap().iter().for_each(|row| both.compare(row));
@@ -137,8 +137,8 @@ fn a_history_with_every_kind_of_entry_is_restored_as_restic_restores_it() {
 
 #[test]
 #[ignore = "system"]
-fn a_large_file_costs_only_its_changes_in_any_run_and_is_cut_as_a_backup_cuts_it() {
-    let Some(both) = Both::new("1") else { return };
+fn a_large_file_stores_only_its_changes_in_any_run_and_is_chunked_as_in_a_backup() {
+    let Some(both) = Repositories::new("1") else { return };
     let (world, large) = (&both.world, both.world.path("source/large"));
     let mut contents = noise(64 << 20, 3);
     for day in 1..=3 {
@@ -160,8 +160,8 @@ fn a_large_file_costs_only_its_changes_in_any_run_and_is_cut_as_a_backup_cuts_it
 
 #[test]
 #[ignore = "system"]
-fn damage_is_named_the_rest_is_kept_and_a_later_run_completes_the_import() {
-    let Some(both) = Both::new("2") else { return };
+fn damage_is_reported_the_rest_is_kept_and_a_later_run_completes_the_import() {
+    let Some(both) = Repositories::new("2") else { return };
     let world = &both.world;
     fs::write(world.path("source/hit"), noise(12 << 20, 1)).unwrap();
     fs::write(world.path("source/spared"), "spared").unwrap();
@@ -209,9 +209,9 @@ fn damage_is_named_the_rest_is_kept_and_a_later_run_completes_the_import() {
 
 #[test]
 #[ignore = "system"]
-fn what_the_repository_has_lost_since_is_imported_again() {
-    let _bare = NoSideFiles::begin();
-    let Some(both) = Both::new("2") else { return };
+fn data_lost_since_an_import_is_imported_again() {
+    let _bare = NoSidecars::begin();
+    let Some(both) = Repositories::new("2") else { return };
     let world = &both.world;
     for day in 1..=2u32 {
         fs::write(world.path(format!("source/{day}")), noise(300_000, day.into())).unwrap();
@@ -239,8 +239,8 @@ fn what_the_repository_has_lost_since_is_imported_again() {
 
 #[test]
 #[ignore = "system"]
-fn relative_paths_lie_where_they_were_and_an_import_never_stands_for_a_backup() {
-    let Some(both) = Both::new("2") else { return };
+fn relative_paths_keep_their_location_and_an_import_never_counts_as_a_backup() {
+    let Some(both) = Repositories::new("2") else { return };
     let (world, source) = (&both.world, both.world.path("source"));
     fs::create_dir(source.join("dir")).unwrap();
     fs::write(source.join("dir/file"), "old").unwrap();
@@ -262,8 +262,8 @@ fn relative_paths_lie_where_they_were_and_an_import_never_stands_for_a_backup() 
 
 #[test]
 #[ignore = "system"]
-fn data_without_any_snapshot_is_no_empty_history() {
-    let Some(both) = Both::new("2") else { return };
+fn data_without_any_snapshot_is_not_treated_as_an_empty_history() {
+    let Some(both) = Repositories::new("2") else { return };
     fs::create_dir_all(both.source()).unwrap();
     both.back_up(1);
     fs::rename(both.world.path("old/snapshots"), both.world.path("away")).unwrap();
@@ -273,8 +273,8 @@ fn data_without_any_snapshot_is_no_empty_history() {
 
 #[test]
 #[ignore = "system"]
-fn restics_variables_name_repository_and_password_and_wrong_ones_are_told_apart() {
-    let Some(both) = Both::new("2") else { return };
+fn restics_variables_specify_repository_and_password_and_each_has_its_own_error() {
+    let Some(both) = Repositories::new("2") else { return };
     let world = &both.world;
     fs::write(world.path("password"), format!("\u{feff}  {PASSWORD}\r\n")).unwrap();
     fs::write(world.path("address"), "local:old\n").unwrap();
@@ -297,7 +297,9 @@ fn restics_variables_name_repository_and_password_and_wrong_ones_are_told_apart(
 #[test]
 #[ignore = "system"]
 fn a_repository_on_an_sftp_server_is_imported_and_left_as_it_is() {
-    let Some((both, sshd)) = Both::new("2").zip(Sshd::start("ForceCommand internal-sftp")) else { return };
+    let Some((both, sshd)) = Repositories::new("2").zip(Sshd::start("ForceCommand internal-sftp")) else {
+        return;
+    };
     every_kind::make(&both.world.path("source"));
     both.back_up(1);
     let (old, untouched) = (both.world.path("old"), tree(&both.world.path("old")));
@@ -310,7 +312,7 @@ fn a_repository_on_an_sftp_server_is_imported_and_left_as_it_is() {
 }
 
 #[test]
-fn restics_addresses_name_the_same_stores() {
+fn restics_addresses_refer_to_the_same_stores() {
     for (theirs, ours) in [
         ("local:/a:b", "/a:b"),
         ("local:a:b", "./a:b"),
@@ -326,6 +328,9 @@ fn restics_addresses_name_the_same_stores() {
     ] {
         assert_eq!(translate(theirs), ours);
     }
-    assert_eq!(in_home("sftp://u@nas:23/repo").as_deref(), Some("sftp://u@nas:23/~/repo"));
-    assert_eq!(["sftp://nas//repo", "sftp://nas/~/repo", "sftp:nas:repo"].map(in_home), [None, None, None]);
+    assert_eq!(home_relative_url("sftp://u@nas:23/repo").as_deref(), Some("sftp://u@nas:23/~/repo"));
+    assert_eq!(
+        ["sftp://nas//repo", "sftp://nas/~/repo", "sftp:nas:repo"].map(home_relative_url),
+        [None, None, None]
+    );
 }

@@ -1,4 +1,4 @@
-//! tar makes an archive, and whatever tar unpacks, Lifeboat restores after an import.
+//! Importing archives made by real tar. Lifeboat must then restore the same files as tar extracts.
 
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt as _;
@@ -69,7 +69,7 @@ fn every_kind_of_entry_in_every_format_is_restored_as_tar_unpacks_it() {
 }
 
 #[test]
-fn a_dump_comes_back_through_a_pipe_however_it_is_compressed_and_only_once() {
+fn a_piped_dump_is_imported_once_with_any_compression() {
     let world = World::new();
     every_kind::make(&world.path("source"));
     let place = format!("latest:{}", world.path("source").display());
@@ -112,7 +112,7 @@ fn crafted(members: &[(EntryType, &str, &str)]) -> Vec<u8> {
 }
 
 #[test]
-fn no_member_leaves_the_root_and_each_that_is_left_out_is_named() {
+fn no_member_escapes_the_root_and_each_skipped_member_is_reported() {
     use EntryType::{Link, Regular, Symlink};
     let world = World::new();
     fs::create_dir(world.path("beside")).unwrap();
@@ -142,7 +142,7 @@ fn no_member_leaves_the_root_and_each_that_is_left_out_is_named() {
 }
 
 #[test]
-fn what_is_cut_off_damaged_or_no_archive_gives_no_snapshot() {
+fn truncated_damaged_or_non_tar_input_creates_no_snapshot() {
     let world = World::new();
     let whole = crafted(&[(EntryType::Regular, "one", "1"), (EntryType::Regular, "two", "2")]);
     fs::write(world.path("whole"), &whole).unwrap();
@@ -172,7 +172,7 @@ fn what_is_cut_off_damaged_or_no_archive_gives_no_snapshot() {
 fn libarchives_attributes_and_a_long_window_are_read() {
     let (world, archive) = (World::new(), include_bytes!("../../fuzz/seeds/tar/valid-libarchive"));
     let mut packed = zstd::stream::encode_all(&archive[..], 1).unwrap();
-    // The frame's header then asks for a window of 1 GiB, as after `zstd --long=30`.
+    // The frame's header then requires a window of 1 GiB, as after `zstd --long=30`.
     packed[5] = 20 << 3;
     fs::write(world.path("a.tar.zst"), packed).unwrap();
     world.json(&["import", "tar", "a.tar.zst", "--host", "old", "--json"]);

@@ -1,4 +1,4 @@
-//! A person is asked before a restore overwrites newer files, and a script is not.
+//! An in-place restore prompts before it overwrites newer files, but only in interactive use.
 
 use std::fs;
 use std::time::SystemTime;
@@ -24,7 +24,7 @@ fn saved() -> World {
 
 #[test]
 #[ignore = "system"]
-fn a_terminal_is_asked_before_newer_files_are_overwritten() {
+fn a_terminal_user_is_prompted_before_newer_files_are_overwritten() {
     if !has_script() {
         return;
     }
@@ -52,7 +52,7 @@ fn a_terminal_is_asked_before_newer_files_are_overwritten() {
 
 #[test]
 #[ignore = "system"]
-fn with_its_output_in_a_pipe_a_typed_command_asks_and_a_script_does_not() {
+fn with_piped_output_an_interactive_command_prompts_and_a_script_does_not() {
     if !has_script() {
         return;
     }
@@ -74,7 +74,7 @@ fn with_its_output_in_a_pipe_a_typed_command_asks_and_a_script_does_not() {
 }
 
 #[test]
-fn a_script_is_not_asked() {
+fn a_script_is_not_prompted() {
     let world = saved();
     fs::write(world.path("source/edited"), "newer").unwrap();
     assert_eq!(world.run(&["restore", "latest", "--in-place"]).status, Some(0));
@@ -83,7 +83,7 @@ fn a_script_is_not_asked() {
 
 #[test]
 #[ignore = "system"]
-fn other_processes_are_looked_at_only_if_a_database_could_be_harmed() {
+fn other_processes_are_inspected_only_if_a_database_could_be_corrupted() {
     if !are_there(&["strace"]) {
         return;
     }

@@ -1,4 +1,4 @@
-//! Databases that a program is using, where a restore would replace their files.
+//! Restores that would replace the files of a database that is in use.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use crate::databases::{self, PG_PROGRAMS, pg_ask, pg_new, redis, redis_with, text};
+use crate::databases::{self, PG_PROGRAMS, pg_new, pg_query, redis, redis_with, text};
 use crate::servers::{are_there, directory, succeed};
 use crate::world::{World, this_machine, wait_for};
 
-/// A process with the name of a server, which rests in `directory`.
-fn resting(world: &World, name: &str, directory: &Path) -> Child {
+/// Starts an idle process with a server's name, whose working directory is `directory`.
+fn idle_server_process(world: &World, name: &str, directory: &Path) -> Child {
     let program = world.path(name);
     fs::copy("/bin/sleep", &program).unwrap();
     Command::new(program).arg("600").current_dir(directory).spawn().unwrap()
@@ -29,7 +29,7 @@ fn files_of_a_running_server_are_never_replaced_and_its_logs_are() {
     put("old");
     assert_eq!(world.run(&["backup", "mysql"]).status, Some(0));
     put("newer");
-    let mut server = resting(&world, "mariadbd", &data);
+    let mut server = idle_server_process(&world, "mariadbd", &data);
     let place = format!("latest:{}", data.display());
     let shown = world.run(&["restore", &place, "--in-place", "--dry-run"]);
     assert!(shown.status == Some(0) && shown.stderr.contains("is using"), "{shown:?}");
@@ -59,7 +59,7 @@ fn a_running_redis_keeps_its_dump_but_not_everything_beside_it() {
     put("old");
     assert_eq!(world.run(&["backup", "redis"]).status, Some(0));
     put("newer");
-    let mut server = resting(&world, "redis-server", &data);
+    let mut server = idle_server_process(&world, "redis-server", &data);
     for (name, status, text) in [("dump.rdb", 1, "newer"), ("notes", 0, "old")] {
         let run = world.run(&["restore", &format!("latest:{}/{name}", data.display()), "--in-place"]);
         assert_eq!(run.status, Some(status), "{run:?}");
@@ -77,42 +77,42 @@ fn a_real_server_keeps_its_data_and_deletes_none_for_a_restore() {
     }
     let world = World::new();
     let server = pg_new(&world.path("pg"));
-    pg_ask(&server.dir, "postgres", "CREATE TABLE t(a int); CHECKPOINT");
+    pg_query(&server.dir, "postgres", "CREATE TABLE t(a int); CHECKPOINT");
     let data = server.dir.join("data");
     let run = world.run(&["backup", text(&data)]);
     assert!(matches!(run.status, Some(0 | 3)), "{run:?}");
-    pg_ask(&server.dir, "postgres", "INSERT INTO t VALUES (41); CREATE TABLE u(a int); CHECKPOINT");
+    pg_query(&server.dir, "postgres", "INSERT INTO t VALUES (41); CREATE TABLE u(a int); CHECKPOINT");
     let place = format!("latest:{}", data.display());
     for more in [&[][..], &["--delete"]] {
         let refused = world.run(&[&["restore", &place, "--in-place"], more].concat());
         assert!(refused.status == Some(1) && refused.stderr.contains("postgres (process "), "{refused:?}");
     }
-    assert_eq!(pg_ask(&server.dir, "postgres", "SELECT a FROM t"), "41");
+    assert_eq!(pg_query(&server.dir, "postgres", "SELECT a FROM t"), "41");
 }
 
 #[test]
 #[ignore = "system"]
-fn tablespaces_and_logs_of_a_running_server_are_its_data_wherever_they_are() {
+fn tablespaces_and_logs_of_a_running_server_are_protected_wherever_they_are() {
     if !are_there(PG_PROGRAMS) {
         return;
     }
     let world = World::new();
     let server = pg_new(&world.path("pg"));
     let space = directory(&world.path("fast"));
-    pg_ask(&server.dir, "postgres", &format!("CREATE TABLESPACE fast LOCATION '{}'", space.display()));
-    pg_ask(&server.dir, "postgres", "CREATE TABLE t(a int) TABLESPACE fast; INSERT INTO t VALUES (1)");
-    pg_ask(&server.dir, "postgres", "CHECKPOINT");
+    pg_query(&server.dir, "postgres", &format!("CREATE TABLESPACE fast LOCATION '{}'", space.display()));
+    pg_query(&server.dir, "postgres", "CREATE TABLE t(a int) TABLESPACE fast; INSERT INTO t VALUES (1)");
+    pg_query(&server.dir, "postgres", "CHECKPOINT");
     let run = world.run(&["backup", text(&space)]);
     assert_eq!(run.status, Some(0), "{run:?}");
     let place = format!("latest:{}", space.display());
-    pg_ask(&server.dir, "postgres", "INSERT INTO t VALUES (41)");
-    pg_ask(&server.dir, "postgres", "CHECKPOINT");
+    pg_query(&server.dir, "postgres", "INSERT INTO t VALUES (41)");
+    pg_query(&server.dir, "postgres", "CHECKPOINT");
     let refused = world.run(&["restore", &place, "--in-place"]);
     let why = format!("is using {}", space.display());
     assert!(refused.status == Some(1) && refused.stderr.contains(&why), "{refused:?}");
-    // Files that are missing belong to it as well.
-    pg_ask(&server.dir, "postgres", "DROP TABLE t");
-    pg_ask(&server.dir, "postgres", "CHECKPOINT");
+    // Missing files count as the server's too.
+    pg_query(&server.dir, "postgres", "DROP TABLE t");
+    pg_query(&server.dir, "postgres", "CHECKPOINT");
     let refused = world.run(&["restore", &place, "--in-place", "--overwrite", "never"]);
     assert!(refused.status == Some(1) && refused.stderr.contains(&why), "{refused:?}");
 }
@@ -135,7 +135,7 @@ fn a_server_is_found_by_the_links_in_its_data_directory() {
     assert_eq!(world.run(&["backup", "elsewhere", "unrelated"]).status, Some(0));
     put("newer");
     fs::write(world.path("unrelated/file"), "newer").unwrap();
-    let mut server = resting(&world, "mariadbd", &data);
+    let mut server = idle_server_process(&world, "mariadbd", &data);
     for name in files {
         let run = world.run(&["restore", &format!("latest:{}", text(&place(name))), "--in-place"]);
         assert!(run.status == Some(1) && run.stderr.contains("is using"), "{name}: {run:?}");
@@ -149,7 +149,7 @@ fn a_server_is_found_by_the_links_in_its_data_directory() {
 
 #[test]
 #[ignore = "system"]
-fn a_second_rescue_leaves_databases_alone_that_are_in_use_since_and_restores_the_rest() {
+fn a_second_rescue_skips_databases_used_since_the_first_and_restores_the_rest() {
     if !are_there(&["sqlite3"]) {
         return;
     }
@@ -200,10 +200,10 @@ fn a_second_rescue_leaves_databases_alone_that_are_in_use_since_and_restores_the
     expect_left();
     drop(open);
     expect_left();
-    // Newer snapshots change nothing about that.
+    // Newer snapshots do not change that.
     assert_eq!(databases::run(&world, &["backup", "all"]).status, Some(0));
     expect_left();
-    // One that is gone comes back.
+    // A deleted database is restored.
     fs::remove_file(there(&file)).unwrap();
     fs::remove_file(there(&plain)).unwrap();
     assert_eq!(rescue().status, Some(0));
@@ -212,7 +212,7 @@ fn a_second_rescue_leaves_databases_alone_that_are_in_use_since_and_restores_the
 
 #[test]
 #[ignore = "system"]
-fn a_redis_that_is_in_use_since_a_rescue_keeps_its_keys_in_the_next() {
+fn a_redis_used_since_a_rescue_keeps_its_keys_in_the_next() {
     if !are_there(&["redis-server", "redis-cli"]) {
         return;
     }
@@ -264,7 +264,7 @@ fn a_redis_that_is_in_use_since_a_rescue_keeps_its_keys_in_the_next() {
 
 #[test]
 #[ignore = "system"]
-fn a_log_that_a_program_writes_is_no_leftover_and_that_of_a_dead_one_is_not_thrown_away() {
+fn a_log_in_use_is_not_treated_as_stale_and_a_dead_programs_log_is_not_discarded() {
     if !are_there(&["sqlite3"]) {
         return;
     }
@@ -280,7 +280,7 @@ fn a_log_that_a_program_writes_is_no_leftover_and_that_of_a_dead_one_is_not_thro
     let log = world.path("data/a.db-wal");
     let has_log = || fs::metadata(&log).is_ok_and(|stat| stat.len() > 4096);
     wait_for("the log", Duration::from_secs(60), has_log);
-    // The file itself is as it was.
+    // The database file itself is unchanged.
     let place = format!("latest:{}", world.path("data").display());
     let refused = world.run(&["restore", &place, "--in-place"]);
     let why = format!("sqlite3 (process {}) is using {}", program.id(), file.display());
@@ -309,12 +309,12 @@ fn a_log_that_a_program_writes_is_no_leftover_and_that_of_a_dead_one_is_not_thro
 
 #[test]
 #[ignore = "system"]
-fn a_rescue_gives_files_to_the_accounts_of_the_same_name_and_compares_that() {
+fn a_rescue_maps_owners_by_account_name_and_verifies_them() {
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     let file = world.path("data/a");
     fs::write(&file, "a").unwrap();
-    // Its name stays that of www-data, whatever number it has here.
+    // The owner's name stays www-data, whatever its uid is here.
     if !crate::skip::has_root() {
         return;
     }
@@ -331,7 +331,7 @@ fn a_rescue_gives_files_to_the_accounts_of_the_same_name_and_compares_that() {
     assert!(told.contains("\"result\":\"passed\"") && !told.contains("by name"), "{told}");
 }
 
-/// Makes `data/a.db`, whose second row is only in its log, and a text `data/notes` with `data/notes-journal`.
+/// Creates `data/a.db`, whose second row is only in its log, and the text files `data/notes` and `data/notes-journal`.
 fn with_log(world: &World, mode: &str) -> PathBuf {
     let data = world.path("data");
     fs::create_dir(&data).unwrap();
@@ -343,7 +343,7 @@ fn with_log(world: &World, mode: &str) -> PathBuf {
     sqlite.arg("CREATE TABLE t(a, b); INSERT INTO t VALUES (1, '')");
     match mode {
         "wal" => sqlite.arg("INSERT INTO t VALUES (2, '')"),
-        // The cache is too small for it, so the file has the rows already, and the log takes them back.
+        // The transaction overflows the cache, so the rows are already in the file, and the journal rolls them back.
         _ => sqlite.arg("BEGIN; INSERT INTO t SELECT value, randomblob(3000) FROM generate_series(3, 300)"),
     };
     sqlite.arg(format!(".shell {copy}"));
@@ -387,10 +387,10 @@ fn a_sqlite_file_is_restored_with_its_log_and_never_beside_that_of_another_versi
             assert_eq!(sum(&new(to)), right, "{mode} {how:?}");
             assert!(!new(to).with_file_name("notes").exists());
         }
-        // Standard output has no place for the log.
+        // Standard output cannot carry the log as well.
         let run = world.run(&["cat", &file]);
         assert!(run.status == Some(3) && run.stderr.contains("a.db-"), "{:?} {}", run.status, run.stderr);
-        // What only has the name of a log is another file.
+        // A file that is merely named like a log is an ordinary file.
         fs::write(data.join("notes-journal"), "newer").unwrap();
         let run = world.run(&["restore", &format!("{place}/notes"), "--in-place"]);
         assert_eq!(run.status, Some(0), "{run:?}");
@@ -410,7 +410,7 @@ fn a_sqlite_file_is_restored_with_its_log_and_never_beside_that_of_another_versi
 }
 
 #[test]
-fn a_program_that_runs_is_replaced() {
+fn a_running_executable_is_replaced() {
     let world = World::new();
     fs::create_dir(world.path("bin")).unwrap();
     let program = world.path("bin/program");
@@ -459,7 +459,7 @@ fn an_interrupted_rescue_keeps_database_files_that_were_used_since_and_completes
     let rescue = || databases::run(&world, &["rescue", "--target", "new", "--confirm", &this_machine()]);
     let first = rescue();
     assert_eq!(first.status, Some(0), "{first:?}");
-    // A rescue that is killed leaves its mark without an end.
+    // A killed rescue leaves its marker without an end time.
     let file = world.path("state/restored.json");
     let mut marks: serde_json::Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
     assert!(!marks[0]["until"].take().is_null());

@@ -1,4 +1,4 @@
-//! Input as people save and type it: each form of each kind of file gives the clean form's result.
+//! Input as people save and type it: every variant of each kind of file gives the same result as the clean one.
 
 use std::fs;
 use std::process::Command;
@@ -9,14 +9,14 @@ use crate::program::{Run, Sandbox, finish};
 use crate::skip::are_there;
 use crate::world::World;
 
-type Form = (&'static str, fn(&str) -> Vec<u8>);
+type FileVariant = (&'static str, fn(&str) -> Vec<u8>);
 
 fn windows(text: &str) -> String {
     format!("\u{feff}{}", text.replace('\n', "\r\n"))
 }
 
-/// What editors and shells do to any file.
-const SAVED: &[Form] = &[
+/// The ways in which editors and shells alter any file.
+const SAVED: &[FileVariant] = &[
     ("clean", |text| text.into()),
     ("CRLF", |text| text.replace('\n', "\r\n").into()),
     ("BOM and CRLF", |text| windows(text).into()),
@@ -24,14 +24,21 @@ const SAVED: &[Form] = &[
     ("UTF-16, big-endian", |text| windows(text).encode_utf16().flat_map(u16::to_be_bytes).collect()),
 ];
 
-/// What pasting does to a list or a key.
-const PASTED: &[Form] = &[
+/// The ways in which pasting alters a list or a key.
+const PASTED: &[FileVariant] = &[
     ("indented", |text| text.lines().flat_map(|line| ["  \t", line, "\n"]).collect::<String>().into()),
     ("trailing spaces", |text| text.replace('\n', " \t\u{a0}\n").into()),
 ];
 
 /// Saves `text` as `file` in each of `forms`; `result` must be `expected` every time.
-fn check(world: &World, file: &str, text: &str, forms: &[Form], expected: &str, result: impl Fn() -> String) {
+fn check(
+    world: &World,
+    file: &str,
+    text: &str,
+    forms: &[FileVariant],
+    expected: &str,
+    result: impl Fn() -> String,
+) {
     fs::create_dir_all(world.path(file).parent().unwrap()).unwrap();
     for (name, form) in forms {
         fs::write(world.path(file), form(text)).unwrap();
@@ -40,7 +47,7 @@ fn check(world: &World, file: &str, text: &str, forms: &[Form], expected: &str, 
 }
 
 #[track_caller]
-fn done(run: Run) -> Run {
+fn expect_success(run: Run) -> Run {
     assert_eq!(run.status, Some(0), "{run:?}");
     run
 }
@@ -54,9 +61,9 @@ fn with_files(names: &[&str]) -> World {
     world
 }
 
-/// Those of `names` that the newest snapshot has.
+/// Which of `names` the newest snapshot contains.
 fn saved(world: &World, names: &[&str]) -> String {
-    let listing = done(world.run(&["ls", "-R", "latest"])).stdout;
+    let listing = expect_success(world.run(&["ls", "-R", "latest"])).stdout;
     names.iter().copied().filter(|name| listing.contains(name)).collect::<Vec<_>>().join(" ")
 }
 
@@ -67,7 +74,7 @@ fn scripts_in_hooks_runbooks_and_plans_run_alike_however_the_file_was_saved() {
     let script = format!("\"\"\"\nif true; then\n  echo frisch-ü > {}\nfi\n\"\"\"", out.display());
     let written = |words: &[&str]| {
         fs::write(&out, "stale").unwrap();
-        done(world.run(words));
+        expect_success(world.run(words));
         fs::read_to_string(&out).unwrap()
     };
     let job = format!("[job.a]\nsources = 'src'\nhooks.before = [{script}]\n");
@@ -84,21 +91,24 @@ fn scripts_in_hooks_runbooks_and_plans_run_alike_however_the_file_was_saved() {
         world.path("sand").display()
     );
     check(&world, "p.toml", &plan, SAVED, "true", || {
-        done(world.run(&["plan", "build", "p.toml", "--json"])).stdout.contains("\\nfi\\n\"").to_string()
+        expect_success(world.run(&["plan", "build", "p.toml", "--json"]))
+            .stdout
+            .contains("\\nfi\\n\"")
+            .to_string()
     });
 }
 
 #[test]
-fn lists_of_patterns_leave_out_the_same_however_they_were_saved() {
+fn pattern_lists_exclude_the_same_files_however_they_were_saved() {
     let world = with_files(&["src/a.key", "src/Büro/b.txt", "src/Cafe\u{301}/c.txt", "src/kept.key"]);
     let text = "*.key\n# comment\n\n!kept.key\nBu\u{308}ro/\nCafé\n";
     let left = |more: &[&str]| {
-        let run = done(world.run(&[&["backup", "src"], more].concat()));
+        let run = expect_success(world.run(&[&["backup", "src"], more].concat()));
         run.stderr + &saved(&world, &["a.key", "b.txt", "c.txt", "kept.key"])
     };
     for (file, more) in [("list", &["--exclude-file", "list"][..]), ("src/.lifeboatignore", &[])] {
         check(&world, file, text, SAVED, "kept.key", || left(more));
-        // Each padded pattern is named, and the exception among them does not count.
+        // Each pattern with surrounding whitespace is reported, and the exception among them has no effect.
         check(&world, file, text, PASTED, "4 false", || {
             let said = left(more);
             let is_any_saved = [".key", ".txt"].iter().any(|end| said.ends_with(end));
@@ -117,14 +127,14 @@ fn keys_open_the_repository_however_they_were_saved() {
     };
     let read = |name: &str| fs::read_to_string(world.path(name)).unwrap();
     check(&world, "key", &format!("# mine\n{}\n", read("identity").trim()), &forms, "opens", opens);
-    done(world.run(&["key", "export", "--output", "exported"]));
+    expect_success(world.run(&["key", "export", "--output", "exported"]));
     check(&world, "key", &read("exported"), &forms, "opens", opens);
     check(&world, "key", &read("exported").replace(' ', "\u{a0}"), &SAVED[..1], "opens", opens);
     if are_there(&["ssh-keygen"]) {
         let mut keygen = Command::new("ssh-keygen");
         keygen.args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(world.path("ssh"));
-        done(finish(keygen));
-        done(world.run(&["key", "add", "--role", "restorer", "--recipient", "ssh.pub"]));
+        expect_success(finish(keygen));
+        expect_success(world.run(&["key", "add", "--role", "restorer", "--recipient", "ssh.pub"]));
         check(&world, "key", &read("ssh"), &forms, "opens", opens);
     }
     let identity = Identity::generate();
@@ -132,8 +142,8 @@ fn keys_open_the_repository_however_they_were_saved() {
     for (name, form) in forms {
         fs::write(world.path("public"), form(&format!("{}\n", identity.to_recipient()))).unwrap();
         let repo = format!("./{name}");
-        done(world.run(&["init", "--repo", &repo, "--recipient", "public"]));
-        done(world.run(&["snapshots", "--repo", &repo, "--identity", "key"]));
+        expect_success(world.run(&["init", "--repo", &repo, "--recipient", "public"]));
+        expect_success(world.run(&["snapshots", "--repo", &repo, "--identity", "key"]));
     }
 }
 
@@ -144,12 +154,12 @@ fn a_pasted_passphrase_opens_and_one_that_was_sealed_with_spaces_still_needs_the
         fs::write(sandbox.path("pass"), saved).unwrap();
         sandbox.run(&[command, "--repo", repo, "--passphrase-file", "pass"])
     };
-    done(run("init", "./clean", "pä ss\n".into()));
+    expect_success(run("init", "./clean", "pä ss\n".into()));
     for (name, form) in [&SAVED[2..4], PASTED].concat() {
         assert_eq!(run("snapshots", "./clean", form("pä ss\n")).status, Some(0), "{name}");
     }
-    assert!(done(run("init", "./padded", "pass \n".into())).stderr.contains("spaces around"));
-    done(run("snapshots", "./padded", "pass \r\n".into()));
+    assert!(expect_success(run("init", "./padded", "pass \n".into())).stderr.contains("spaces around"));
+    expect_success(run("snapshots", "./padded", "pass \r\n".into()));
     assert_eq!(run("snapshots", "./padded", "pass\n".into()).status, Some(12));
 }
 
@@ -165,7 +175,7 @@ fn the_home_directory_is_understood_wherever_a_path_is_typed() {
             {
                 command.env(format!("LIFEBOAT_{name}"), format!("{home}/{file}"));
             }
-            assert_eq!(done(finish(command)).stderr.matches("warning").count(), 0, "{line}");
+            assert_eq!(expect_success(finish(command)).stderr.matches("warning").count(), 0, "{line}");
         };
         let text = "[repository.r]\nurl = '~/repo'\n[job.j]\nsources = '~/docs'\nexclude = '~/docs/a.txt'\n";
         fs::write(world.path("c.toml"), text.replace('~', home)).unwrap();
@@ -180,14 +190,15 @@ fn the_home_directory_is_understood_wherever_a_path_is_typed() {
 }
 
 #[test]
-fn patterns_that_cannot_match_are_named_by_the_check_and_by_the_backup() {
+fn patterns_that_cannot_match_are_reported_by_the_check_and_by_the_backup() {
     let world = with_files(&["src/a, b"]);
     let slips = ["./a.key", "*.key  # secrets", "*.a, *.b", "*.{c,d}", "/home/$USER/x"];
     fs::write(world.path("list"), slips[1..].join("\n")).unwrap();
     let job = "[job.j]\nsources = 'src'\nexclude = ['./a.key', '/cache', '*.tmp']\nexclude_files = 'list'";
     fs::write(world.path("c.toml"), job).unwrap();
     let checked = world.json(&["config", "check", "--config", "c.toml", "--json"])["warnings"].to_string();
-    let backup = || done(world.run(&["backup", "j", "--config", "c.toml", "--exclude", "a, b"])).stderr;
+    let backup =
+        || expect_success(world.run(&["backup", "j", "--config", "c.toml", "--exclude", "a, b"])).stderr;
     let (first, second) = (backup(), backup());
     for (said, names_outside) in [(checked, true), (first, true), (second, false)] {
         assert!(slips.iter().all(|slip| said.contains(&format!("`{slip}`"))), "{said}");
@@ -211,13 +222,15 @@ fn a_file_that_cannot_be_read_is_refused_with_the_cause() {
 }
 
 #[test]
-fn values_that_nobody_means_get_a_warning_and_stop_no_backup() {
+fn implausible_values_get_a_warning_and_do_not_stop_a_backup() {
     let world = with_files(&["src/a.txt"]);
     let text = "[repository.r]\nurl = 'repo'\nlock_evidence = '18m'\n[job.j]\nsources = 'src'\n";
     fs::write(world.path("c.toml"), text).unwrap();
-    let checked = done(world.run(&["config", "check", "--config", "c.toml"])).stdout;
+    let checked = expect_success(world.run(&["config", "check", "--config", "c.toml"])).stdout;
     assert!(checked.contains("c.toml:3:17: warning: `lock_evidence`: 18m means minutes"), "{checked}");
-    let said = done(world.run(&["backup", "j", "--config", "c.toml", "--exclude-larger-than", "0"])).stderr;
+    let said =
+        expect_success(world.run(&["backup", "j", "--config", "c.toml", "--exclude-larger-than", "0"]))
+            .stderr;
     assert!(said.contains("18m means minutes") && said.contains("--exclude-larger-than: 0"), "{said}");
     assert_eq!(saved(&world, &["a.txt"]), "a.txt");
 }

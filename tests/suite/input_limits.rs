@@ -1,4 +1,4 @@
-//! Oversized input gets a short refusal that states the limit, and slow clients hold up nobody.
+//! Oversized input is rejected with a short message that states the limit, and slow clients do not block others.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -56,7 +56,7 @@ fn oversized_files_are_refused_with_their_limit_in_little_memory() {
 }
 
 #[test]
-fn clients_that_never_finish_their_request_hold_up_no_listener() {
+fn clients_that_never_finish_their_request_block_no_listener() {
     let world = World::new();
     for (words, path) in [(["monitor", "prometheus"], "/metrics"), (["runbook", "serve"], "/health")] {
         let mut command = world.command(&[&words[..], &["--listen", "127.0.0.1:0"]].concat());
@@ -73,7 +73,7 @@ fn clients_that_never_finish_their_request_hold_up_no_listener() {
             let slow = (0..200).map(|_| ask("GET /")).collect::<Result<Vec<_>, _>>()?;
             let mut answer = String::new();
             ask(&format!("GET {path} HTTP/1.1\r\nhost: x\r\n\r\n"))?.read_to_string(&mut answer)?;
-            // The answer did not wait for the client before it to run out of time.
+            // The response did not wait for the previous client to time out.
             slow[199].set_nonblocking(true)?;
             let peeked = slow[199].peek(&mut [0]);
             Ok((answer, peeked.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock)))

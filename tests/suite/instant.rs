@@ -1,4 +1,4 @@
-//! A backup that pauses the writers of its files has those files as they were in the pause.
+//! A backup that pauses the writers of its files captures those files as they were during the pause.
 
 use std::collections::{BTreeMap, HashSet};
 use std::ffi::OsString;
@@ -15,9 +15,9 @@ use crate::attachments::back_up_with;
 use crate::trees::tree;
 use crate::world::{World, noise};
 
-/// What the sources were in the pause, and how many packs the repository had at its start and at its end.
+/// The state of the sources during the pause, and the number of packs at its start and at its end.
 #[derive(Default)]
-struct Seen {
+struct PauseObservations {
     files: BTreeMap<OsString, String>,
     packs: [usize; 2],
 }
@@ -26,7 +26,7 @@ struct Seen {
 struct Writer {
     top: PathBuf,
     packs: PathBuf,
-    seen: Arc<Mutex<Seen>>,
+    seen: Arc<Mutex<PauseObservations>>,
 }
 
 impl Writer {
@@ -52,20 +52,21 @@ impl Writer {
 }
 
 impl QuiesceHook for Writer {
-    fn before(&mut self) -> Result<(), String> {
+    fn quiesce(&mut self) -> Result<(), String> {
         self.work(1);
-        *self.seen.lock().unwrap() = Seen { files: tree(&self.top), packs: [self.count_packs(), 0] };
+        *self.seen.lock().unwrap() =
+            PauseObservations { files: tree(&self.top), packs: [self.count_packs(), 0] };
         Ok(())
     }
 
-    fn after(&mut self) -> Result<Option<String>, String> {
+    fn resume(&mut self) -> Result<Option<String>, String> {
         self.seen.lock().unwrap().packs[1] = self.count_packs();
         self.work(2);
         Ok(None)
     }
 }
 
-/// `many` has more entries than the assembler lets wait behind one that is not read yet.
+/// `many` has more entries than the assembler queues behind an unread entry.
 fn fill(top: &Path) {
     for folder in ["many", "folder-0"] {
         fs::create_dir_all(top.join(folder)).unwrap();
@@ -78,8 +79,8 @@ fn fill(top: &Path) {
     fs::hard_link(top.join("linked"), top.join("many/link")).unwrap();
 }
 
-fn back_up_writing(world: &World) -> (BackupReport, Seen) {
-    let (top, seen) = (world.path("data"), Arc::new(Mutex::new(Seen::default())));
+fn back_up_writing(world: &World) -> (BackupReport, PauseObservations) {
+    let (top, seen) = (world.path("data"), Arc::new(Mutex::new(PauseObservations::default())));
     fill(&top);
     let report = back_up_with(world, BackupSource::Paths(vec![top.clone()]), |resolved| {
         let writer = Writer { top: top.clone(), packs: world.path("repo/packs"), seen: Arc::clone(&seen) };
@@ -92,7 +93,7 @@ fn back_up_writing(world: &World) -> (BackupReport, Seen) {
 }
 
 #[test]
-fn the_snapshot_is_of_the_pause_and_nothing_is_stored_in_it() {
+fn the_snapshot_shows_the_paused_state_and_nothing_is_stored_during_the_pause() {
     let world = World::new();
     let (report, seen) = back_up_writing(&world);
     assert_eq!((report.faults, seen.packs[0]), (0, seen.packs[1]));
@@ -103,7 +104,7 @@ fn the_snapshot_is_of_the_pause_and_nothing_is_stored_in_it() {
 }
 
 #[test]
-fn without_a_place_for_copies_the_pause_lasts_until_the_files_are_read() {
+fn without_a_staging_directory_the_pause_lasts_until_the_files_are_read() {
     let world = World::new();
     fs::write(world.path("file"), "").unwrap();
     world.json(&["backup", "--json", world.path("file").to_str().unwrap()]);
@@ -114,18 +115,18 @@ fn without_a_place_for_copies_the_pause_lasts_until_the_files_are_read() {
     assert_eq!((report.faults, report.statistics.files_new), (0, 20_006));
 }
 
-/// Says that it has these files mapped, and that it was resumed too early if `is_late`.
+/// Reports these files as memory-mapped and, if `is_late`, that it was resumed too early.
 struct Mapper {
     inodes: HashSet<u64>,
     is_late: bool,
 }
 
 impl QuiesceHook for Mapper {
-    fn before(&mut self) -> Result<(), String> {
+    fn quiesce(&mut self) -> Result<(), String> {
         Ok(())
     }
 
-    fn after(&mut self) -> Result<Option<String>, String> {
+    fn resume(&mut self) -> Result<Option<String>, String> {
         Ok(self.is_late.then(|| "too late".into()))
     }
 
@@ -135,7 +136,7 @@ impl QuiesceHook for Mapper {
 }
 
 #[test]
-fn a_mapped_file_is_read_again_whatever_its_times_say() {
+fn a_mapped_file_is_read_again_regardless_of_its_timestamps() {
     let world = World::new();
     let file = world.path("mapped");
     fs::write(&file, noise(1000, 1)).unwrap();

@@ -1,4 +1,5 @@
-//! Whatever a release offered (fixtures/releases/*/interface.txt) is still offered: the lists may only grow.
+//! Compatibility: the interface of every release (fixtures/releases/*/interface.txt) still exists. The lists may only
+//! grow.
 //!
 //! The program's own list comes from the definitions that parse the command line and check the files. For
 //! JSON it comes from the manual, which `generated` compares with real documents.
@@ -62,7 +63,7 @@ fn keys(fields: &[SchemaField], path: &str, list: &mut List) {
                 let common: Vec<SchemaField> =
                     fields.iter().filter(|one| one.name != field.name).copied().collect();
                 for variant in variants {
-                    let words = variant.former_word.into_iter().chain([variant.word]);
+                    let words = variant.deprecated_word.into_iter().chain([variant.word]);
                     list.extend(words.map(|word| format!("{key} = {word}")));
                     keys(&variant.fields.concat(), path, list);
                     let path = format!("{}({}).", path.trim_end_matches('.'), variant.word);
@@ -74,7 +75,7 @@ fn keys(fields: &[SchemaField], path: &str, list: &mut List) {
     }
 }
 
-/// The names in the tables of metrics, which are the only strings of that shape before a sentence.
+/// The names in the metric tables. They are the only strings of that shape that are followed by a sentence.
 fn metrics() -> impl Iterator<Item = String> {
     let parts: Vec<&str> =
         include_str!("../../src/monitoring/health/monitor/prometheus.rs").split('"').collect();
@@ -123,7 +124,7 @@ fn takes_option(option: &str) -> bool {
 }
 
 #[test]
-fn everything_that_a_release_offered_is_still_there() {
+fn the_interface_of_every_release_still_exists() {
     let offered = interface();
     if let Some(path) = std::env::var_os("LIFEBOAT_INTERFACE") {
         let mut file = fs::File::create_new(path).unwrap();
@@ -140,7 +141,7 @@ fn everything_that_a_release_offered_is_still_there() {
 }
 
 #[test]
-fn former_spellings_are_accepted_and_hidden() {
+fn deprecated_spellings_are_accepted_and_hidden() {
     let (offered, pages) = (interface(), manual::pages(Cli::command()));
     let page = |name: &str| pages.iter().find(|page| page.file_name() == name);
     let has = |name: &str, word: &str| page(name).unwrap().roff.replace("\\-", "-").contains(word);

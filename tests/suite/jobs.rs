@@ -1,4 +1,4 @@
-//! Jobs of the configuration: which are run, what happens around them, and who hears of a failure.
+//! Configured jobs: which ones run, their hooks, and how failures are reported.
 
 use std::fs;
 use std::process::Stdio;
@@ -26,20 +26,20 @@ fn run(world: &World, words: &[&str]) -> Run {
     finish(command(world, words))
 }
 
-/// What the hooks have written down since the last time.
+/// The lines that the hooks have logged since the last call.
 fn log(world: &World) -> String {
     let text = fs::read_to_string(world.path("log")).unwrap_or_default();
     let _ = fs::remove_file(world.path("log"));
     text
 }
 
-/// Hooks that write down that they ran.
+/// Hooks that log each time they run.
 const HOOKS: &str = "before = 'echo before >> log'\n\
     after = ['echo after $LIFEBOAT_STATUS >> log; exit 1', 'echo again >> log']\n\
     on_failure = 'echo \"failed $LIFEBOAT_JOB: $LIFEBOAT_ERROR\" >> log'\n";
 
 #[test]
-fn whatever_fails_is_told_and_what_before_did_is_undone() {
+fn every_failure_is_reported_and_the_before_hook_is_undone() {
     let hooks = HOOKS.replace("; exit 1", "");
     for (name, sources, before, variable, said) in [
         ("source", "/no/such/source", "true", ("X", "x"), "/no/such/source"),
@@ -64,7 +64,7 @@ fn whatever_fails_is_told_and_what_before_did_is_undone() {
 }
 
 #[test]
-fn a_failed_after_is_a_failure_and_keeps_the_next_from_nothing() {
+fn a_failed_after_hook_is_a_failure_and_the_next_hook_still_runs() {
     let world = world(&format!("[job.app]\nsources = 'source'\n[job.app.hooks]\n{HOOKS}"));
     let run = run(&world, &["backup", "app"]);
     assert!(run.status == Some(1) && run.stderr.contains("the backup itself is valid"), "{run:?}");
@@ -74,7 +74,7 @@ fn a_failed_after_is_a_failure_and_keeps_the_next_from_nothing() {
 }
 
 #[test]
-fn a_job_that_runs_already_is_named_and_none_of_its_hooks_runs_again() {
+fn a_job_that_is_already_running_is_reported_and_none_of_its_hooks_runs_again() {
     let hooks = "before = 'echo before >> log; while ! test -e go; do sleep 0.05; done'\n\
         on_failure = 'echo bad >> log'";
     let world = world(&format!("[job.app]\nsources = 'source'\n[job.app.hooks]\n{hooks}"));
@@ -109,7 +109,7 @@ fn all_jobs_are_run_and_one_that_fails_stops_no_other() {
 }
 
 #[test]
-fn a_mistyped_job_is_never_taken_for_a_path() {
+fn a_mistyped_job_is_never_treated_as_a_path() {
     let world = world("[job.home]\nsources = 'source'\n[job.database]\nsources = 'source'\n");
     fs::create_dir(world.path("hoem")).unwrap();
     for word in ["hoem", "missing"] {
@@ -126,7 +126,7 @@ fn a_mistyped_job_is_never_taken_for_a_path() {
 }
 
 #[test]
-fn hooks_and_dumps_learn_no_secret_and_leave_no_core() {
+fn hooks_and_dumps_receive_no_secret_and_leave_no_core_dump() {
     let show = "{ env; echo core $(ulimit -c); }";
     let world = world(&format!("[job.app]\nsources = 'source'\n[job.app.hooks]\nbefore = '{show} > log'\n"));
     let secrets = ["LIFEBOAT_PASSPHRASE", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_ACCESS_KEY_ID"];

@@ -1,4 +1,4 @@
-//! Plays one of the journeys in `tests/journeys`; `benches/campaigns.sh journeys` plays all of them.
+//! Runs one of the end-to-end scenarios in `tests/e2e`. `benches/soak.sh` runs all of them.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! Roles hold what their slots hold, and the wrong key opens nothing.
+//! Keys and roles: a role can do only what the keys in its slot allow, and a wrong key opens nothing.
 
 use std::fs;
 use std::path::Path;
@@ -10,7 +10,7 @@ use crate::plan_runs::{has_script, on_a_terminal};
 use crate::program::{Run, finish};
 use crate::world::{World, assert_same, make_sample, noise};
 
-/// An identity in a file of the world, and its public half.
+/// Creates an identity file in the sandbox, and returns its public key.
 pub fn identity(world: &World, name: &str) -> String {
     let identity = Identity::generate();
     fs::write(world.path(name), identity.to_secret_text().expose()).unwrap();
@@ -150,7 +150,7 @@ fn an_exported_key_opens_the_repository_when_every_slot_is_lost() {
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     let run = world.run(&["key", "export", "--output", "exported"]);
     assert_eq!(run.status, Some(0), "{run:?}");
-    // It is not encrypted, and the guide must say so.
+    // The exported key is not encrypted, and the guide must say so.
     assert!(fs::read_to_string(world.path("exported")).unwrap().contains("KEEP IT SECRET"));
     let guide = world.run(&["man", "keys"]).stdout.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(guide.contains("It is not encrypted"), "{guide}");
@@ -164,7 +164,7 @@ fn an_exported_key_opens_the_repository_when_every_slot_is_lost() {
 }
 
 #[test]
-fn another_repository_in_the_place_of_a_known_one_is_refused() {
+fn a_different_repository_at_a_known_address_is_refused() {
     let world = World::new();
     assert_eq!(world.run(&["snapshots"]).status, Some(0));
     let public = identity(&world, "other");
@@ -234,7 +234,7 @@ fn hosts_share_data_within_a_group_and_with_everybody_once_it_was_verified() {
     let check = world.run(&["check", "--read-data"]);
     assert!(check.status == Some(0) && check.stdout.contains("available to all hosts"), "{check:?}");
     assert!(new_bytes(&world, "late") < 10_000, "a restorer has read it");
-    // What several said of the packs is said once after the next collection.
+    // The next prune merges duplicate records about the same packs.
     assert_eq!(world.run(&["forget", "latest@db"]).status, Some(0));
     assert_eq!(world.json(&["prune", "--json"])["ending"], "done");
     assert!(new_bytes(&world, "late") < 10_000);
@@ -242,7 +242,7 @@ fn hosts_share_data_within_a_group_and_with_everybody_once_it_was_verified() {
 }
 
 #[test]
-fn after_a_rotation_the_old_keys_read_the_past_and_nothing_that_comes() {
+fn after_a_rotation_the_old_keys_read_old_data_but_no_new_data() {
     let world = World::new();
     make_sample(&world.path("source"));
     let before = world.json(&["backup", "source", "--json"])["snapshot"].as_str().unwrap().to_owned();
@@ -252,7 +252,7 @@ fn after_a_rotation_the_old_keys_read_the_past_and_nothing_that_comes() {
     let file = world.path("passphrase");
     let words = ["key", "add", "--role", "restorer", "--new-passphrase-file", file.to_str().unwrap()];
     assert_eq!(world.run(&words).status, Some(0));
-    // The thief has everything that a restorer has.
+    // The attacker has all the keys of a restorer.
     assert_eq!(world.run(&["key", "export", "--output", "stolen"]).status, Some(0));
     for generation in 2..4 {
         let rotated = world.json(&["key", "rotate", "--json"]);
@@ -282,14 +282,14 @@ fn after_a_rotation_the_old_keys_read_the_past_and_nothing_that_comes() {
         refused.status == Some(12) && refused.stderr.contains("older than the newest keys"),
         "{refused:?}"
     );
-    // A new export opens all of it, also without any slot; and so do stock tools.
+    // A new export opens everything, even without any slot. So do standard tools.
     assert_eq!(world.run(&["key", "export", "--output", "anew"]).status, Some(0));
     assert!(as_holder(&world, "anew", &["snapshots"]).stdout.contains("after"));
     assert_eq!(world.run(&["check", "--read-data"]).status, Some(0));
 }
 
 #[test]
-fn what_a_removed_key_stored_is_relied_on_only_if_the_key_was_not_stolen() {
+fn data_stored_by_a_removed_key_is_reused_only_if_the_key_was_not_stolen() {
     for (more, is_relied_on) in [(&["--not-stolen"][..], true), (&[], false)] {
         let world = World::new();
         fs::create_dir(world.path("source")).unwrap();
@@ -321,7 +321,7 @@ fn a_key_exported_after_a_rotation_opens_and_repairs_a_repository_without_any_sl
     assert_eq!(fs::read_to_string(file).unwrap(), "kept");
     let run = as_holder(&world, "anew", &["repair"]);
     assert!(world.path("repo/keys/generations/00000002").exists(), "{run:?}");
-    // What is written from now on is for the newest keys.
+    // New data is encrypted to the newest keys.
     let run = as_holder(&world, "anew", &["backup", "source"]);
     assert_eq!(run.status, Some(0), "{run:?}");
 }

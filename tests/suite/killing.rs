@@ -1,4 +1,4 @@
-//! Kills the program at a chosen write, so that the kill hits its work whatever the machine's speed.
+//! Kills the program at a chosen write, so that the kill point does not depend on the machine's speed.
 
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::Command;
@@ -31,7 +31,7 @@ impl Killer {
             .env("CRASH_AT", at.to_string());
     }
 
-    /// Runs it so. False if it has fewer writes; it must succeed then.
+    /// Runs `command` with that kill point. Returns false if it makes fewer writes, in which case it must succeed.
     pub fn kills(&self, mut command: Command, pattern: &str, at: usize) -> bool {
         self.arm(&mut command, pattern, at);
         let output = command.output().unwrap();

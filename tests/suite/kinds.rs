@@ -1,5 +1,5 @@
-//! Each kind of object is lost, hidden, damaged and planted, and then every operation runs: in a bucket with
-//! versions, and on two of three replicas. None may make matters worse, and afterwards everything is back.
+//! Each kind of object is lost, hidden, damaged and planted, and then every operation runs: in a versioned bucket, and
+//! on two of three replicas. No operation may make things worse, and afterwards everything is restored.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,39 +18,39 @@ use crate::world::files_below;
 pub type Objects = BTreeMap<String, Vec<u8>>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Harm {
+enum ObjectFault {
     /// Every version is destroyed.
     Lose,
-    /// It is behind a marker, or moved away and linked back.
+    /// The object is hidden by a delete marker, or moved away and replaced by a symlink.
     Hide,
     Damage,
-    /// Junk gets a new name of this kind.
+    /// Junk is stored under a new key of this kind.
     Plant,
 }
 
 const JUNK: &[u8] = b"pay up";
 const NAME: &str = "0123456789abcdef0123456789abcdef";
 
-struct Row {
-    /// A part of the victim's key.
+struct KindCase {
+    /// A substring of the target object's key.
     victim: &'static str,
-    /// What follows the prefix in the key of the junk.
+    /// The junk object's key, without the prefix.
     planted: String,
-    /// It has to come back.
+    /// Whether the object must be restored.
     is_needed: bool,
-    /// The harms for which `check --read-data` ends with 4.
-    noticed: &'static [Harm],
+    /// The faults for which `check --read-data` exits with status 4.
+    noticed: &'static [ObjectFault],
 }
 
-fn row(kind: ObjectKind) -> Row {
-    use Harm::{Damage, Hide, Lose, Plant};
-    let row = |victim, planted: &str, noticed| Row {
+fn row(kind: ObjectKind) -> KindCase {
+    use ObjectFault::{Damage, Hide, Lose, Plant};
+    let row = |victim, planted: &str, noticed| KindCase {
         victim,
         planted: planted.to_owned(),
         is_needed: true,
         noticed,
     };
-    let idle = |planted| Row { is_needed: false, ..row("idle", planted, &[]) };
+    let idle = |planted| KindCase { is_needed: false, ..row("idle", planted, &[]) };
     let all = &[Lose, Hide, Damage, Plant];
     match kind {
         ObjectKind::Config => row("config", ".old", &[Lose, Hide, Damage]),
@@ -59,20 +59,22 @@ fn row(kind: ObjectKind) -> Row {
         ObjectKind::Pack => row("/", &format!("01/{NAME}"), &[Lose, Hide, Damage]),
         ObjectKind::Segment => row("/", NAME, &[Lose, Hide, Damage]),
         ObjectKind::Snapshot => row("db1/", &format!("web1/{NAME}"), all),
-        ObjectKind::Session => Row { is_needed: false, ..row("idle", &format!("web1/{NAME}"), &[Plant]) },
+        ObjectKind::Session => {
+            KindCase { is_needed: false, ..row("idle", &format!("web1/{NAME}"), &[Plant]) }
+        }
         ObjectKind::Epoch => row("/000000", "00000099", all),
         ObjectKind::Decision => row("/", NAME, all),
-        // `check` only warns of a note that says nothing.
+        // `check` only warns about an invalid host note.
         ObjectKind::HostNote => row("web2/00000002", "web1/00000009-0123456789abcdef", &[]),
-        // Only a machine that has seen these before misses them. `lock audit` does in a bucket.
+        // Only a machine that has seen these objects notices their loss. In a bucket, `lock audit` does too.
         ObjectKind::Evidence => row("journal-00000000", "runs/junk/journal-00000000", &[Damage, Plant]),
         ObjectKind::Runbook => row("greet/", "greet/00000002", &[Damage, Plant]),
         ObjectKind::Log => {
-            // Junk beside a sound segment blocks no recovery, so it is only warned of.
+            // Junk beside an intact segment blocks no recovery, so it only causes a warning.
             let rival = format!("7723674612090485386/0000000100000000/000000010000000000000009-{NAME}-20-0");
             row("000000010000000000000008-", &rival, &[Lose, Hide, Damage])
         }
-        ObjectKind::Barrier => Row { noticed: &[], ..row("state", "junk", all) },
+        ObjectKind::Barrier => KindCase { noticed: &[], ..row("state", "junk", all) },
         ObjectKind::Probe
         | ObjectKind::Aside
         | ObjectKind::Lookup
@@ -141,7 +143,7 @@ impl Site {
         finish(command)
     }
 
-    /// Runs it on a machine that has never seen the repository.
+    /// Runs `line` on a machine that has never seen the repository.
     pub fn run(&self, line: &str) -> Run {
         let _ = fs::remove_dir_all(self.sandbox.path("new"));
         let run = self.run_on("new", line);
@@ -156,7 +158,7 @@ impl Site {
         run
     }
 
-    /// What a user finds in the repository that `options` name, which must be whole.
+    /// The user-visible contents of the repository that `options` select, which must be intact.
     #[track_caller]
     pub fn contents(&self, options: &str) -> Value {
         self.ok(&format!("check --read-data{options}"));
@@ -183,16 +185,16 @@ impl Site {
     }
 }
 
-/// What a user finds in the repository that nobody has harmed.
-static WHOLE: LazyLock<Value> = LazyLock::new(|| {
+/// The user-visible contents of the undamaged repository.
+static INTACT_CONTENTS: LazyLock<Value> = LazyLock::new(|| {
     let site = Site::new();
     site.fill("one", &EVERYTHING);
     site.configure("url = 'one'");
     site.contents("")
 });
 
-/// The objects at the start, and the key that is harmed.
-fn prepare(kind: ObjectKind, harm: Harm) -> (Objects, String) {
+/// The initial objects, and the key that gets the fault.
+fn prepare(kind: ObjectKind, harm: ObjectFault) -> (Objects, String) {
     let (row, mut objects) = (row(kind), EVERYTHING.clone());
     if !row.is_needed {
         objects.insert(format!("{}idle", kind.prefix()), b"nobody needs this".to_vec());
@@ -200,20 +202,20 @@ fn prepare(kind: ObjectKind, harm: Harm) -> (Objects, String) {
     let is_victim =
         |key: &&String| ObjectKind::of(key) == kind && key.contains(row.victim) && !key.ends_with(".spare");
     let victim = objects.keys().rfind(is_victim).unwrap().clone();
-    (objects, if harm == Harm::Plant { format!("{}{}", kind.prefix(), row.planted) } else { victim })
+    (objects, if harm == ObjectFault::Plant { format!("{}{}", kind.prefix(), row.planted) } else { victim })
 }
 
-fn in_a_bucket(kind: ObjectKind, harm: Harm) {
+fn in_a_bucket(kind: ObjectKind, harm: ObjectFault) {
     let (site, fake, (objects, key)) = (Site::new(), Fake::locking(), prepare(kind, harm));
     let stored = |key: &str| format!("pre/fix/{key}");
     fake.list_in_pages_of(1000);
-    let kept = objects.iter().filter(|(name, _)| harm != Harm::Lose || **name != key);
+    let kept = objects.iter().filter(|(name, _)| harm != ObjectFault::Lose || **name != key);
     kept.for_each(|(name, body)| fake.put_behind(&stored(name), body));
     fake.pass(60);
     match harm {
-        Harm::Lose => {}
-        Harm::Hide => fake.bucket(|bucket| bucket.delete(&stored(&key))),
-        Harm::Damage | Harm::Plant => fake.put_behind(&stored(&key), JUNK),
+        ObjectFault::Lose => {}
+        ObjectFault::Hide => fake.bucket(|bucket| bucket.delete(&stored(&key))),
+        ObjectFault::Damage | ObjectFault::Plant => fake.put_behind(&stored(&key), JUNK),
     }
     let url = format!("s3://{}", fake.url());
     site.configure(&format!("url = '{url}'"));
@@ -222,30 +224,30 @@ fn in_a_bucket(kind: ObjectKind, harm: Harm) {
     site.run("stats");
     site.run("prune");
     site.run("lock sweep --older-than 0s");
-    if harm == Harm::Lose {
+    if harm == ObjectFault::Lose {
         fake.put_behind(&stored(&key), &objects[&key]);
     }
     site.ok("recover --apply");
-    assert_eq!(site.contents(""), *WHOLE);
+    assert_eq!(site.contents(""), *INTACT_CONTENTS);
     let current = fake.bucket(|bucket| bucket.current(&stored(&key)).and_then(|one| one.body.clone()));
-    if row(kind).is_needed && harm != Harm::Plant && kind != ObjectKind::Segment {
+    if row(kind).is_needed && harm != ObjectFault::Plant && kind != ObjectKind::Segment {
         assert_eq!(current.as_ref(), objects.get(&key));
     }
     site.configure(&format!("url = '{url}&lock=governance&lock-for=30d'"));
     site.ok("lock extend --window 36500d");
     site.ok("lock audit --window 36500d");
     let is_locked = fake.bucket(|bucket| bucket.current(&stored(&key)).map(|one| one.retention.is_some()));
-    if harm != Harm::Plant && kind != ObjectKind::Segment {
+    if harm != ObjectFault::Plant && kind != ObjectKind::Segment {
         assert_eq!(is_locked == Some(true), kind.properties().locking != LockCoverage::Never);
     }
 }
 
-/// If the locks are called sound, it costs no more than a `repair` when those of all hidden versions run out.
-fn under_locks(kind: ObjectKind, harm: Harm) {
+/// If the locks are reported as sufficient, then `repair` is enough after the locks of all hidden versions expire.
+fn under_locks(kind: ObjectKind, harm: ObjectFault) {
     // The loss of a note silences no alarm, and a slot may have been deleted to remove it.
-    let is_let_go = harm == Harm::Hide && [ObjectKind::HostNote, ObjectKind::Slot].contains(&kind);
+    let is_let_go = harm == ObjectFault::Hide && [ObjectKind::HostNote, ObjectKind::Slot].contains(&kind);
     if kind.properties().locking == LockCoverage::Never
-        || matches!(harm, Harm::Lose | Harm::Plant)
+        || matches!(harm, ObjectFault::Lose | ObjectFault::Plant)
         || is_let_go
     {
         return;
@@ -256,7 +258,7 @@ fn under_locks(kind: ObjectKind, harm: Harm) {
     objects.iter().for_each(|(name, body)| fake.put_behind(&format!("pre/fix/{name}"), body));
     for name in objects.keys().filter(|name| name.strip_suffix(".spare").unwrap_or(name) == key) {
         match harm {
-            Harm::Hide => fake.bucket(|bucket| bucket.delete(&format!("pre/fix/{name}"))),
+            ObjectFault::Hide => fake.bucket(|bucket| bucket.delete(&format!("pre/fix/{name}"))),
             _ => fake.put_behind(&format!("pre/fix/{name}"), JUNK),
         }
     }
@@ -270,22 +272,24 @@ fn under_locks(kind: ObjectKind, harm: Harm) {
             bucket.objects.retain(|_, versions| !versions.is_empty());
         });
         site.ok("repair");
-        assert_eq!(site.contents(""), *WHOLE, "{runs:?}");
+        assert_eq!(site.contents(""), *INTACT_CONTENTS, "{runs:?}");
     }
 }
 
-fn on_replicas(kind: ObjectKind, harm: Harm) {
+fn on_replicas(kind: ObjectKind, harm: ObjectFault) {
     let (site, (objects, key)) = (Site::new(), prepare(kind, harm));
     ["a", "b", "c"].iter().for_each(|name| site.fill(name, &objects));
     for (name, away) in [("a", "a-away"), ("b", "b-away")] {
         let path = site.sandbox.path(name).join(&key);
         match harm {
-            Harm::Lose => fs::remove_file(path).unwrap(),
-            Harm::Hide => {
+            ObjectFault::Lose => fs::remove_file(path).unwrap(),
+            ObjectFault::Hide => {
                 fs::rename(&path, site.sandbox.path(away)).unwrap();
                 std::os::unix::fs::symlink(site.sandbox.path(away), path).unwrap();
             }
-            Harm::Damage | Harm::Plant => site.fill(name, &[(key.clone(), JUNK.to_vec())].into()),
+            ObjectFault::Damage | ObjectFault::Plant => {
+                site.fill(name, &[(key.clone(), JUNK.to_vec())].into())
+            }
         }
     }
     let replica = |name: &str| format!("[[repository.main.replica]]\nname = '{name}'\nurl = '{name}'\n");
@@ -300,39 +304,39 @@ fn on_replicas(kind: ObjectKind, harm: Harm) {
             .all(|(key, body)| there.get(key) == Some(body))
     };
     assert!(is_data_whole("c"), "the last good copy is gone");
-    if matches!(harm, Harm::Hide | Harm::Plant) {
-        // No command takes away what a person has put there.
+    if matches!(harm, ObjectFault::Hide | ObjectFault::Plant) {
+        // No command deletes files that a person has put there.
         let _ = ["a", "b"].map(|name| fs::remove_file(site.sandbox.path(name).join(&key)));
     }
     let synced = site.run("replica sync --deep");
     if synced.status != Some(0) && kind == ObjectKind::Config {
-        // Without it, a replica looks like a disk that is not mounted.
+        // Without this object, a replica looks like an unmounted disk.
         assert!(synced.stderr.contains("`lifeboat replica sync b`"), "{synced:?}");
         site.ok("replica sync primary b");
     } else if synced.status != Some(0) {
-        // A slot may have been deleted on purpose, so a person has to say that it was not.
+        // A slot may have been deleted on purpose, so a person has to confirm that it was not.
         assert_eq!(kind, ObjectKind::Slot, "{synced:?}");
         site.ok("replica sync --from c");
     }
     site.ok("repair");
     site.configure("url = 'a'");
-    assert_eq!(site.contents(""), *WHOLE);
+    assert_eq!(site.contents(""), *INTACT_CONTENTS);
 }
 
-/// A copy says 0 only if it can stand in for the original.
-fn in_a_copy(kind: ObjectKind, harm: Harm) {
+/// `copy` exits with status 0 only if the copy can replace the original.
+fn in_a_copy(kind: ObjectKind, harm: ObjectFault) {
     let (site, (mut objects, key)) = (Site::new(), prepare(kind, harm));
     site.fill("whole", &objects);
     match harm {
-        Harm::Lose | Harm::Hide => drop(objects.remove(&key)),
-        Harm::Damage | Harm::Plant => drop(objects.insert(key.clone(), JUNK.to_vec())),
+        ObjectFault::Lose | ObjectFault::Hide => drop(objects.remove(&key)),
+        ObjectFault::Damage | ObjectFault::Plant => drop(objects.insert(key.clone(), JUNK.to_vec())),
     }
     site.fill("one", &objects);
     // A gap in a log that has only just arrived may still close.
     for path in files_below(&site.sandbox.path("one/wal")) {
         fs::File::open(path).unwrap().set_modified(SystemTime::now() - Duration::from_secs(3600)).unwrap();
     }
-    if harm == Harm::Hide {
+    if harm == ObjectFault::Hide {
         fs::create_dir_all(site.sandbox.path("one").join(&key).parent().unwrap()).unwrap();
         std::os::unix::fs::symlink(
             site.sandbox.path("whole").join(&key),
@@ -342,22 +346,24 @@ fn in_a_copy(kind: ObjectKind, harm: Harm) {
     }
     site.configure("url = 'one'");
     site.ok(&format!("init --repo copy --recipient {}", site.recipient()));
-    // Nothing in a repository shows that these were there, and a damaged note counts as none.
+    // Nothing in a repository shows that these objects existed, and a damaged note counts as absent.
     let leaves_no_trace = matches!(
         (kind, harm),
-        (ObjectKind::Runbook | ObjectKind::HostNote, Harm::Lose) | (ObjectKind::HostNote, Harm::Damage)
+        (ObjectKind::Runbook | ObjectKind::HostNote, ObjectFault::Lose)
+            | (ObjectKind::HostNote, ObjectFault::Damage)
     );
     if site.run("copy --to copy").status != Some(0) || leaves_no_trace {
         site.ok("copy --repo whole --to copy");
     }
-    assert_eq!(site.contents(" --repo copy"), *WHOLE);
+    assert_eq!(site.contents(" --repo copy"), *INTACT_CONTENTS);
 }
 
-fn for_each_kind_and_harm(play: fn(ObjectKind, Harm), every: usize) {
-    let cases = ObjectKind::ALL
-        .iter()
-        .flat_map(|kind| [Harm::Lose, Harm::Hide, Harm::Damage, Harm::Plant].map(|harm| (*kind, harm)));
-    let has_failed = |(kind, harm): &(ObjectKind, Harm)| {
+fn for_each_kind_and_fault(play: fn(ObjectKind, ObjectFault), every: usize) {
+    let cases = ObjectKind::ALL.iter().flat_map(|kind| {
+        [ObjectFault::Lose, ObjectFault::Hide, ObjectFault::Damage, ObjectFault::Plant]
+            .map(|harm| (*kind, harm))
+    });
+    let has_failed = |(kind, harm): &(ObjectKind, ObjectFault)| {
         catch_unwind(AssertUnwindSafe(|| play(*kind, *harm)))
             .inspect_err(|_| eprintln!("that was {kind:?}, {harm:?}\n"))
             .is_err()
@@ -367,22 +373,22 @@ fn for_each_kind_and_harm(play: fn(ObjectKind, Harm), every: usize) {
 
 #[test]
 #[ignore = "system"]
-fn whatever_happens_to_any_kind_in_a_bucket_is_undone_and_locked_again() {
-    for_each_kind_and_harm(in_a_bucket, 23);
+fn every_fault_of_every_kind_in_a_bucket_is_undone_and_locked_again() {
+    for_each_kind_and_fault(in_a_bucket, 23);
 }
 
 #[test]
 #[ignore = "system"]
-fn whatever_hides_any_kind_no_locks_that_leave_it_out_are_called_sound() {
-    for_each_kind_and_harm(under_locks, 7);
+fn locks_that_miss_a_hidden_object_of_any_kind_are_not_reported_as_sufficient() {
+    for_each_kind_and_fault(under_locks, 7);
 }
 
 #[test]
-fn whatever_happens_to_any_kind_on_most_replicas_is_mended_from_the_last() {
-    for_each_kind_and_harm(on_replicas, 13);
+fn every_fault_of_every_kind_on_most_replicas_is_repaired_from_the_last() {
+    for_each_kind_and_fault(on_replicas, 13);
 }
 
 #[test]
-fn whatever_happens_to_any_kind_no_copy_that_lacks_something_is_called_done() {
-    for_each_kind_and_harm(in_a_copy, 11);
+fn no_fault_of_any_kind_lets_an_incomplete_copy_succeed() {
+    for_each_kind_and_fault(in_a_copy, 11);
 }

@@ -1,4 +1,4 @@
-//! A machine that has nothing but the repository's address and a key becomes what the lost one was.
+//! A new machine recovers a lost one from only the repository's address and a key.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::program::{Run, Sandbox, finish};
 use crate::servers::are_there;
 use crate::world::{World, assert_same, make_sample, this_machine};
 
-/// The commands from an empty machine to verified data that a person should have to type at most.
+/// The maximum number of commands needed to get from an empty machine to verified data.
 const COMMANDS_MAX: usize = 4;
 
 const PLAN: &str = "schema = 'lifeboat.plan-file/1'\nname = 'again'\n[target]\nkind = 'sandbox'\n\
@@ -44,7 +44,7 @@ impl Site {
         Self { world }
     }
 
-    /// Runs the program as configured, without any help from the environment.
+    /// Runs the program with its configuration file only, and no Lifeboat environment variables.
     pub fn run(&self, words: &[&str]) -> Run {
         self.world.sandbox.run(words)
     }
@@ -55,7 +55,7 @@ impl Site {
         run
     }
 
-    /// A new machine, to which only the repository, a key and, for comparison, the lost data have come.
+    /// Returns a new machine that has only the repository, a key and, for comparison, the lost data.
     fn lose(&self) -> Sandbox {
         let new = Sandbox::new();
         for name in ["repo", "identity", "www", "mail", ".config"] {
@@ -87,7 +87,7 @@ fn texts(value: &Value) -> Vec<&str> {
 
 #[test]
 #[ignore = "system"]
-fn a_lost_site_is_back_with_an_address_a_key_and_at_most_four_commands() {
+fn a_lost_site_is_restored_with_an_address_a_key_and_at_most_four_commands() {
     let site = Site::new();
     let orders = site.world.path("shop/orders.db");
     let has_database = are_there(&["sqlite3"]);
@@ -143,7 +143,7 @@ fn a_lost_site_is_back_with_an_address_a_key_and_at_most_four_commands() {
 }
 
 #[test]
-fn a_configuration_that_is_there_is_replaced_only_by_force() {
+fn an_existing_configuration_is_replaced_only_with_force() {
     let site = Site::new();
     site.ok(&["backup", "--all"]);
     site.ok(&["config", "publish"]);
@@ -163,7 +163,7 @@ fn a_configuration_that_is_there_is_replaced_only_by_force() {
 }
 
 #[test]
-fn without_a_configuration_or_a_backup_the_rest_comes_back_and_what_lacks_is_named() {
+fn without_a_configuration_or_a_backup_the_rest_is_restored_and_the_gap_is_reported() {
     let site = Site::new();
     site.ok(&["backup", "www"]);
     let words = ["bootstrap", "repo", "--identity", "identity", "--json"];
@@ -187,7 +187,7 @@ fn hosts_that_share_a_configuration_and_its_jobs_miss_nothing() {
     let site = Site::new();
     site.ok(&["backup", "www"]);
     site.ok(&["config", "publish"]);
-    // The other host has the same file, and does the other job.
+    // The other host has the same configuration, and runs the other job.
     site.ok(&["backup", "mail", "--host", "mail1"]);
     let run = site.lose().run(&["bootstrap", "repo", "--identity", "identity", "--json"]);
     assert_eq!(run.status, Some(0), "{run:?}");
@@ -230,7 +230,7 @@ fn among_several_lost_hosts_the_user_chooses_with_the_command_that_is_shown() {
 }
 
 #[test]
-fn a_check_publishes_what_has_changed_and_says_where_it_cannot() {
+fn a_check_publishes_changes_and_reports_when_it_cannot() {
     let site = Site::new();
     let versions = || site.world.objects("runbooks").len();
     assert!(site.ok(&["config", "check"]).stderr.contains("main has this configuration now"));

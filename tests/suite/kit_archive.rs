@@ -1,4 +1,4 @@
-//! The kit: what its page says works when it is typed, and it holds no secret that nobody put there.
+//! The recovery kit: the commands on its printed page work as typed, and it contains only the secrets it was given.
 
 use std::fs;
 use std::path::Path;
@@ -24,14 +24,14 @@ fn site() -> Site {
     site
 }
 
-/// The large letters of a page: what to type, then the shares.
-fn large(page: &Path) -> Vec<String> {
+/// The large-print text of a page: the commands to type, then the shares.
+fn large_print(page: &Path) -> Vec<String> {
     let text = fs::read_to_string(page).unwrap();
     let blocks = text.split("<pre class=\"big\">").skip(1);
     blocks.map(|block| block.split("</pre>").next().unwrap().to_owned()).collect()
 }
 
-/// A shell on a machine that has nothing.
+/// A shell on an empty machine.
 fn shell(machine: &Sandbox, script: &str) -> Command {
     let mut command = Command::new("/bin/sh");
     command.args(["-c", script]).env_clear().env("HOME", machine.home.path()).env("PATH", "/usr/bin:/bin");
@@ -39,13 +39,13 @@ fn shell(machine: &Sandbox, script: &str) -> Command {
     command
 }
 
-fn holds(file: &Path, secret: &str) -> bool {
+fn file_contains(file: &Path, secret: &str) -> bool {
     fs::read(file).unwrap().windows(secret.len()).any(|window| window == secret.as_bytes())
 }
 
 #[test]
 #[ignore = "system"]
-fn what_the_page_says_brings_the_data_back_on_an_empty_machine() {
+fn the_commands_on_the_page_restore_the_data_on_an_empty_machine() {
     if !has_script() {
         return;
     }
@@ -54,11 +54,11 @@ fn what_the_page_says_brings_the_data_back_on_an_empty_machine() {
     assert!(run.stdout.contains("but no backup without the passphrase"), "{run:?}");
     let archive = site.world.path("lifeboat-kit-web1.tar");
     let key = fs::read_to_string(site.world.path("identity")).unwrap();
-    assert!(!holds(&archive, PASSPHRASE) && !holds(&archive, &key));
+    assert!(!file_contains(&archive, PASSPHRASE) && !file_contains(&archive, &key));
     let new = Sandbox::new();
     fs::copy(&archive, new.path("lifeboat-kit-web1.tar")).unwrap();
 
-    let typed = large(&site.world.path("lifeboat-kit-web1.html"));
+    let typed = large_print(&site.world.path("lifeboat-kit-web1.html"));
     let run = on_a_terminal(&shell(&new, &typed[0]), "or a share:", &[PASSPHRASE]);
     assert_eq!(run.status, Some(0), "{run:?}");
     let lines = run.stdout.lines().map(str::trim);
@@ -82,10 +82,10 @@ fn any_two_of_three_shares_open_a_kit_and_one_does_not() {
     }
     let site = site();
     site.ok(&["kit", "create", "--shares", "2/3", "--output", "kit.tar"]);
-    let shares = &large(&site.world.path("kit.html"))[1..];
+    let shares = &large_print(&site.world.path("kit.html"))[1..];
     assert_eq!(shares.len(), 3);
     let typed: Vec<String> = shares.iter().map(|share| share.split_whitespace().collect()).collect();
-    assert!(typed.iter().all(|share| !holds(&site.world.path("kit.tar"), share)));
+    assert!(typed.iter().all(|share| !file_contains(&site.world.path("kit.tar"), share)));
 
     let mistyped = typed[0].replace("share1", "share1q");
     let answers = [mistyped.as_str(), &typed[0], &typed[0], &typed[2]];
@@ -105,7 +105,7 @@ fn any_two_of_three_shares_open_a_kit_and_one_does_not() {
 }
 
 #[test]
-fn a_kit_is_tested_with_nothing_else_and_fails_where_it_is_not_enough() {
+fn a_kit_is_tested_in_isolation_and_fails_if_it_is_insufficient() {
     let site = site();
     let run = site.ok(&["kit", "create", "--key-inside", "--json"]);
     assert!(document(&run)["risk"].as_str().unwrap().contains("can read every backup"), "{run:?}");
@@ -145,7 +145,7 @@ fn a_kit_is_not_enough_for_a_job_in_another_repository() {
 }
 
 #[test]
-fn a_job_without_a_backup_is_named_also_if_only_a_variable_names_the_repository() {
+fn a_job_without_a_backup_is_reported_even_if_only_a_variable_specifies_the_repository() {
     let world = World::new();
     fs::create_dir_all(world.path(".config/lifeboat")).unwrap();
     fs::write(world.path("notes"), "text").unwrap();
@@ -230,7 +230,7 @@ fn a_new_kit_renews_the_page_of_the_old_one() {
     fs::write(&file, format!("{text}[job.later]\nsources = ['/srv/later']\n")).unwrap();
     let run = site.ok(&["kit", "create"]);
     assert!(run.stdout.contains("web1.html: print it"), "{run:?}");
-    assert!(holds(&site.world.path("lifeboat-kit-web1.html"), "/srv/later"));
+    assert!(file_contains(&site.world.path("lifeboat-kit-web1.html"), "/srv/later"));
 }
 
 #[test]
@@ -258,7 +258,7 @@ fn status_says_when_the_kit_is_older_than_configuration_or_keys() {
 
 #[test]
 #[ignore = "system"]
-fn a_kit_brings_the_key_of_its_bucket_sealed() {
+fn a_kit_contains_the_access_key_of_its_bucket_encrypted() {
     let Some(weed) = weed() else { return };
     let (site, url) = (Site::new(), weed.url());
     let file = site.world.path(".config/lifeboat/lifeboat.toml");
@@ -274,7 +274,7 @@ fn a_kit_brings_the_key_of_its_bucket_sealed() {
         let run = finish(command);
         assert_eq!(run.status, Some(0), "{words:?} {run:?}");
     }
-    assert!(!holds(&site.world.path("lifeboat-kit-web1.tar"), OWNER.1));
+    assert!(!file_contains(&site.world.path("lifeboat-kit-web1.tar"), OWNER.1));
     // Without the variables: only the kit has the key now.
     site.ok(&["kit", "test", "--passphrase-file", "kit.pass"]);
 }

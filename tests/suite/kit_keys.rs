@@ -1,4 +1,4 @@
-//! A change of keys says at once which kits it spoils, and `status` then agrees with `kit test`.
+//! A key change immediately reports which kits it invalidates, and `status` then agrees with `kit test`.
 
 use std::fs;
 
@@ -33,7 +33,7 @@ fn expect_agreement(site: &Site, passphrase: &str, works: bool) -> Run {
 }
 
 #[test]
-fn a_kit_follows_a_new_passphrase_and_is_spoiled_by_the_removal_of_its_key() {
+fn a_kit_follows_a_new_passphrase_and_is_invalidated_by_the_removal_of_its_key() {
     let site = site();
     site.ok(&["backup", "--all"]);
     site.ok(&["kit", "create", "--output", "safe.tar", "--key-inside"]);
@@ -43,14 +43,14 @@ fn a_kit_follows_a_new_passphrase_and_is_spoiled_by_the_removal_of_its_key() {
     assert!(!changed.stderr.contains("safe.tar"), "{changed:?}");
     let tested = expect_agreement(&site, "new", true);
     assert!(tested.stdout.contains("cannot notify through the channel chat: it lacks the variable CHAT_URL"));
-    // It is renewed without a question, and keeps its key.
+    // The kit is renewed without a prompt, and keeps its key.
     let slot = document(&site.ok(&["kit", "create", "--output", "kit.tar", "--json"]))["kit"]["slot"].clone();
     let slot = slot.as_str().unwrap();
     assert!(changed.stdout.contains(&format!("{slot} replaces")), "{changed:?}");
     let removed = document(&site.ok(&["key", "remove", slot, "--not-stolen", "--json"]));
     assert_eq!(removed["kits"][0]["archive"], site.world.path("kit.tar").to_str().unwrap(), "{removed}");
     expect_agreement(&site, "new", false);
-    // Another machine knows a kit's slot by its label.
+    // Another machine recognizes a kit's slot by its label.
     let foreign = site.world.run(&["key", "remove", "kit", "--not-stolen"]);
     assert!(foreign.stderr.contains("a kit created on another machine"), "{foreign:?}");
 }
@@ -76,7 +76,7 @@ fn status_shows_a_failed_test_until_one_passes() {
 
 #[test]
 #[ignore = "system"]
-fn a_new_passphrase_spoils_the_kit_of_a_bucket_which_both_passphrases_still_open() {
+fn a_new_passphrase_invalidates_the_kit_of_a_bucket_which_both_passphrases_still_open() {
     let Some(weed) = weed() else { return };
     let site = site();
     let file = site.world.path(".config/lifeboat/lifeboat.toml");

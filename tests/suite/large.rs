@@ -1,4 +1,4 @@
-//! In a large repository a machine without a cache fetches what it reads, and gets the same answers.
+//! In a large repository, a machine without a cache downloads only what it needs, and gets the same results.
 
 #[path = "../../benches/fill/generate.rs"]
 pub mod generate;
@@ -111,7 +111,7 @@ fn assert_host_is_restored(world: &World, why: &str) {
 
 #[test]
 #[ignore = "system"]
-fn one_file_costs_the_same_in_a_repository_of_four_times_the_size() {
+fn restoring_one_file_costs_the_same_in_a_repository_four_times_the_size() {
     let larger = campaign::is_whole().then(|| pruned(Shape { hosts: 12, ..SHAPE }));
     for world in [usual()].into_iter().chain(larger) {
         let fake = Fake::new();
@@ -152,7 +152,7 @@ fn one_file_costs_the_same_in_a_repository_of_four_times_the_size() {
 }
 
 #[test]
-fn a_table_that_is_damaged_stale_or_gone_only_costs_time() {
+fn a_damaged_stale_or_missing_lookup_table_only_costs_time() {
     let world = usual();
     let stale = objects_below(&world.path("repo/lookup"));
     assert_eq!(stale.len(), 3);
@@ -179,7 +179,7 @@ fn a_table_that_is_damaged_stale_or_gone_only_costs_time() {
 }
 
 #[test]
-fn a_lost_pack_is_known_before_anything_is_written_and_a_new_copy_is_found() {
+fn a_lost_pack_is_detected_before_anything_is_written_and_a_new_copy_is_found() {
     let world = usual();
     let (indexed, contents) = (repository(&world).load_index().unwrap(), SHAPE.contents(1, 40));
     let pack =
@@ -201,7 +201,7 @@ fn a_lost_pack_is_known_before_anything_is_written_and_a_new_copy_is_found() {
 }
 
 #[test]
-fn growth_asks_for_no_single_pack_of_contents() {
+fn growth_requests_no_data_pack() {
     let (world, fake) = (usual(), Fake::new());
     upload(&world, &fake);
     let line = "growth latest@host1 --json";
@@ -228,7 +228,7 @@ fn a_search_locates_all_roots_first_so_that_they_are_fetched_together() {
 }
 
 #[test]
-fn a_segment_that_lies_about_lengths_does_not_hide_the_true_one() {
+fn a_segment_with_false_lengths_does_not_hide_the_correct_one() {
     let world = usual();
     let repository = repository(&world);
     let (client, keyring) = (repository.client(), repository.keyring());
@@ -244,7 +244,7 @@ fn a_segment_that_lies_about_lengths_does_not_hide_the_true_one() {
 }
 
 #[test]
-fn a_name_means_the_same_whether_all_records_are_read_or_few() {
+fn a_name_resolves_the_same_whether_all_records_are_read_or_few() {
     let (world, mut dice) = (pruned(Shape { nights: 80, chunks: 1, ..SHAPE }), Dice::new(44));
     let repository = repository(&world);
     let (client, keyring, mut spared) = (repository.client(), repository.keyring(), 0);
@@ -308,7 +308,7 @@ fn among_many_packs_a_backup_lists_those_that_it_relies_on_and_notices_their_los
 }
 
 #[test]
-fn choosing_past_a_missing_record_that_may_be_newer_is_damage_until_it_is_given_up() {
+fn skipping_a_missing_record_that_may_be_newer_is_damage_until_it_is_given_up() {
     for nights in [3, 80] {
         let world = pruned(Shape { nights, chunks: 1, ..SHAPE });
         let ids = [0, 1, 2, 3].map(|_| {
@@ -346,7 +346,7 @@ fn choosing_past_a_missing_record_that_may_be_newer_is_damage_until_it_is_given_
 
 #[test]
 #[ignore = "system"]
-fn latest_is_what_was_made_last_after_the_loss_of_both_state_and_clock() {
+fn latest_is_the_last_snapshot_made_even_after_losing_both_state_and_clock() {
     if !crate::skip::are_there(&["faketime"]) {
         return;
     }

@@ -1,5 +1,4 @@
-//! A repository's life through the program: forgetting, having back, and freeing space beside running
-//! backups.
+//! `forget`, undelete and `prune` through the CLI, including pruning while backups run.
 
 use std::fs;
 use std::io::Write as _;
@@ -15,10 +14,10 @@ use engine::base::secret::SecretText;
 use engine::crypto::x25519::Identity;
 
 use crate::cold::fake::{Conditions, Fake};
-use crate::program::NoSideFiles;
+use crate::program::NoSidecars;
 use crate::world::{World, assert_same, files_below, noise, wait_for};
 
-/// Backs `source` up after `change`; the snapshot's id.
+/// Changes `source`, backs it up, and returns the snapshot's id.
 fn back_up(world: &World, number: u64) -> String {
     let source = world.path("source");
     fs::create_dir_all(&source).unwrap();
@@ -39,7 +38,7 @@ fn ids(world: &World) -> Vec<String> {
 }
 
 #[test]
-fn forgotten_snapshots_are_hidden_can_be_had_back_and_free_their_space() {
+fn forgotten_snapshots_are_hidden_can_be_undeleted_and_free_their_space() {
     let world = World::new();
     let all: Vec<String> = (1..=4).map(|number| back_up(&world, number)).collect();
     let before = repository_bytes(&world);
@@ -88,14 +87,14 @@ fn the_machine_that_made_a_snapshot_is_not_alarmed_when_it_was_forgotten_and_pru
             let run = world.run(&[command]);
             assert!(run.status == Some(0) && !run.stderr.contains("has lost"), "{round}: {run:?}");
         }
-        // The next backup remembers its own snapshot beside the one that is gone.
+        // The next backup records its own snapshot in addition to the deleted one.
         back_up(&world, 3);
     }
 }
 
 #[test]
 fn machines_that_share_a_host_name_forget_and_prune_without_an_alarm() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     let world = World::new();
     let source = world.path("source");
     fs::create_dir(&source).unwrap();
@@ -117,7 +116,7 @@ fn machines_that_share_a_host_name_forget_and_prune_without_an_alarm() {
     ["other", "one", "other", "one"].into_iter().for_each(back_up);
     run("one", &["check"]);
     run("other", &["check"]);
-    // A snapshot that was lost since is still missed, also by a machine that never knew it.
+    // A later loss of a snapshot is still detected, even by a machine that never saw it.
     let second = world.objects("snapshots").into_iter().find(|path| path.ends_with(&ids(&world)[1])).unwrap();
     fs::remove_file(second).unwrap();
     let check = world.run(&["check"]);
@@ -139,7 +138,7 @@ fn machines_that_share_a_host_name_stay_apart_when_forgetting_and_in_a_rescue() 
     };
     for day in 20..28 {
         for machine in ["one", "two"] {
-            // The second machine is off since.
+            // The second machine has been off since then.
             if machine == "one" || day > 23 {
                 fs::write(world.path("source/file"), machine).unwrap();
                 run(machine, &["backup", "source", "--host", "web", "--time", &format!("{day} days ago")]);
@@ -152,7 +151,7 @@ fn machines_that_share_a_host_name_stay_apart_when_forgetting_and_in_a_rescue() 
     }
     fs::write(world.path("source/file"), "one").unwrap();
     run("one", &["backup", "source", "--host", "web"]);
-    // What the first run deletes was the evidence that both made snapshots by turns.
+    // The first run deletes the evidence that the two machines made snapshots alternately.
     (0..3).for_each(|_| drop(run("one", &["forget", "--keep-last", "2", "--force"])));
     assert_eq!(ids(&world).len(), 4);
     run("one", &["rescue", "web", "--target", world.path("back").to_str().unwrap()]);
@@ -166,7 +165,7 @@ fn machines_that_share_a_host_name_stay_apart_when_forgetting_and_in_a_rescue() 
 }
 
 #[test]
-fn a_second_machine_with_the_host_name_pushes_nothing_out_until_the_first_was_silent_for_two_weeks() {
+fn a_second_machine_with_the_host_name_displaces_nothing_until_the_first_is_inactive_for_two_weeks() {
     for (days, left) in [("20 days ago", 1), ("3 days ago", 2)] {
         let world = World::new();
         fs::create_dir(world.path("source")).unwrap();
@@ -201,7 +200,7 @@ fn a_protected_snapshot_stays_until_it_is_released() {
 }
 
 #[test]
-fn a_job_is_forgotten_as_its_table_says() {
+fn a_job_is_forgotten_according_to_its_configured_policy() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     let config = world.path("lifeboat.toml");
@@ -230,7 +229,7 @@ fn a_job_is_forgotten_as_its_table_says() {
 }
 
 #[test]
-fn an_interrupted_backup_holds_nobody_up_for_long() {
+fn an_interrupted_backup_does_not_block_others_for_long() {
     let world = World::new();
     back_up(&world, 1);
     let session = world.path("repo/sessions");
@@ -252,7 +251,7 @@ fn an_interrupted_backup_holds_nobody_up_for_long() {
 }
 
 #[test]
-fn backups_forgetting_and_pruning_go_on_side_by_side() {
+fn backup_forget_and_prune_run_concurrently() {
     let world = World::new();
     let rounds: u64 = std::env::var("LIFEBOAT_TEST_LIFE_ROUNDS").map_or(4, |text| text.parse().unwrap());
     let is_over = AtomicBool::new(false);
@@ -260,7 +259,7 @@ fn backups_forgetting_and_pruning_go_on_side_by_side() {
         let source = world.path(name);
         fs::create_dir_all(&source).unwrap();
         for round in 0..rounds {
-            // Some of it is what others have, some comes again.
+            // Some of the data is shared with other hosts, and some recurs.
             fs::write(source.join("shared"), noise(50_000, round % 3)).unwrap();
             fs::write(source.join("own"), [name.as_bytes(), &noise(50_000, round)].concat()).unwrap();
             let run = world.run(&["backup", name, "--host", name]);
@@ -276,7 +275,7 @@ fn backups_forgetting_and_pruning_go_on_side_by_side() {
             while !is_over.load(Ordering::Acquire) {
                 let run = world.run(&["forget", "--keep-last", "1", "--force"]);
                 assert_eq!(run.status, Some(0), "{run:?}");
-                // Without patience, so that backups are overtaken and have to start over.
+                // Prune does not wait, so that backups are overtaken and have to start over.
                 let run = world.run(&["prune", "--grace-period", "0s"]);
                 assert_eq!(run.status, Some(0), "{run:?}");
             }
@@ -301,8 +300,8 @@ fn backups_forgetting_and_pruning_go_on_side_by_side() {
 }
 
 #[test]
-fn an_index_that_was_lost_or_damaged_is_made_again_from_the_packs() {
-    let _bare = NoSideFiles::begin();
+fn a_lost_or_damaged_index_is_rebuilt_from_the_packs() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     back_up(&world, 1);
     back_up(&world, 2);
@@ -321,7 +320,7 @@ fn an_index_that_was_lost_or_damaged_is_made_again_from_the_packs() {
 }
 
 #[test]
-fn repacking_frees_what_lies_between_needed_data() {
+fn repacking_frees_unused_data_between_used_data() {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir_all(&source).unwrap();
@@ -334,7 +333,7 @@ fn repacking_frees_what_lies_between_needed_data() {
     }
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     assert_eq!(world.run(&["forget", "--keep-last", "1", "--force"]).status, Some(0));
-    // The pack holds what is needed beside what is not.
+    // The pack contains both used and unused data.
     let whole = world.json(&["prune", "--json"]);
     assert!(whole["bytes_unused"].as_u64().unwrap() > 2_500_000, "{whole}");
     let repacked = world.json(&["prune", "--max-unused", "5%", "--json"]);
@@ -365,7 +364,7 @@ fn new_snapshots_are_the_newest_after_the_repository_has_moved_or_the_machine_wa
         let status = |words: &[&str]| world.run(&[words, &["--repo", repo]].concat()).status;
         assert_eq!(status(&["backup", "source"]), Some(0));
         if !has_moved {
-            // Only its next backup shows that it is no clone.
+            // Only the machine's next backup shows that it is not a clone.
             assert_eq!(status(&["forget", "--keep-last", "1"]), Some(3));
             assert_eq!(status(&["backup", "source"]), Some(0));
         }
@@ -382,7 +381,7 @@ fn a_long_backup_that_is_forgotten_while_prune_waits_leaves_no_gap() {
     back_up(&world, 2);
     let mut slow = world.command(&["backup", "--stdin", "--json"]);
     let mut slow = slow.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-    // More than a pipe holds, so the backup has begun afterwards.
+    // Write more than a pipe buffers, so the backup has started when the write returns.
     slow.stdin.as_mut().unwrap().write_all(&noise(4 << 20, 9)).unwrap();
     assert_eq!(world.run(&["forget", &first]).status, Some(0));
     assert_eq!(world.json(&["prune", "--json"])["ending"], "waits");
@@ -397,7 +396,7 @@ fn a_long_backup_that_is_forgotten_while_prune_waits_leaves_no_gap() {
 
 #[test]
 fn a_new_machine_notices_that_all_snapshots_are_gone() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     let world = World::new();
     assert_eq!(world.run(&["check"]).status, Some(0));
     back_up(&world, 1);
@@ -409,8 +408,8 @@ fn a_new_machine_notices_that_all_snapshots_are_gone() {
 }
 
 #[test]
-fn a_snapshot_that_was_away_while_its_key_was_removed_waits_for_a_decision() {
-    let _bare = NoSideFiles::begin();
+fn a_snapshot_that_was_unavailable_while_its_key_was_removed_waits_for_a_decision() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     back_up(&world, 1);
     let identity = engine::crypto::x25519::Identity::generate();
@@ -432,7 +431,7 @@ fn a_snapshot_that_was_away_while_its_key_was_removed_waits_for_a_decision() {
 }
 
 /// A repository whose largest pack holds the files of `source`, followed by 3 MB that are no longer needed.
-fn wasteful(contents: impl Fn(u64) -> Vec<u8>, level: &str) -> World {
+fn world_with_wasteful_pack(contents: impl Fn(u64) -> Vec<u8>, level: &str) -> World {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir_all(&source).unwrap();
@@ -448,7 +447,7 @@ fn wasteful(contents: impl Fn(u64) -> Vec<u8>, level: &str) -> World {
 #[test]
 fn repacking_keeps_the_compression_of_blocks_that_are_needed_whole() {
     let words: Vec<Vec<u8>> = (0..256).map(|seed| noise(5 + seed as usize % 9, seed + 100)).collect();
-    let world = wasteful(
+    let world = world_with_wasteful_pack(
         |seed| noise(500_000, seed).iter().flat_map(|at| words[usize::from(*at)].clone()).collect(),
         "16",
     );
@@ -461,7 +460,7 @@ fn repacking_keeps_the_compression_of_blocks_that_are_needed_whole() {
 
 #[test]
 fn a_damaged_pack_is_neither_copied_nor_deleted_by_repacking() {
-    let world = wasteful(|seed| noise(5_000_000, seed), "3");
+    let world = world_with_wasteful_pack(|seed| noise(5_000_000, seed), "3");
     let packs = files_below(&world.path("repo/packs"));
     let pack = packs.iter().max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();
     let intact = fs::read(pack).unwrap();
@@ -501,7 +500,7 @@ fn a_machine_prunes_only_once_at_a_time_on_a_store_without_conditional_writes() 
 fn the_intact_one_of_two_copies_is_never_deleted() {
     let world = World::new();
     back_up(&world, 1);
-    // Two backups that know nothing of each other.
+    // Two backups that do not see each other's data.
     let first: Vec<_> = [world.objects("packs"), world.objects("index")]
         .concat()
         .into_iter()
@@ -527,7 +526,7 @@ fn the_intact_one_of_two_copies_is_never_deleted() {
 
 #[test]
 fn prune_and_its_dry_run_report_by_how_much_the_repository_shrinks() {
-    let world = wasteful(|seed| noise(1_000_000, seed), "3");
+    let world = world_with_wasteful_pack(|seed| noise(1_000_000, seed), "3");
     let before = repository_bytes(&world);
     let reports = [&["--dry-run"][..], &[]]
         .map(|more| world.json(&[&["prune", "--max-unused", "0%", "--json"], more].concat()));
@@ -561,7 +560,7 @@ fn with_a_pack_to_lose() -> (World, Vec<String>, std::path::PathBuf) {
 }
 
 #[test]
-fn repair_gives_up_lost_data_only_on_request_and_restores_still_name_it() {
+fn repair_gives_up_lost_data_only_on_request_and_restores_still_report_it() {
     for is_deleted in [true, false] {
         let (world, before, pack) = with_a_pack_to_lose();
         if is_deleted {
@@ -597,7 +596,7 @@ fn repair_gives_up_lost_data_only_on_request_and_restores_still_name_it() {
 }
 
 #[test]
-fn repair_leaves_protected_snapshots_alone_and_a_copy_brings_back_what_it_gave_up() {
+fn repair_leaves_protected_snapshots_alone_and_a_copy_restores_what_it_gave_up() {
     let (world, before, pack) = with_a_pack_to_lose();
     let (repo, other) = (world.path("repo").display().to_string(), world.path("other").display().to_string());
     let status = |words: &[&str]| world.run(words).status;
@@ -643,8 +642,8 @@ fn nothing_is_forgotten_of_a_job_that_is_overdue_by_its_schedule() {
 }
 
 #[test]
-fn a_pack_of_the_wrong_length_or_without_an_index_costs_only_what_is_unreadable() {
-    let _bare = NoSideFiles::begin();
+fn a_pack_of_the_wrong_length_or_without_an_index_loses_only_its_unreadable_data() {
+    let _bare = NoSidecars::begin();
     for harm in ["extended", "cut", "flipped and unindexed"] {
         let (world, before, pack) = with_a_pack_to_lose();
         let mut bytes = fs::read(&pack).unwrap();
@@ -702,7 +701,7 @@ fn a_replaced_snapshot_returns_if_its_data_does() {
 #[test]
 fn a_replaced_snapshot_returns_beside_a_protected_replacement_and_in_a_resumed_prune() {
     let (world, before, pack) = with_a_pack_to_lose();
-    // A backup that waits for its input makes `prune` stop after it has condemned.
+    // A backup that waits for its input makes `prune` stop after it has marked packs for deletion.
     let mut command = world.command(&["backup", "--stdin", "--stdin-name", "slow"]);
     let mut slow = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     let has_begun = || world.path("repo/sessions").exists() && !world.objects("sessions").is_empty();
@@ -721,8 +720,8 @@ fn a_replaced_snapshot_returns_beside_a_protected_replacement_and_in_a_resumed_p
 }
 
 #[test]
-fn a_lost_directory_never_passes_for_an_empty_one() {
-    let _bare = NoSideFiles::begin();
+fn a_lost_directory_is_never_treated_as_empty() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     let source = world.path("source");
     for name in ["lost/a.conf", "kept/b.conf"] {
@@ -746,7 +745,7 @@ fn a_lost_directory_never_passes_for_an_empty_one() {
 }
 
 #[test]
-fn a_pack_that_was_lost_with_the_index_is_missed_by_repair_and_found_again_by_prune() {
+fn a_pack_lost_with_the_index_is_reported_by_repair_and_found_again_by_prune() {
     let (world, before, pack) = with_a_pack_to_lose();
     let keeper = Identity::generate();
     fs::write(world.path("keeper"), keeper.to_secret_text().expose()).unwrap();
@@ -773,7 +772,8 @@ fn elsewhere(world: &World, words: &[&str]) -> crate::program::Run {
     crate::program::finish(command)
 }
 
-/// Its segments show that the `record` is missing, so nothing is pruned until somebody accepts that.
+/// Accepts the loss of `record` on another machine. Its segments show that it is missing, which blocks pruning until
+/// then.
 fn give_up_elsewhere(world: &World, record: &std::path::Path) {
     assert_eq!(elsewhere(world, &["prune"]).status, Some(4));
     let key = record.strip_prefix(world.path("repo")).unwrap().to_str().unwrap();
@@ -782,7 +782,7 @@ fn give_up_elsewhere(world: &World, record: &std::path::Path) {
 
 #[test]
 fn a_prune_elsewhere_does_not_hide_from_a_host_that_its_newest_snapshot_is_lost() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     let world = World::new();
     let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
     let lost = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[2])).unwrap();
@@ -849,7 +849,7 @@ fn a_lost_epoch_record_stops_no_restore_and_repair_replaces_it() {
 }
 
 #[test]
-fn the_spare_copy_of_a_list_that_a_killed_prune_left_is_no_damage() {
+fn the_redundant_copy_of_a_list_left_by_a_killed_prune_is_not_damage() {
     let world = World::new();
     let old = back_up(&world, 1);
     back_up(&world, 2);
@@ -869,8 +869,8 @@ fn the_spare_copy_of_a_list_that_a_killed_prune_left_is_no_damage() {
 }
 
 #[test]
-fn repair_ends_with_4_while_the_record_of_a_snapshot_is_lost() {
-    let _bare = NoSideFiles::begin();
+fn repair_exits_with_status_4_while_the_record_of_a_snapshot_is_lost() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
     let record =
@@ -883,7 +883,7 @@ fn repair_ends_with_4_while_the_record_of_a_snapshot_is_lost() {
 
 #[test]
 fn a_new_epoch_record_forgets_no_loss_and_follows_neither_a_rollback_nor_junk() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     let world = World::new();
     let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
     assert_eq!(world.run(&["forget", &all[0], "--prune"]).status, Some(0));
@@ -917,7 +917,7 @@ fn a_host_is_not_alarmed_when_its_unreadable_snapshot_was_forgotten_and_pruned()
 }
 
 #[test]
-fn a_protection_that_is_gone_stops_prune_and_one_that_was_released_does_not() {
+fn a_missing_protection_stops_prune_and_a_released_one_does_not() {
     let world = World::new();
     let all: Vec<String> = (1..=4).map(|number| back_up(&world, number)).collect();
     let status = |words: &[&str]| world.run(words).status;
@@ -953,7 +953,7 @@ fn a_machine_that_has_never_seen_a_protection_notices_that_it_is_gone() {
 }
 
 #[test]
-fn an_undelete_does_not_pass_for_the_release_of_a_protection_that_is_gone() {
+fn an_undelete_is_not_mistaken_for_the_release_of_a_missing_protection() {
     let world = World::new();
     let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
     let status = |words: &[&str]| world.run(words).status;
@@ -967,8 +967,8 @@ fn an_undelete_does_not_pass_for_the_release_of_a_protection_that_is_gone() {
 }
 
 #[test]
-fn a_host_notices_a_snapshot_that_was_away_during_a_prune_and_is_back() {
-    let _bare = NoSideFiles::begin();
+fn a_host_notices_a_snapshot_that_was_missing_during_a_prune_and_has_reappeared() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
     let newest = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[1])).unwrap();
@@ -987,7 +987,7 @@ fn a_host_notices_a_snapshot_that_was_away_during_a_prune_and_is_back() {
 
 #[test]
 fn a_loss_that_a_host_has_noticed_stops_prune_everywhere_until_the_snapshot_is_back() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     let world = World::new();
     let old = back_up(&world, 1);
     back_up(&world, 2);
@@ -1004,7 +1004,7 @@ fn a_loss_that_a_host_has_noticed_stops_prune_everywhere_until_the_snapshot_is_b
 }
 
 #[test]
-fn check_names_epoch_records_that_are_gone() {
+fn check_reports_missing_epoch_records() {
     let world = World::new();
     let old = back_up(&world, 1);
     back_up(&world, 2);
@@ -1018,8 +1018,8 @@ fn record_of(world: &World, id: &str) -> std::path::PathBuf {
 }
 
 #[test]
-fn any_machine_misses_a_newest_snapshot_that_is_protected_or_that_an_idle_prune_has_seen() {
-    let _bare = NoSideFiles::begin();
+fn any_machine_detects_the_loss_of_a_newest_snapshot_that_is_protected_or_was_seen_by_an_idle_prune() {
+    let _bare = NoSidecars::begin();
     for words in [&["protect", "latest"][..], &["prune"]] {
         let world = World::new();
         let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
@@ -1033,7 +1033,7 @@ fn any_machine_misses_a_newest_snapshot_that_is_protected_or_that_an_idle_prune_
 
 #[test]
 fn an_accepted_gap_covers_neither_another_loss_nor_the_same_one_again() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     for comes_back in [false, true] {
         let world = World::new();
         let all: Vec<String> = (1..=4).map(|number| back_up(&world, number)).collect();

@@ -1,4 +1,5 @@
-//! Bad lines and servers with passing faults. The oracle is the source's bytes, and a count of those sent.
+//! Unreliable connections and transient server errors. The oracles are the source's bytes and the number of bytes
+//! sent.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -53,7 +54,7 @@ impl Bucket {
         run
     }
 
-    /// From now on no connection brings more than `limit` bytes; returns the count of all that are brought.
+    /// Cuts every later connection after `limit` bytes. Returns a counter of all bytes delivered.
     fn cut_after(&mut self, limit: usize) -> Arc<AtomicUsize> {
         let server = self.url.split("http://").nth(1).unwrap().split('&').next().unwrap().to_owned();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -85,7 +86,7 @@ impl Bucket {
 
 #[test]
 #[ignore = "system"]
-fn a_download_goes_on_from_the_byte_that_it_reached() {
+fn an_interrupted_download_resumes_at_the_same_byte() {
     let mut bucket = Bucket::new(4 << 20);
     bucket.ok(&["backup", "source"]);
     let brought = bucket.cut_after(300_000);
@@ -97,7 +98,7 @@ fn a_download_goes_on_from_the_byte_that_it_reached() {
 
 #[test]
 #[ignore = "system"]
-fn one_refusal_that_passes_does_not_end_a_backup() {
+fn one_transient_error_does_not_fail_a_backup() {
     let bucket = Bucket::new(100_000);
     for (status, code) in [(520, ""), (400, "ExpiredToken"), (524, "")] {
         bucket.fake.fail([Fault::Error(status, code, "")]);
@@ -108,7 +109,7 @@ fn one_refusal_that_passes_does_not_end_a_backup() {
 
 #[test]
 #[ignore = "system"]
-fn a_slow_credential_helper_is_waited_for_and_asked_again_when_its_token_has_expired() {
+fn a_slow_credential_helper_is_waited_for_and_run_again_when_its_token_has_expired() {
     let bucket = Bucket::new(1000);
     let (helper, calls) = (bucket.world.path("helper"), bucket.world.path("calls"));
     let script = format!(
@@ -138,7 +139,7 @@ fn the_packs_of_a_killed_backup_are_not_sent_again() {
     fs::create_dir(world.path("source")).unwrap();
     fs::write(world.path("source/large"), noise(SOURCE_BYTES as usize, 2)).unwrap();
     let stored = || world.objects("packs").iter().map(|pack| pack.metadata().unwrap().len()).sum::<u64>();
-    // The limit lets the first pack go at once, and holds back the second for minutes.
+    // The bandwidth limit lets the first pack through at once, and delays the second for minutes.
     let mut command = world.command(&["backup", "source", "--limit-upload", "100K"]);
     let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     wait_for("a pack", Duration::from_secs(300), || stored() > 0);

@@ -1,4 +1,5 @@
-//! Plays some cells of `tests/loads`, each engine and account at least once; `benches/campaigns.sh loads` plays all.
+//! Runs part of the `tests/loads` matrix, with each engine and account at least once. `benches/soak.sh loads` runs it
+//! all.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,7 +8,7 @@ use crate::databases::{MARIADB_PROGRAMS, PG_PROGRAMS};
 use crate::program::finish;
 use crate::skip::{are_there, find, has_root, tool};
 
-fn play(engine: &str, bin: &Path, cells: &[&str]) {
+fn run_cells(engine: &str, bin: &Path, cells: &[&str]) {
     if has_root() {
         let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/loads/run"));
         command.arg(engine).arg(bin).args(cells).env("LB", env!("CARGO_BIN_EXE_lifeboat")).env("KILLS", "2");
@@ -25,19 +26,23 @@ fn play(engine: &str, bin: &Path, cells: &[&str]) {
 #[ignore = "system"]
 fn postgres_is_restored_wherever_pg_restore_can() {
     if are_there(PG_PROGRAMS) {
-        play("postgres", find("initdb").unwrap().parent().unwrap(), &["superuser:pg_cron", "owner:contrib"]);
+        run_cells(
+            "postgres",
+            find("initdb").unwrap().parent().unwrap(),
+            &["superuser:pg_cron", "owner:contrib"],
+        );
     }
     tool("LIFEBOAT_TEST_POSTGRES_18", "PostgreSQL 18")
-        .inspect(|bin| play("postgres", bin, &["admin:contrib"]));
+        .inspect(|bin| run_cells("postgres", bin, &["admin:contrib"]));
 }
 
 #[test]
 #[ignore = "system"]
 fn mariadb_and_mysql_are_restored_wherever_their_clients_can() {
     if are_there(MARIADB_PROGRAMS) {
-        play("mysql", Path::new("/usr/bin"), &["owner:none"]);
+        run_cells("mysql", Path::new("/usr/bin"), &["owner:none"]);
     }
     for (variable, cell) in [("LIFEBOAT_TEST_MYSQL_8", "owner:none"), ("LIFEBOAT_TEST_MYSQL", "admin:none")] {
-        tool(variable, "MySQL").inspect(|bin| play("mysql", bin, &[cell]));
+        tool(variable, "MySQL").inspect(|bin| run_cells("mysql", bin, &[cell]));
     }
 }

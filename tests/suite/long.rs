@@ -1,4 +1,4 @@
-//! In a long history, one host costs only its own listing, and the answers are those of the whole list.
+//! In a long history, a command for one host lists only that host, and gets the same results as from the full list.
 
 use std::fs;
 use std::process::Command;
@@ -13,7 +13,7 @@ use crate::program::{Run, finish};
 use crate::world::{World, wait_for};
 
 const SHAPE: Shape = Shape { hosts: 10, nights: 101, chunks: 110 };
-/// With pages of this size, all records and their spares take 102 requests, and those of one host 12.
+/// With this page size, listing all records and their redundant copies takes 102 requests, and one host's takes 12.
 const PAGE_OBJECTS: usize = 20;
 const LISTINGS_MAX: usize = 60;
 const TWO: &str = "data/000/00000/two";
@@ -46,7 +46,7 @@ impl Site {
     }
 
     /// Runs `act` on a machine without a cache, and fails if it reads more than one host needs.
-    fn cheaply<T>(&self, what: &str, act: impl FnOnce() -> T) -> T {
+    fn with_few_requests<T>(&self, what: &str, act: impl FnOnce() -> T) -> T {
         as_new_machine(&self.world);
         self.fake.listed_pages();
         let (before, done) = (self.fake.log().len(), act());
@@ -59,7 +59,7 @@ impl Site {
             "{what}: {counts:?} {pages:?}"
         );
         let looks = log.iter().filter(|line| line.starts_with("HEAD pre/fix/packs/")).count();
-        // Each night has a pack of contents and one of trees.
+        // Each night has one data pack and one tree pack.
         let (nights, packs) = (SHAPE.nights as usize, reads(&log, "packs"));
         assert!(looks < nights * 3 / 2 && packs < nights * 5 / 2, "{what}: {looks} looks, {packs} reads");
         done
@@ -77,32 +77,32 @@ impl Site {
 
 #[test]
 #[ignore = "system"]
-fn every_way_to_a_host_lists_only_that_host() {
+fn every_command_for_one_host_lists_only_that_host() {
     let site = Site::new();
-    rescues_and_drills(&site);
-    browses(&site);
+    check_rescue_and_drill(&site);
+    check_browse(&site);
     if can_fuse() {
-        mounts(&site);
+        check_mount(&site);
     }
-    misses_what_is_lost(&site);
+    check_loss_is_detected(&site);
 }
 
-fn rescues_and_drills(site: &Site) {
+fn check_rescue_and_drill(site: &Site) {
     for line in ["rescue host1", "rescue shop", "rescue host1 --before 2200-01-01"] {
-        let run = site.cheaply(line, || finish(site.command(&format!("{line} --target out"))));
+        let run = site.with_few_requests(line, || finish(site.command(&format!("{line} --target out"))));
         assert_eq!(run.status, Some(0), "{line}: {run:?}");
         assert!(site.has_restored("two") && site.has_restored("new"), "{line}: {run:?}");
     }
     for line in ["drill host3", "drill young"] {
-        let run = site.cheaply(line, || finish(site.command(line)));
+        let run = site.with_few_requests(line, || finish(site.command(line)));
         assert_eq!(run.status, Some(0), "{line}: {run:?}");
     }
     let run = site.run("rescue host --target out");
     assert!(run.status == Some(2) && run.stderr.contains("young"), "{run:?}");
 }
 
-fn browses(site: &Site) {
-    let mut portal = site.cheaply("browse", || {
+fn check_browse(site: &Site) {
+    let mut portal = site.with_few_requests("browse", || {
         let portal = Portal::of(site.command("browse"));
         let start = portal.get("").text();
         assert!(start.contains("run <code>lifeboat status --refresh"), "{start}");
@@ -116,12 +116,12 @@ fn browses(site: &Site) {
     });
     portal.interrupt();
     assert_eq!(portal.exit_status(), Some(0), "{}", portal.log());
-    let share = site.cheaply("a share", || Portal::of(site.command("browse --only shop:/")));
+    let share = site.with_few_requests("a share", || Portal::of(site.command("browse --only shop:/")));
     assert!(links(&share.get("").text()).len() > 90);
 }
 
-fn mounts(site: &Site) {
-    let mount = site.cheaply("mount", || {
+fn check_mount(site: &Site) {
+    let mount = site.with_few_requests("mount", || {
         let mount = Mount::of(&site.command("mount mnt --json"));
         assert_eq!(names(&mount.path("")).len(), 12);
         assert_eq!(fs::read(mount.path("host4/latest").join(TWO)).unwrap(), b"ok");
@@ -141,10 +141,10 @@ fn mounts(site: &Site) {
         let file = mount.path(format!("host{host}/files/latest/data/000/00007/file"));
         assert!(fs::read(file).unwrap() == SHAPE.contents(host, 7));
     }
-    mount.end_well();
+    mount.unmount_cleanly();
 }
 
-fn misses_what_is_lost(site: &Site) {
+fn check_loss_is_detected(site: &Site) {
     let id = site.world.json(&["snapshots", "latest@host6", "--json"])["snapshots"][0]["id"]
         .as_str()
         .unwrap()

@@ -1,94 +1,104 @@
-//! Every integration test, in one binary: what links once builds once.
+//! All integration tests, in one binary so that they are linked only once.
 //!
-//! - `generated`: man/ and completions/ are what the definitions say
-//! - `tidy`: the house rules hold in src/
-//! - `guides`: the options and settings that the guides name exist
-//! - `progress`: what a terminal shows during a backup, and what stays on it
-//! - `command_line`: how the program ends, whatever is typed
-//! - `fidelity`: what is backed up comes back as it was
-//! - `backup`: what is read, what is stored, what ends a backup
-//! - `memory`: with the least memory, the same snapshots are made and the same trees come back
-//! - `sources`: sources inside each other, behind links and mounts, without a true length, or gone
-//! - `file_systems`: sticks, shares and mounts with other habits, as sources, targets and repositories
-//! - `jobs`: which jobs are run, what happens around them, and who hears of a failure
-//! - `signals`: whatever a command waits for, it ends when it is asked to
-//! - `attachments`: what a snapshot carries beside files
-//! - `databases`: databases in use come back as one moment of theirs
-//! - `databases_whole`: nothing of a database server is left out without a word
-//! - `databases_selected`: one database brings back no dropped login, and no load discards later rows
-//! - `postgres_zoo`: odd PostgreSQL databases, copies and single tables come back with the same bytes
-//! - `point_in_time`: PostgreSQL comes back with exactly the rows of a moment, or not at all
-//! - `databases_busy`: dumps beside DDL, with too few rights, and of tables with large objects
-//! - `containers`: a compose project and its databases come back, and running servers are noticed
-//! - `cache`: whatever becomes of local files costs time at most
-//! - `damage`: no damage goes unnoticed, and nothing wrong is ever restored
-//! - `remedies`: whatever is damaged, the remedies that are named lead out of it
-//! - `foreign`: what belongs to another program or repository is named, and left as it is
-//! - `choosing`: a name means one snapshot to every command, and damage beside it stops nobody
-//! - `consistency`: files that hold still while they are read, and are let go whatever happens
-//! - `crash`: what is killed at any moment loses nothing that was acknowledged
-//! - `plan`: restores that are planned, cut off, gone on with, and cleaned up behind
-//! - `plan_disks`: disks that a plan must not overwrite are not overwritten
-//! - `plan_killed`: a machine's disk that is made again comes out the same wherever the run was killed
-//! - `plan_runs`: what runs of plans leave behind, prove, are told, and ask at a terminal
-//! - `plan_sandbox`: databases and services that come up in a sandbox and are asked there
-//! - `sftp`: repositories on real SFTP servers, through bad lines, and their kits
-//! - `sftp_servers`: servers other than OpenSSH's, and which key logs in
-//! - `serve`: a host behind `lifeboat serve` can add backups, and its thief can harm none
-//! - `keys`: roles hold what their slots hold
-//! - `thief`: a stolen writer's key harms nobody else
-//! - `life`: snapshots are forgotten, had back, and their space is freed beside running backups
+//! - `generated`: man/ and completions/ match the CLI definitions
+//! - `tidy`: src/ follows the project's conventions
+//! - `guides`: the options and settings that the guides mention exist
+//! - `progress`: terminal output during and after a backup
+//! - `command_line`: exit statuses, output streams and the format of errors
+//! - `fidelity`: files are restored exactly as they were backed up
+//! - `backup`: which files are read, what is stored, and which errors stop a backup
+//! - `memory`: the minimum memory limit gives the same snapshots and restores
+//! - `sources`: sources that are nested, behind symlinks and mounts, wrongly sized, or missing
+//! - `changing_sources`, `paused_backup`: files that change during a backup, and pausing their writers
+//! - `file_systems`: USB drives, shares and mounts with quirks, as sources, targets and repositories
+//! - `jobs`: which jobs run, their hooks, and how failures are reported
+//! - `signals`: a command exits promptly on a signal, whatever it is waiting for
+//! - `attachments`: data that a snapshot stores besides files
+//! - `databases`: live databases are restored to a consistent state
+//! - `databases_complete`: no part of a database server is silently omitted
+//! - `databases_selected`: restoring one database recreates no dropped login, and no load discards newer rows
+//! - `databases_in_use`: restores that would replace the files of a database that is in use
+//! - `database_load_matrix`: loading dumps with each engine and kind of account
+//! - `debian_databases`: a lost site is restored into Debian's stock database servers
+//! - `corpus_postgres`, `corpus_mysql`, `corpus_redis`, `corpus_sqlite`: unusual databases are restored unchanged
+//! - `point_in_time`: PostgreSQL is recovered with exactly the rows of a given moment, or not at all
+//! - `databases_busy`: dumps during DDL, with too few privileges, and of tables with large objects
+//! - `containers`, `compose_projects`: Compose projects and their databases are restored, and running servers are detected
+//! - `cache`: a lost or corrupt cache or state directory costs only time
+//! - `damage`: all damage is detected, and wrong data is never restored
+//! - `parity_repair`: one bad sector loses no data
+//! - `remedies`: after any damage, the suggested remedies repair the repository
+//! - `foreign_repositories`: data of another program or repository is reported and left untouched
+//! - `snapshot_selection`: every command resolves a name to the same snapshot, despite damage to others
+//! - `large_repository`, `long_history`: commands download and list only what they need
+//! - `consistency`: sources are quiesced while they are read, and always released
+//! - `crash`: a kill at any point loses no acknowledged data
+//! - `plan`: building, interrupting, resuming and cleaning up restore plans
+//! - `plan_disks`: a plan never overwrites a disk that it must not touch
+//! - `plan_killed`: a rebuilt disk is identical wherever the run was killed
+//! - `plan_runs`: the inputs, records, evidence and terminal prompts of plan runs
+//! - `plan_sandbox`: databases and services are started and queried in a sandbox
+//! - `sftp`: repositories on real SFTP servers, over unreliable connections, and their kits
+//! - `sftp_servers`: servers other than OpenSSH, and which key logs in
+//! - `serve`: a host behind `lifeboat serve` can add backups, and its stolen key can damage none
+//! - `keys`: a role can do only what the keys in its slot allow
+//! - `stolen_key`: a stolen writer key cannot affect other hosts
+//! - `forget_prune`: snapshots are forgotten, undeleted and pruned while backups run
 //! - `copying`: snapshots are copied into other repositories, and old ones are rewritten
-//! - `import_restic`, `import_tar`: what other programs have saved is restored as they restore it
-//! - `questions`: versions of a file, growth, lists of sources, and what `prune` would free
-//! - `verdicts`: a check that did not run has not passed, and an empty selection says why
-//! - `verifying`: checks share the reading of packs, over time and between machines
-//! - `replicas`: a repository on several stores loses nothing with any of them
-//! - `format`: a repository is read without lifeboat, and old ones stay readable
-//! - `releases`: the repositories and plans of every release are read and continued
-//! - `interface`: whatever the manual of a release names is still there
-//! - `former`: spellings of earlier releases do what they did
-//! - `vectors`: what the format computes is what its test vectors say
-//! - `monitors`: how things stand is told to people, Prometheus, Nagios and Zabbix
-//! - `monitors_agree`: each problem that `status` knows shows in all three, with its host
-//! - `fleet`: many hosts join one repository, and one machine knows how each of them stands
-//! - `notify`: people are told, by real peers
-//! - `alarms`: each arrives once, in the form that its service takes, and the digest daily
-//! - `year`: which days of a server and a laptop reach a person
-//! - `mass_change`: what ransomware does is noticed and marked, and ordinary days are not
-//! - `pages`: they fit a telephone, and claim only what is so
-//! - `credentials`: each way by which credentials come, with services on loopback
-//! - `lines`: faults that pass do not end a run, and nothing that has arrived is sent again
-//! - `policies`: each role does all of its work with the rights that are printed for it, and no more
-//! - `restoring`: restores over what is there harm nothing that nobody asked for
-//! - `in_place`: a person is asked before newer files are overwritten, and a script is not
-//! - `mount`: a mount shows what was backed up or fails with EIO, whatever happens beneath it
-//! - `portal`: `browse` shows and sends what was saved, to those who may see it, and nothing else
-//! - `disks`: block devices are saved whole, and written back only where that is safe and needed
-//! - `guards`: every guard of restores and of loads holds at every entrance
+//! - `import_restic`, `import_tar`: imported backups are restored as the original program restores them
+//! - `history_and_growth`: a file's versions, growth, source lists, and the space that `prune` would free
+//! - `empty_results`: a check that did not run is not reported as passed, and an empty selection is explained
+//! - `check_sharding`: checks split the reading of packs, over time and between machines
+//! - `replicas`: a repository on several stores survives the loss of any of them
+//! - `disk_rotation`: repositories and mirrors on rotating disks
+//! - `format`: a repository can be read without lifeboat, and old ones stay readable
+//! - `releases`: the repositories and plans of every release can be read and continued
+//! - `interface`: everything in the manual of a release still exists
+//! - `deprecated_names`: the commands, keys and fields of earlier releases still work
+//! - `vectors`: the format's computations match its test vectors
+//! - `monitors`: status reporting to people, Prometheus, Nagios and Zabbix
+//! - `monitors_agree`: each problem in `status` appears in all three monitors, with its host
+//! - `fleet`: many hosts join one repository, and one machine monitors them all
+//! - `notify`: notifications, sent to real peers
+//! - `alarms`: each alarm is delivered once, in its service's format, and the digest daily
+//! - `simulated_year`: which events in the year of a server and a laptop notify a person
+//! - `mass_change`: ransomware-like changes are detected and marked, and ordinary changes are not
+//! - `html_reports`: reports start with their verdict, and claim only the controls that were met
+//! - `credentials`: each S3 credential provider, with mock services on loopback
+//! - `network_faults`: transient faults do not fail a run, and no data is sent twice
+//! - `policies`: each role can do all its work with only its printed permissions
+//! - `restoring`: a restore over existing files changes nothing outside its selection
+//! - `in_place`: a restore prompts before it overwrites newer files, but not in a script
+//! - `mount`: a mount shows what was backed up or fails with EIO, whatever happens to the repository
+//! - `browse`: the web interface shows and sends only what was saved, and only to authorized users
+//! - `disks`: block devices are backed up whole, and written back only where that is safe and needed
+//! - `guards`: every safety check of restores and loads applies at every entry point
 //! - `s3`: repositories in buckets, on a real server
-//! - `runbook`, `runbook_crash`, `runbook_database`, `runbook_people`, `runbook_plan`: what is done in a
-//!   disaster, whatever comes between
-//! - `attacks`: after seeded attacks on a locked bucket, the printed commands bring everything back
-//! - `kinds`: each kind of object is lost, hidden, damaged and planted under each operation
-//! - `histories`: seeded lives with protections, clones, replicas, copies and a log lose nothing that is owed
-//! - `identity`: which machine, which repository, and which time
-//! - `recovery`: what `recover` says and does in particular cases, and the way from a wiped bucket to data
-//! - `vault`: locked objects, and repositories as they were, on a real server
+//! - `s3_providers`, `conditional_writes`, `cold_storage`: quirks of S3 servers, and archive storage classes
+//! - `runbook`, `runbook_crash`, `runbook_database`, `runbook_approvals`, `runbook_plan`: disaster runbooks,
+//!   including failures and interruptions
+//! - `attacks`: after seeded attacks on a locked bucket, the printed commands restore everything
+//! - `object_faults`: each kind of object is lost, hidden, damaged and planted under each operation
+//! - `random_histories`: seeded histories with protections, clones, replicas, copies and a log lose no retained data
+//! - `machine_identity`: which machine made a snapshot, in which repository, and when
+//! - `bucket_recovery`: `recover` in specific cases, and getting data back from a wiped bucket
+//! - `object_lock`: locked objects, and earlier states of a repository, on a real server
 //! - `system`: the state of a machine is captured, shown and compared
-//! - `converge`: a fresh system becomes what the captured one was
-//! - `machine`: a whole machine, lost and rebuilt in QEMU
-//! - `drill`: rehearsed recoveries find what does not come back, and prove it
-//! - `kit`: an address and a key are enough to begin again
-//! - `kit_archive`: a kit is enough, and tells no secret
-//! - `kit_keys`: after a change of keys, `status` and `kit test` say the same of a kit
-//! - `setup`: one command sets a machine up, and changes nothing unasked
-//! - `takeover`: `setup` after restic or `init`, with a schedule that has run
-//! - `nights`: a machine's life under systemd, from `setup` over bad nights to its loss and rescue
-//! - `schedule`: what runs by itself, by systemd, cron and CI systems
-//! - `demo`: the demo brings everything back
-//! - `properties`: what is written or printed is read back as the same
-//! - `hostile_input`: parsers keep their promises, whatever a thief or a foreign server sends
+//! - `converge`: a fresh system is converged to the captured one
+//! - `small_machine`, `other_hardware`: a whole machine is backed up and rebuilt
+//! - `rescue`, `rescue_repeated`, `rescue_names`: one command restores lost hosts
+//! - `drill`: rehearsed recoveries detect what is not restored, and produce evidence
+//! - `kit`: an address and a key are enough to recover a machine
+//! - `kit_archive`: a kit is sufficient for recovery, and leaks no secret
+//! - `kit_keys`: after a key change, `status` and `kit test` agree about a kit
+//! - `setup`: one command sets a machine up, and changes nothing without consent
+//! - `setup_migration`: `setup` after restic or `init`, with a schedule that has run
+//! - `systemd_lifecycle`: a machine under systemd, from `setup` through failed nightly runs to its loss and rescue
+//! - `e2e`: one of the end-to-end scenarios in `tests/e2e`
+//! - `schedule`: scheduling with systemd, cron and CI systems
+//! - `demo`: the demo restores everything
+//! - `properties`: values that are written or printed are parsed back unchanged
+//! - `hostile_input`: the parsers' invariants hold for any input from an attacker or a foreign server
 
 mod alarms;
 mod attachments;

@@ -1,4 +1,4 @@
-//! What ransomware does to a source is noticed and marked, and what ordinary days do is not.
+//! Ransomware-like changes to a source are detected and marked, and ordinary changes are not.
 
 use std::fs;
 use std::ops::Range;
@@ -169,7 +169,7 @@ fn only_a_loss_of_contents_marks_a_snapshot() {
 }
 
 #[test]
-fn slow_encryption_names_the_snapshot_before_its_start_which_stays_until_it_is_acknowledged() {
+fn slow_encryption_reports_the_snapshot_before_its_start_which_is_kept_until_acknowledged() {
     let (site, sound) = office();
     for night in 0..4 {
         write(&site, "letters/{}", 5 * night..5 * night + 5, ciphertext);
@@ -191,7 +191,7 @@ fn slow_encryption_names_the_snapshot_before_its_start_which_stays_until_it_is_a
 }
 
 #[test]
-fn a_few_large_files_that_are_encrypted_mark_their_snapshot_and_the_list_names_the_one_before() {
+fn encrypting_a_few_large_files_marks_the_snapshot_and_the_list_shows_the_one_before() {
     let site = Site::new();
     let fill = |contents: &dyn Fn(u64) -> Vec<u8>| {
         (0..3).for_each(|number| {
@@ -211,11 +211,14 @@ fn a_few_large_files_that_are_encrypted_mark_their_snapshot_and_the_list_names_t
     let short = |backup: &serde_json::Value| backup["snapshot"].as_str().unwrap()[..8].to_owned();
     let marked: Vec<&str> = listed.stdout.lines().filter(|line| line.contains(" !")).collect();
     assert!(marked.len() == 1 && marked[0].starts_with(&short(&bad)), "{listed:?}");
-    assert!(listed.stderr.contains(&format!("the last snapshot before it is {}", short(&good))), "{listed:?}");
+    assert!(
+        listed.stderr.contains(&format!("the last snapshot before it is {}", short(&good))),
+        "{listed:?}"
+    );
 }
 
 #[test]
-fn the_machine_that_watches_a_host_passes_its_mass_change_on_once_and_then_its_end() {
+fn the_machine_that_watches_a_host_reports_its_mass_change_once_and_then_its_resolution() {
     let (site, hook) = (Site::new(), Hook::start());
     for contents in [letter, ciphertext, ciphertext] {
         write(&site, "{}", 0..20, contents);
@@ -240,7 +243,7 @@ fn the_machine_that_watches_a_host_passes_its_mass_change_on_once_and_then_its_e
     assert_eq!(watch(), [subject, &format!("Resolved: {subject}")]);
 }
 
-/// Rescues the state before the mass change; returns the file `name` of it, and the warnings.
+/// Rescues the state before the mass change. Returns the contents of the file `name`, and the warnings.
 fn rescued(site: &Site, name: &str) -> (Vec<u8>, String) {
     let run = site.ok(&["rescue", "web1/www", "--before", "mass-change", "--target", "back"]);
     let file = site.world.path(format!("back{}/{name}", site.world.path("www").display()));
@@ -249,7 +252,7 @@ fn rescued(site: &Site, name: &str) -> (Vec<u8>, String) {
 
 #[test]
 #[ignore = "system"]
-fn a_second_loss_has_its_own_sound_snapshot_and_both_outlast_the_thirty_days() {
+fn a_second_loss_has_its_own_clean_snapshot_and_both_are_kept_beyond_thirty_days() {
     if !are_there(&["faketime"]) {
         return;
     }
@@ -282,7 +285,7 @@ fn a_second_loss_has_its_own_sound_snapshot_and_both_outlast_the_thirty_days() {
 }
 
 #[test]
-fn a_rescue_goes_back_before_an_attack_that_gathers_speed_and_is_acknowledged_halfway() {
+fn a_rescue_goes_back_before_an_accelerating_attack_that_is_acknowledged_halfway() {
     let (site, sound) = office();
     for numbers in [0..1, 1..5, 5..20] {
         write(&site, "letters/{}", numbers, ciphertext);
@@ -297,7 +300,7 @@ fn a_rescue_goes_back_before_an_attack_that_gathers_speed_and_is_acknowledged_ha
 }
 
 #[test]
-fn a_backup_that_is_sent_elsewhere_is_judged_there_and_leaves_no_problem() {
+fn a_backup_to_another_repository_is_evaluated_there_and_leaves_no_problem() {
     let (site, _) = office();
     let elsewhere = |words: &[&str]| site.ok(&[words, &["--repo", "other", "--identity", "key"]].concat());
     elsewhere(&["init", "--recipient", &crate::keys::identity(&site.world, "key")]);
@@ -311,7 +314,7 @@ fn a_backup_that_is_sent_elsewhere_is_judged_there_and_leaves_no_problem() {
 
 #[test]
 #[ignore = "system"]
-fn the_first_backup_after_an_upgrade_is_judged_by_what_the_older_release_has_left() {
+fn the_first_backup_after_an_upgrade_is_evaluated_against_the_older_releases_data() {
     let Some(older) = tool("LIFEBOAT_TEST_OLDER", "an older release") else { return };
     for (contents, is_harm) in
         [(ciphertext as fn(u64) -> Vec<u8>, true), (|number| letter(number + 500), false)]

@@ -1,4 +1,4 @@
-//! With the least memory, the same snapshots are made and the same trees come back.
+//! With the minimum memory limit, backups create the same snapshots and restores produce the same trees.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,9 +9,9 @@ use crate::format::{has_tools, recover};
 use crate::restoring::in_namespace;
 use crate::world::{World, assert_same, files_below, make_sample, noise};
 
-const LEAST: [&str; 2] = ["--memory-limit", "64M"];
+const MINIMUM_MEMORY: [&str; 2] = ["--memory-limit", "64M"];
 
-/// One directory with more entries than are ever held decoded, or than fit into a table in memory.
+/// Creates one directory with more entries than are ever kept decoded, or fit into an in-memory table.
 fn make_wide(source: &Path) {
     make_sample(source);
     for number in 0..20_000u64 {
@@ -38,10 +38,10 @@ fn a_wide_directory_is_saved_and_restored_alike_with_little_memory_and_with_much
     let world = World::new();
     let source = world.path("source");
     make_wide(&source);
-    back_up(&world, &LEAST);
-    // The same trees, cut at the same places: only the directories above the source may be new.
+    back_up(&world, &MINIMUM_MEMORY);
+    // The trees are the same and are split at the same points. Only the source's parent directories may be new.
     assert!(back_up(&world, &["--force"])["new_bytes"].as_u64().unwrap() < 2000);
-    assert_eq!(world.restore(&source, "out", &LEAST).status, Some(0));
+    assert_eq!(world.restore(&source, "out", &MINIMUM_MEMORY).status, Some(0));
     assert_same(&source, &world.path("out"));
 
     for number in (5..20_000).step_by(1717) {
@@ -51,13 +51,13 @@ fn a_wide_directory_is_saved_and_restored_alike_with_little_memory_and_with_much
     }
     let planned = world.run(&["backup", "source", "--dry-run"]).stdout;
     assert_eq!(planned.lines().filter(|line| line.starts_with("new")).count(), 12, "{planned}");
-    assert_eq!(back_up(&world, &LEAST)["files_new"], 12);
-    let run = world.restore(&source, "out", &[&LEAST[..], &["--delete", "--verify"]].concat());
+    assert_eq!(back_up(&world, &MINIMUM_MEMORY)["files_new"], 12);
+    let run = world.restore(&source, "out", &[&MINIMUM_MEMORY[..], &["--delete", "--verify"]].concat());
     assert_eq!(run.status, Some(0), "{run:?}");
     assert_same(&source, &world.path("out"));
 
     fs::remove_dir_all(world.path("cache")).unwrap();
-    assert_eq!(world.run(&[&["check", "--read-data"], &LEAST[..]].concat()).status, Some(0));
+    assert_eq!(world.run(&[&["check", "--read-data"], &MINIMUM_MEMORY[..]].concat()).status, Some(0));
     if has_tools() {
         recover(&world.path("repo"), &world.path("identity"), &world.path("by hand"));
         assert_same(&source, &world.path("by hand").join(source.strip_prefix("/").unwrap()));
@@ -65,13 +65,13 @@ fn a_wide_directory_is_saved_and_restored_alike_with_little_memory_and_with_much
 }
 
 #[test]
-fn packs_are_as_large_as_memory_allows_where_they_wait_in_it_and_all_are_padded() {
-    // A bandwidth limit makes a directory a remote store.
+fn packs_buffered_in_memory_are_as_large_as_the_limit_allows_and_all_are_padded() {
+    // With a bandwidth limit, a directory is treated as a remote store.
     for (more, sizes) in [(&[][..], 24 << 20..35 << 20), (&["--limit-upload", "10G"], 1 << 20..5 << 20)] {
         let world = World::new();
         fs::create_dir(world.path("source")).unwrap();
         fs::write(world.path("source/noise"), noise(40 << 20, 3)).unwrap();
-        back_up(&world, &[&LEAST, more].concat());
+        back_up(&world, &[&MINIMUM_MEMORY, more].concat());
         let size = |pack: &PathBuf| pack.metadata().unwrap().len();
         let packs: Vec<u64> = world.objects("packs").iter().map(size).collect();
         assert!(sizes.contains(packs.iter().max().unwrap()), "{packs:?}");
@@ -79,14 +79,14 @@ fn packs_are_as_large_as_memory_allows_where_they_wait_in_it_and_all_are_padded(
             assert_eq!(padded_len(plain), plain);
         }
         assert!(files_below(&world.path("repo/tmp")).iter().all(|file| file.ends_with("reserve")));
-        let limits = [&LEAST[..], &["--limit-download", "10G"]].concat();
+        let limits = [&MINIMUM_MEMORY[..], &["--limit-download", "10G"]].concat();
         assert_eq!(world.restore(&world.path("source"), "out", &limits).status, Some(0));
         assert_same(&world.path("source"), &world.path("out"));
     }
 }
 
 #[test]
-fn a_limit_that_cannot_be_kept_is_reported() {
+fn a_limit_that_cannot_be_met_is_reported() {
     let world = World::new();
     for (limit, is_reported) in [("64M", true), ("1G", false)] {
         // Deriving a key from a passphrase takes 64 MiB alone.

@@ -1,4 +1,4 @@
-//! How things stand is told to people and to monitors: the real Prometheus and Nagios, on loopback.
+//! Status reporting to people and to monitors, with real Prometheus and Nagios on loopback.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -39,7 +39,7 @@ fn run(world: &World, words: &[&str]) -> Run {
     finish(command(world, words))
 }
 
-/// Ends a server that a test started.
+/// Kills a server that a test started, when dropped.
 pub struct Server(pub Child);
 
 impl Drop for Server {
@@ -49,7 +49,7 @@ impl Drop for Server {
     }
 }
 
-/// The body at `path` of a server on loopback; empty where it does not answer.
+/// The response body for `path` from a server on loopback. Empty if the server does not respond.
 pub fn get(port: u16, path: &str) -> String {
     let Ok(mut stream) = TcpStream::connect(("127.0.0.1", port)) else { return String::new() };
     stream.write_all(format!("GET {path} HTTP/1.0\r\nhost: localhost\r\n\r\n").as_bytes()).unwrap();
@@ -59,7 +59,7 @@ pub fn get(port: u16, path: &str) -> String {
 }
 
 #[test]
-fn status_names_each_problem_with_its_command_without_the_repository() {
+fn status_lists_each_problem_with_its_command_without_the_repository() {
     let world = world("rpo = '1d'\ncheck_every = '7d'");
     let before = run(&world, &["status"]);
     assert_eq!(before.status, Some(5), "{before:?}");
@@ -67,7 +67,7 @@ fn status_names_each_problem_with_its_command_without_the_repository() {
         before.stdout.contains("home: there is no backup yet; the limit is 24 h\n    lifeboat backup home\n")
     );
     assert_eq!(run(&world, &["backup", "home"]).status, Some(0));
-    // It answers where the repository is away, and the next backup fails.
+    // `status` works while the repository is unavailable, and the next backup fails.
     fs::rename(world.path("repo"), world.path("away")).unwrap();
     assert_eq!(run(&world, &["backup", "home"]).status, Some(10));
     let after = run(&world, &["status"]);
@@ -78,7 +78,7 @@ fn status_names_each_problem_with_its_command_without_the_repository() {
     );
     assert!(after.stdout.contains("home: the last backup,"), "{after:?}");
     assert!(after.stdout.lines().all(|line| line.chars().count() <= 80), "{}", after.stdout);
-    // Without its records, the repository tells.
+    // Without local records, the status comes from the repository.
     fs::rename(world.path("away"), world.path("repo")).unwrap();
     fs::remove_dir_all(world.path("state/records")).unwrap();
     assert_eq!(run(&world, &["status"]).status, Some(5));
@@ -86,7 +86,7 @@ fn status_names_each_problem_with_its_command_without_the_repository() {
 }
 
 #[test]
-fn the_page_needs_nothing_beside_it_and_shows_every_job() {
+fn the_page_is_self_contained_and_shows_every_job() {
     let world = world("rpo = '1d'");
     assert_eq!(run(&world, &["backup", "home"]).status, Some(0));
     let page = run(&world, &["status", "--html"]).stdout;
@@ -150,7 +150,7 @@ fn prometheus_scrapes_the_metrics_and_fires_backup_overdue() {
 
 #[test]
 #[ignore = "system"]
-fn nagios_runs_the_check_and_understands_its_answer() {
+fn nagios_runs_the_check_and_understands_its_output() {
     let world = world("rpo = '1d'");
     let check = |words: &[&str]| run(&world, &[&["monitor", "nagios"], words].concat());
     let never = check(&[]);
@@ -187,8 +187,8 @@ fn nagios_runs_the_check_and_understands_its_answer() {
     assert!(status().contains("performance_data='home age'="), "{}", status());
 }
 
-/// Answers one sender as a Zabbix server does, and returns the header and the document that came.
-pub fn trapped(trapper: &TcpListener, info: &str) -> (Vec<u8>, Value) {
+/// Responds to one sender as a Zabbix server does, and returns the header and the document received.
+pub fn receive_zabbix_request(trapper: &TcpListener, info: &str) -> (Vec<u8>, Value) {
     let (mut stream, _) = trapper.accept().unwrap();
     let mut header = [0; 13];
     stream.read_exact(&mut header).unwrap();
@@ -203,14 +203,14 @@ pub fn trapped(trapper: &TcpListener, info: &str) -> (Vec<u8>, Value) {
 
 #[test]
 #[ignore = "system"]
-fn zabbix_gets_the_same_as_from_its_own_sender_and_both_understand_its_answer() {
+fn zabbix_gets_the_same_data_as_from_zabbix_sender_and_both_understand_its_response() {
     if !are_there(&["zabbix_sender"]) {
         return;
     }
     let world = world("rpo = '1d'");
     assert_eq!(run(&world, &["backup", "home"]).status, Some(0));
     let document = run(&world, &["status", "--json"]).stdout;
-    // Only on IPv4, whatever else `localhost` is.
+    // Listen only on IPv4, even if `localhost` has other addresses.
     let trapper = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = trapper.local_addr().unwrap().port().to_string();
     let taken = "processed: 1; failed: 0; total: 1; seconds spent: 0.000055";
@@ -219,11 +219,11 @@ fn zabbix_gets_the_same_as_from_its_own_sender_and_both_understand_its_answer() 
         let mut theirs = Command::new("zabbix_sender");
         theirs.args(["-z", "127.0.0.1", "-p", &port, "-s", "web1", "-k", "lifeboat.status", "-o", &document]);
         let theirs = theirs.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        let expected = trapped(&trapper, info);
+        let expected = receive_zabbix_request(&trapper, info);
         assert_eq!(theirs.wait_with_output().unwrap().status.success(), is_taken);
         let ours = ["monitor", "zabbix", "--server", &format!("localhost:{port}"), "--host", "web1"];
         let ours = command(&world, &ours).stderr(Stdio::null()).spawn().unwrap();
-        let sent = trapped(&trapper, info);
+        let sent = receive_zabbix_request(&trapper, info);
         assert_eq!(ours.wait_with_output().unwrap().status.success(), is_taken);
         assert_eq!(sent.0, expected.0);
         let parts = |document: &Value| {

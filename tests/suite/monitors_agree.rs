@@ -1,4 +1,4 @@
-//! Prometheus, Nagios and Zabbix are held against `status`: each problem shows in all, once, with its host.
+//! Prometheus, Nagios and Zabbix are compared with `status`: each problem appears in all of them, once, with its host.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -23,7 +23,7 @@ use crate::program::{Sandbox, finish};
 use crate::skip::are_there;
 use crate::world::World;
 
-/// The time on the clock of `promtool` at which the alerts are looked at.
+/// The `promtool` time at which the alerts are evaluated.
 const EVALUATED_SECONDS: i64 = 1000 * 3600;
 
 /// A test for `promtool`: with `metrics`, made at `now`, these hosts have these numbers of alerts. Alerts
@@ -102,7 +102,7 @@ fn note(world: &World, (kind, name): (&str, &str), hours: u64, outcome: EventOut
     TaskHistoryStore::open(&world.path("state")).append(kind, name, attempt).unwrap();
 }
 
-fn said(world: &World, words: &[&str]) -> crate::program::Run {
+fn output_of(world: &World, words: &[&str]) -> crate::program::Run {
     let mut command = world.sandbox.command(words);
     command.env("LIFEBOAT_STATE_DIR", world.path("state"));
     finish(command)
@@ -110,16 +110,16 @@ fn said(world: &World, words: &[&str]) -> crate::program::Run {
 
 #[test]
 #[ignore = "system"]
-fn what_goes_wrong_shows_in_status_and_once_in_each_monitor_and_nothing_else_does() {
+fn each_problem_appears_in_status_and_once_in_each_monitor_and_nothing_else_does() {
     if !are_there(&["promtool"]) {
         return;
     }
     fn fails(world: &World, task: (&str, &str)) {
         note(world, task, 0, EventOutcome::Failed, RunMetrics::default());
     }
-    // The kind, the host that it belongs to, whether Prometheus names that, and how it comes about.
-    type Trouble = (&'static str, &'static str, bool, fn(&World));
-    let troubles: [Trouble; 9] = [
+    // The problem's kind, its host, whether Prometheus reports that host, and how to cause it.
+    type ProblemCase = (&'static str, &'static str, bool, fn(&World));
+    let troubles: [ProblemCase; 9] = [
         ("backup-failed", "admin", true, |world| fails(world, ("backup", "files"))),
         ("check-failed", "admin", true, |world| fails(world, ("check", "main"))),
         ("prune-failed", "admin", true, |world| fails(world, ("prune", "main"))),
@@ -151,7 +151,7 @@ fn what_goes_wrong_shows_in_status_and_once_in_each_monitor_and_nothing_else_doe
     let mut cases = String::new();
     let mut compare = |world: &World, expected: Option<(&str, &str, bool)>| {
         let (status, nagios) =
-            (document(&said(world, &["status", "--json"])), said(world, &["monitor", "nagios"]));
+            (document(&output_of(world, &["status", "--json"])), output_of(world, &["monitor", "nagios"]));
         let problems = status["problems"].as_array().unwrap();
         let kinds: Vec<&str> = problems.iter().map(|problem| problem["kind"].as_str().unwrap()).collect();
         assert_eq!(kinds, Vec::from_iter(expected.map(|(kind, ..)| kind)), "{status}");
@@ -164,10 +164,11 @@ fn what_goes_wrong_shows_in_status_and_once_in_each_monitor_and_nothing_else_doe
         }
         let alerts =
             Vec::from_iter(expected.map(|(_, host, is_named)| (if is_named { host } else { "" }, 1)));
-        cases += &case(&said(world, &["monitor", "prometheus"]).stdout, SystemClock.now().seconds, &alerts);
+        cases +=
+            &case(&output_of(world, &["monitor", "prometheus"]).stdout, SystemClock.now().seconds, &alerts);
     };
     compare(&site(1), None);
-    // An old view is an alarm of its own, and makes no host overdue.
+    // A stale view raises its own alarm, and makes no host overdue.
     compare(&site(50), Some(("view-stale", "admin", false)));
     for (kind, host, is_named, cause) in troubles {
         let world = site(1);

@@ -16,7 +16,7 @@ use engine::crypto::x25519::Identity;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::program::{NoSideFiles, Run, finish};
+use crate::program::{NoSidecars, Run, finish};
 use crate::seaweed::{OWNER, weed};
 use crate::sources::among_mounts;
 use crate::world::{World, assert_same, make_sample, noise, wait_for};
@@ -36,7 +36,7 @@ pub fn can_fuse() -> bool {
 /// A running `lifeboat mount`, in a mount namespace of its own, so that no other test sees or holds it.
 pub struct Mount {
     child: Option<Child>,
-    /// The mount point, as it is reached from here.
+    /// The mount point, as seen from the test's namespace.
     root: PathBuf,
 }
 
@@ -71,7 +71,7 @@ impl Mount {
         Run { status: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
     }
 
-    pub fn end_well(self) {
+    pub fn unmount_cleanly(self) {
         let run = self.end();
         assert_eq!((run.status, &run.stderr[..]), (Some(0), ""), "{run:?}");
     }
@@ -86,7 +86,7 @@ impl Drop for Mount {
     }
 }
 
-/// A world with one snapshot of `source`, which has these files; and the name of that directory in it.
+/// A world with one snapshot of `source`, which has these files, and the path of that directory in the snapshot.
 fn world_with(files: &[(&str, &[u8])]) -> (World, String) {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
@@ -114,7 +114,7 @@ fn is_eio<T>(result: io::Result<T>) -> bool {
     result.is_err_and(|error| Errno::from_io_error(&error) == Some(Errno::IO))
 }
 
-/// Where `file` has data, as the kernel tells it.
+/// The data ranges of `file`, as the kernel reports them.
 fn data_ranges(file: &Path) -> Vec<(u64, u64)> {
     use rustix::fs::{SeekFrom, seek};
     let (file, mut ranges, mut end) = (File::open(file).unwrap(), Vec::new(), 0);
@@ -174,7 +174,7 @@ fn a_tree_with_every_kind_of_entry_is_identical_through_the_mount_and_in_a_copy_
     );
     assert_eq!(fs::write(mount.path("empty"), "x").unwrap_err().kind(), io::ErrorKind::ReadOnlyFilesystem);
     assert_eq!(File::open(mount.path("char")).unwrap_err().kind(), io::ErrorKind::PermissionDenied);
-    mount.end_well();
+    mount.unmount_cleanly();
     assert!(!world.path("mnt").exists());
 }
 
@@ -184,7 +184,7 @@ fn any_range_of_a_large_file_is_right_with_little_memory_and_several_readers() {
     if !can_fuse() {
         return;
     }
-    // So many chunks that their list is stored apart, and more bytes than the cache holds.
+    // The file has so many chunks that their list is stored separately, and more bytes than the cache holds.
     let bytes = [noise(40 << 20, 1), noise(1 << 20, 2).repeat(130), noise(1 << 20, 3)].concat();
     let (world, name) = world_with(&[("large", &bytes), ("other", b"not shown")]);
     let mount = Mount::new(&world, &[&format!("{name}/large"), "--memory-limit", "32M"]);
@@ -248,7 +248,7 @@ fn hosts_jobs_dates_and_latest_follow_the_repository() {
     assert_eq!(world.run(&["forget", &second[20..], "--force"]).status, Some(0));
     shows("web1/nightly/latest", "2024-03-01 02:00:00");
     assert_eq!(names(&mount.path("web1/nightly")), [&first, "latest"]);
-    mount.end_well();
+    mount.unmount_cleanly();
     let mount = Mount::new(&world, &["--host", "web1", "--job", "nightly"]);
     assert_eq!([names(&mount.root), names(&mount.path("web1"))], [["latest", "web1"], ["latest", "nightly"]]);
 }
@@ -269,8 +269,8 @@ fn failing_pieces(file: &Path, bytes: &[u8]) -> usize {
 
 #[test]
 #[ignore = "system"]
-fn damage_is_eio_where_it_is_and_never_zeros_not_even_after_a_repair() {
-    let _bare = NoSideFiles::begin();
+fn damaged_ranges_return_eio_and_never_zeros_even_after_a_repair() {
+    let _bare = NoSidecars::begin();
     if !can_fuse() {
         return;
     }
@@ -301,8 +301,8 @@ fn damage_is_eio_where_it_is_and_never_zeros_not_even_after_a_repair() {
 
 #[test]
 #[ignore = "system"]
-fn a_lost_pack_of_contents_or_of_trees_is_eio() {
-    let _bare = NoSideFiles::begin();
+fn a_lost_data_or_tree_pack_returns_eio() {
+    let _bare = NoSidecars::begin();
     if !can_fuse() {
         return;
     }
@@ -326,7 +326,7 @@ fn a_lost_pack_of_contents_or_of_trees_is_eio() {
 
 #[test]
 #[ignore = "system"]
-fn it_follows_one_prune_after_another_and_calls_nothing_damaged_that_was_pruned() {
+fn a_mount_follows_repeated_prunes_and_does_not_report_pruned_data_as_damaged() {
     if !can_fuse() {
         return;
     }
@@ -361,7 +361,7 @@ fn it_follows_one_prune_after_another_and_calls_nothing_damaged_that_was_pruned(
     prune();
     open.read_exact_at(&mut found, 0).unwrap();
     assert!(found == files[2].1);
-    mount.end_well();
+    mount.unmount_cleanly();
 
     assert!(fs::read(forgotten.path("d")).unwrap() == files[3].1);
     assert!(is_eio(fs::read(forgotten.path("a"))));
@@ -372,7 +372,7 @@ fn it_follows_one_prune_after_another_and_calls_nothing_damaged_that_was_pruned(
 
 #[test]
 #[ignore = "system"]
-fn a_repository_that_goes_away_is_eio_until_it_is_back() {
+fn an_unavailable_repository_returns_eio_until_it_is_back() {
     if !can_fuse() {
         return;
     }
@@ -389,7 +389,7 @@ fn a_repository_that_goes_away_is_eio_until_it_is_back() {
     assert!(run.status == Some(0) && run.stderr.contains("/file of "), "{run:?}");
 }
 
-/// Passes connections on to a server, unless it is cut.
+/// The state of a relay that forwards connections to a server, unless it is cut.
 #[derive(Default)]
 struct Line {
     is_cut: bool,
@@ -468,7 +468,7 @@ pub const PRELUDE: &str = "pid=; trap 'kill $pid 2>/dev/null || :' EXIT
 
 #[test]
 #[ignore = "system"]
-fn it_is_for_its_user_alone_unless_asked_and_ends_by_ctrl_c_or_umount() {
+fn a_mount_is_private_by_default_and_ends_on_ctrl_c_or_umount() {
     if !can_fuse() || !crate::skip::are_there(&["setfacl"]) {
         return;
     }
@@ -492,7 +492,7 @@ fn it_is_for_its_user_alone_unless_asked_and_ends_by_ctrl_c_or_umount() {
 }
 
 #[test]
-fn what_cannot_be_mounted_is_refused_and_leaves_nothing() {
+fn an_impossible_mount_is_refused_and_leaves_nothing_behind() {
     let (world, name) = world_with(&[("file", b"x")]);
     fs::write(world.path("plain"), "").unwrap();
     for (words, says) in [
@@ -524,5 +524,5 @@ fn latest_follows_the_backups_after_a_rotation_of_the_keys() {
         let is_shown = || fs::read_to_string(mount.path(format!("latest{source}/file"))).unwrap() == text;
         wait_for("the new snapshot", Duration::from_secs(20), is_shown);
     }
-    mount.end_well();
+    mount.unmount_cleanly();
 }

@@ -1,4 +1,4 @@
-//! Sources that change while they are backed up: nothing that is there all the time may be missing.
+//! Sources that change during a backup: a file that exists throughout must be in the snapshot.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -41,7 +41,7 @@ fn mail_that_is_marked_as_read_during_a_backup_is_in_the_snapshot_once() {
 }
 
 #[test]
-fn what_is_moved_into_a_directory_that_was_read_already_is_taken() {
+fn a_file_moved_into_an_already_scanned_directory_is_backed_up() {
     let world = World::new();
     for dir in ["a/early", "m", "z/deep"] {
         fs::create_dir_all(world.path("source").join(dir)).unwrap();
@@ -63,7 +63,7 @@ fn what_is_moved_into_a_directory_that_was_read_already_is_taken() {
 }
 
 #[test]
-fn a_file_whose_modification_time_is_put_back_while_it_is_read_makes_the_snapshot_partial() {
+fn a_file_whose_mtime_is_reset_while_it_is_read_makes_the_snapshot_partial() {
     const BYTES: usize = 32 << 20;
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
@@ -91,7 +91,7 @@ fn a_file_whose_modification_time_is_put_back_while_it_is_read_makes_the_snapsho
 
 #[test]
 #[ignore = "system"]
-fn a_change_through_a_memory_mapping_that_moves_no_time_is_in_the_next_snapshot() {
+fn a_change_through_mmap_that_updates_no_timestamp_is_in_the_next_snapshot() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     let script = "import mmap, sys
@@ -108,7 +108,7 @@ memory[:5] = b'later'; memory.close(); file.close()";
         return;
     };
     BufReader::new(program.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();
-    // Within this time a change would be doubted in any case.
+    // A file modified this recently would be reread in any case.
     thread::sleep(Duration::from_millis(120));
     let backup = || {
         assert_eq!(world.run(&["backup", "source"]).status, Some(0));
@@ -155,7 +155,7 @@ fn a_hard_link_keeps_its_contents_if_another_link_is_replaced() {
 }
 
 #[test]
-fn a_large_log_that_is_reopened_for_each_line_is_no_fault() {
+fn a_large_log_that_is_reopened_for_each_line_is_not_an_error() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     let path = world.path("source/log");

@@ -1,8 +1,8 @@
-//! The life of a machine under a real systemd: one command sets it up, a week of nights goes by, then it is
-//! lost, and a new machine begins again from the kit.
+//! A machine's lifecycle under real systemd: one command sets it up, a week of nightly runs follows, the machine is
+//! lost, and a new one is recovered from the kit.
 //!
-//! Each machine is a container of the stock Debian in `LIFEBOAT_TEST_DEBIAN`, over an overlay in memory and
-//! without a network.
+//! Each machine is a container of the stock Debian in `LIFEBOAT_TEST_DEBIAN`, on an in-memory overlay and without a
+//! network.
 
 use std::fs;
 use std::path::Path;
@@ -17,8 +17,8 @@ use crate::servers::are_there;
 
 /// Boots a copy of the system `$2`; `$1` is the directory that it shares with the tests.
 ///
-/// Each gets its own control group, which the link `$3` names. In a shared one, a machine that stops a service also kills
-/// that service in the others. nspawn gives a container the kind of control groups that it sees itself.
+/// Each machine gets its own cgroup, which the symlink `$3` points to. In a shared cgroup, a machine that stops a
+/// service also kills that service in the others. nspawn gives a container the cgroup version that it sees itself.
 const BOOT: &str = "
 set -e
 groups=$(findmnt --types cgroup2 --noheadings --first-only --output TARGET)
@@ -33,7 +33,7 @@ rm -rf etc/systemd/system/*.wants/*
 exec systemd-nspawn --quiet --keep-unit --register=no --private-network --bind=\"$1:/shared\" \\
   -D /mnt/root --boot systemd.unit=sysinit.target";
 
-/// Sets the clock of what follows, and of the units.
+/// Sets the clock for the following commands and for the units.
 const CLOCK: &str = "
 clock() {
   export LD_PRELOAD=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
@@ -43,18 +43,18 @@ clock() {
 ";
 
 /// How long a machine may take to boot.
-const BOOT_LIMIT: Duration = Duration::from_secs(120);
+const BOOT_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub struct Machine {
     nspawn: Child,
-    /// Its first process.
+    /// Its init process.
     init: String,
     /// A link to its control group.
     group: TempPath,
 }
 
 impl Machine {
-    /// Boots one; `None` where the system cannot boot containers, which is said.
+    /// Boots a machine. Reports a skip and returns `None` if this system cannot boot containers.
     pub fn boot(shared: &Path) -> Option<Self> {
         let debian = crate::skip::tool("LIFEBOAT_TEST_DEBIAN", "a stock Debian")?;
         let group = NamedTempFile::new().unwrap().into_temp_path();
@@ -69,7 +69,7 @@ impl Machine {
         let begun = Instant::now();
         while !machine.is_up() {
             let has_ended = machine.nspawn.try_wait().unwrap().is_some();
-            if has_ended || begun.elapsed() > BOOT_LIMIT {
+            if has_ended || begun.elapsed() > BOOT_TIMEOUT {
                 let log = fs::read_to_string(shared.join("boot.log")).unwrap_or_default();
                 crate::skip::skip(format!("no container boots here\n{log}"));
                 return None;
@@ -101,7 +101,7 @@ impl Machine {
         run.stdout
     }
 
-    /// Has systemd run a task at `time`, and returns its exit status.
+    /// Makes systemd run a task at `time`, and returns its exit status.
     fn night(&self, time: &str, task: &str) -> String {
         let unit = format!("lifeboat-{task}.service");
         let started = format!(
@@ -109,7 +109,7 @@ impl Machine {
             systemctl start {unit}; systemctl show -P ExecMainStatus {unit}"
         );
         let status = self.run(&started).stdout.trim().to_owned();
-        // It would be tried again in a quarter of an hour.
+        // Otherwise systemd would retry the task in 15 minutes.
         self.run(&format!("systemctl stop {unit}; systemctl reset-failed {unit}"));
         status
     }
@@ -121,7 +121,7 @@ impl Machine {
 
 impl Drop for Machine {
     fn drop(&mut self) {
-        // All its processes and mounts end with the first.
+        // All its processes and mounts end with its init process.
         if let Some(init) = self.init.parse().ok().and_then(rustix::process::Pid::from_raw) {
             let _ = rustix::process::kill_process(init, rustix::process::Signal::KILL);
         }
@@ -129,7 +129,7 @@ impl Drop for Machine {
         let _ = self.nspawn.wait();
         let Ok(group) = fs::read_link(&self.group) else { return };
         let begun = Instant::now();
-        while group.exists() && begun.elapsed() < BOOT_LIMIT {
+        while group.exists() && begun.elapsed() < BOOT_TIMEOUT {
             let _ = fs::write(group.join("cgroup.kill"), "1");
             thread::sleep(Duration::from_millis(100));
             let _ = Command::new("find").arg(&group).args(["-type", "d", "-delete"]).output();
@@ -139,7 +139,7 @@ impl Drop for Machine {
 
 #[test]
 #[ignore = "system"]
-fn a_machine_is_set_up_lives_through_bad_nights_and_begins_again_from_its_kit() {
+fn a_machine_is_set_up_survives_failed_nightly_runs_and_is_recovered_from_its_kit() {
     if !crate::skip::has_root() || !are_there(&["systemd-nspawn", "nsenter", "faketime"]) {
         return;
     }
@@ -184,7 +184,7 @@ fn a_machine_is_set_up_lives_through_bad_nights_and_begins_again_from_its_kit() 
     let late = old.status("2035-06-03 09:00:00");
     assert!(late.status == Some(5) && late.stdout.contains("the last backup is 30 h old"), "{late:?}");
     assert_eq!(old.night("2035-06-03 04:20:00", "forget-main"), "0");
-    // On the fourth, the machine is off; on the fifth, the disk is full.
+    // On the fourth night the machine is off, and on the fifth the disk is full.
     old.run("dd if=/dev/zero of=/backup/filler bs=64k");
     assert_eq!(backup("2035-06-05"), "1");
     let full = old.status("2035-06-05 09:00:00");

@@ -1,4 +1,4 @@
-//! People are told, by real peers on loopback: a mail server, ntfy, and receivers of web hooks.
+//! Notifications, sent to real peers on loopback: a mail server, ntfy, and webhook receivers.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -14,11 +14,11 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 pub use crate::ports::free_port;
-use crate::program::{NoSideFiles, Run};
+use crate::program::{NoSidecars, Run};
 pub use crate::skip::tool;
 use crate::world::World;
 
-/// A receiver of web hooks that answers with a status that can be changed.
+/// A webhook receiver with a configurable response status.
 pub struct Hook {
     pub port: u16,
     status: Arc<AtomicU16>,
@@ -63,7 +63,7 @@ impl Hook {
         self.status.store(status, Ordering::SeqCst);
     }
 
-    /// What came and was taken.
+    /// The requests that were received and accepted.
     pub fn seen(&self) -> Vec<Value> {
         self.bodies.lock().unwrap().iter().map(|(_, body)| body.clone()).collect()
     }
@@ -96,7 +96,7 @@ fn answer(
         line.clear();
     }
     let mut body = vec![0; length];
-    // Whoever was killed in the middle of a request has sent nothing.
+    // A request from a client that was killed halfway does not count.
     if line.is_empty() || reader.read_exact(&mut body).is_err() {
         return;
     }
@@ -133,7 +133,7 @@ fn json(world: &World, words: &[&str]) -> Value {
 }
 
 #[test]
-fn a_backup_that_fails_is_told_once_and_its_recovery_too() {
+fn a_failed_backup_and_its_recovery_are_each_notified_once() {
     let hook = Hook::start();
     let config = format!(
         "notify = {{ to = ['anna'] }}\n[contact.anna]\nchannels = ['hook']\n[channel.hook]\ntype = \
@@ -164,8 +164,8 @@ fn a_backup_that_fails_is_told_once_and_its_recovery_too() {
 }
 
 #[test]
-fn damage_that_check_finds_is_told_as_critical() {
-    let _bare = NoSideFiles::begin();
+fn damage_that_check_finds_is_notified_as_critical() {
+    let _bare = NoSidecars::begin();
     let hook = Hook::start();
     let rules = "[[notify.rule]]\nto = 'hook'\nevents = 'check'\n";
     let world = world(&format!("{rules}[channel.hook]\ntype = 'webhook'\nurl = '{}'\n", hook.url()));
@@ -182,12 +182,12 @@ fn damage_that_check_finds_is_told_as_critical() {
 }
 
 #[test]
-fn damage_that_reading_packs_found_is_not_over_because_a_check_looked_less_closely() {
+fn damage_found_by_reading_packs_is_not_resolved_by_a_shallower_check() {
     let hook = Hook::start();
     let rules = "[[notify.rule]]\nto = 'hook'\nevents = 'check'\n";
     let world = world(&format!("{rules}[channel.hook]\ntype = 'webhook'\nurl = '{}'\n", hook.url()));
     assert_eq!(run(&world, &["backup", "home"]).status, Some(0));
-    // Of contents: trees, whose names begin with 0, are read by every check.
+    // Pick a data pack. Tree packs, whose names begin with 0, are read by every check.
     let is_tree =
         |pack: &PathBuf| pack.parent().unwrap().file_name().unwrap().to_str().unwrap().starts_with('0');
     let pack = world.objects("packs").into_iter().find(|pack| !is_tree(pack)).unwrap();
@@ -197,7 +197,7 @@ fn damage_that_reading_packs_found_is_not_over_because_a_check_looked_less_close
     damaged[middle] ^= 1;
     fs::write(&pack, &damaged).unwrap();
     assert_eq!(run(&world, &["check", "--read-data"]).status, Some(4));
-    // It remembers the pack, which has not been stored again.
+    // The check remembers the damaged pack, which has not been stored again.
     assert_eq!(run(&world, &["check"]).status, Some(4));
     assert_eq!(hook.subjects().len(), 1, "one damage, one message: {:?}", hook.subjects());
     fs::write(&pack, &whole).unwrap();
@@ -208,7 +208,7 @@ fn damage_that_reading_packs_found_is_not_over_because_a_check_looked_less_close
 }
 
 #[test]
-fn a_check_of_contents_that_could_not_look_is_over_with_any_check_that_could() {
+fn the_alarm_of_a_data_check_that_could_not_run_is_resolved_by_any_check_that_could() {
     let hook = Hook::start();
     let rules = "[[notify.rule]]\nto = 'hook'\nevents = 'check'\n";
     let world = world(&format!("{rules}[channel.hook]\ntype = 'webhook'\nurl = '{}'\n", hook.url()));
@@ -223,7 +223,7 @@ fn a_check_of_contents_that_could_not_look_is_over_with_any_check_that_could() {
 }
 
 #[test]
-fn what_cannot_be_told_now_stays_and_neither_fails_nor_delays_the_backup() {
+fn an_undeliverable_notification_is_queued_and_neither_fails_nor_delays_the_backup() {
     let hook = Hook::start();
     hook.say(503);
     let config = format!(
@@ -248,14 +248,14 @@ fn what_cannot_be_told_now_stays_and_neither_fails_nor_delays_the_backup() {
         let id = event["event"]["id"].as_str().unwrap();
         assert_eq!(run(&world, &["notify", "outbox", "retry", id]).status, Some(0));
     }
-    // The second `retry` delivered what the first had made due: every command does.
+    // The second `retry` delivered the messages that the first had made due, as any command would.
     let flushed = json(&world, &["notify", "flush", "--json"]);
     assert_eq!((&flushed["failed"], &flushed["pending"]), (&0.into(), &0.into()), "{flushed}");
     assert_eq!(hook.seen().len(), 2);
 }
 
 #[test]
-fn a_web_hook_that_answers_410_is_used_no_more_until_a_test_reaches_it() {
+fn a_webhook_that_returns_410_is_disabled_until_a_test_reaches_it() {
     let (gone, other) = (Hook::start(), Hook::start());
     gone.say(410);
     let config = format!(
@@ -287,7 +287,7 @@ fn a_web_hook_that_answers_410_is_used_no_more_until_a_test_reaches_it() {
 }
 
 #[test]
-fn a_process_killed_while_it_tells_loses_nothing_and_the_other_side_can_count_one() {
+fn a_process_killed_while_notifying_loses_nothing_and_the_receiver_can_deduplicate() {
     let hook = Hook::start();
     let config = format!("[channel.hook]\ntype = 'webhook'\nurl = '{}'\n", hook.url());
     let world = world(&config);
@@ -297,7 +297,7 @@ fn a_process_killed_while_it_tells_loses_nothing_and_the_other_side_can_count_on
         let mut command =
             world.command(&["notify", "send", "--to", "hook", "--title", &format!("number {sent}")]);
         command.env("LIFEBOAT_CONFIG", world.path("lifeboat.toml"));
-        // Each run also sends what the last has left, and so may never get to its end.
+        // Each run also sends the previous run's backlog, and so may never finish.
         if !killer.kills(command, "*/state/*", sent) || sent == 12 {
             break;
         }
@@ -323,7 +323,7 @@ fn a_process_killed_while_it_tells_loses_nothing_and_the_other_side_can_count_on
 }
 
 #[test]
-fn watch_raises_what_is_overdue_and_ends_it() {
+fn watch_raises_and_resolves_overdue_alarms() {
     let hook = Hook::start();
     let config = format!(
         "notify = {{ to = 'hook' }}\nobjectives = {{ rpo = '1s' }}\n\
@@ -344,7 +344,7 @@ fn watch_raises_what_is_overdue_and_ends_it() {
 }
 
 #[test]
-fn watch_as_a_service_tells_systemd_and_ends_when_asked() {
+fn watch_as_a_service_notifies_systemd_and_stops_on_request() {
     let world = world("objectives = { rpo = '1h' }\n");
     let manager = UnixDatagram::bind(world.path("manager")).unwrap();
     manager.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
@@ -400,7 +400,7 @@ fn a_drill_of_the_contact_list_reports_who_answered() {
 }
 
 #[test]
-fn a_name_that_is_nobodys_and_an_event_that_is_none_are_told_with_what_to_do() {
+fn an_unknown_recipient_or_event_is_reported_with_a_remedy() {
     let world = world("[channel.hook]\ntype = 'journald'\n");
     let unknown = run(&world, &["notify", "test", "hoook"]);
     assert!(unknown.status == Some(2) && unknown.stderr.contains("did you mean hook?"), "{unknown:?}");
@@ -422,7 +422,7 @@ pub fn wait_for(port: u16) {
     }
 }
 
-/// A process that ends with the test.
+/// A process that is killed when dropped.
 pub struct Server(Child);
 
 impl Drop for Server {
@@ -432,7 +432,7 @@ impl Drop for Server {
     }
 }
 
-/// aiosmtpd with STARTTLS, or TLS from the beginning, and AUTH; it writes every mail into a directory.
+/// aiosmtpd with STARTTLS or implicit TLS, and AUTH. It writes every mail into a directory.
 const MAIL_SERVER: &str = r#"
 import asyncio, os, ssl, sys, time
 from aiosmtpd.controller import Controller
@@ -547,7 +547,7 @@ fn mail_config(world: &World, port: u16, tls: &str) {
 
 #[test]
 #[ignore = "system"]
-fn mail_goes_out_by_starttls_and_by_tls_with_a_login_and_ends_answer_their_beginnings() {
+fn mail_is_sent_by_starttls_and_tls_with_a_login_and_resolutions_reply_to_their_alarms() {
     let Some(python) = mail_python() else { return };
     let world = World::new();
     for mode in ["starttls", "tls"] {
@@ -590,7 +590,7 @@ fn mail_goes_out_by_starttls_and_by_tls_with_a_login_and_ends_answer_their_begin
 
 #[test]
 #[ignore = "system"]
-fn mail_that_is_put_off_is_tried_again_with_the_same_id_and_mail_that_is_refused_is_not() {
+fn deferred_mail_is_retried_with_the_same_id_and_rejected_mail_is_not() {
     let Some(python) = mail_python() else { return };
     let world = World::new();
     let (_server, port) = mail_server(&world, &python, "starttls", "451 later,ok,550 no");
@@ -617,7 +617,7 @@ fn mail_that_is_put_off_is_tried_again_with_the_same_id_and_mail_that_is_refused
 
 #[test]
 #[ignore = "system"]
-fn an_address_that_is_refused_or_put_off_costs_the_others_nothing_and_everybody_gets_one_mail() {
+fn a_rejected_or_deferred_address_does_not_affect_the_others_and_everybody_gets_one_mail() {
     let Some(python) = mail_python() else { return };
     let world = World::new();
     let (_server, port) = mail_server(&world, &python, "starttls", "ok");
@@ -641,7 +641,7 @@ fn an_address_that_is_refused_or_put_off_costs_the_others_nothing_and_everybody_
 
 #[test]
 #[ignore = "system"]
-fn mail_whose_answer_is_lost_is_repeated_with_its_id_and_a_slow_server_is_waited_for_but_not_for_ever() {
+fn mail_whose_response_is_lost_is_resent_with_its_id_and_a_slow_server_eventually_times_out() {
     let Some(python) = mail_python() else { return };
     let world = World::new();
     let (server, port) = mail_server(&world, &python, "starttls", "lost,ok,slow,hang");
@@ -672,7 +672,7 @@ fn mail_whose_answer_is_lost_is_repeated_with_its_id_and_a_slow_server_is_waited
 
 #[test]
 #[ignore = "system"]
-fn a_mail_server_whose_certificate_nobody_vouches_for_gets_no_password() {
+fn a_mail_server_with_an_untrusted_certificate_gets_no_password() {
     let Some(python) = mail_python() else { return };
     let world = World::new();
     let (_server, port) = mail_server(&world, &python, "starttls", "ok");
@@ -720,8 +720,8 @@ fn a_web_hook_behind_tls_is_reached_with_its_own_certificate_only() {
     assert!(!refused.stderr.contains("hush") && !refused.stdout.contains("hush"), "{refused:?}");
 }
 
-/// Enough of ntfy for a topic: publishing as JSON and as text, and polling. Its own server is used instead
-/// where LIFEBOAT_TEST_NTFY names it.
+/// A minimal ntfy mock: publishing to a topic as JSON and as text, and polling. The real server is used instead if
+/// LIFEBOAT_TEST_NTFY is set to its path.
 const TOPICS: &str = r#"
 import http.server, json, sys
 topics = {}
@@ -768,7 +768,7 @@ pub fn ntfy(world: &World) -> Option<(Server, u16)> {
 
 #[test]
 #[ignore = "system"]
-fn a_button_on_a_telephone_acknowledges_by_ntfy_and_ends_the_escalation() {
+fn a_button_on_a_phone_acknowledges_through_ntfy_and_ends_the_escalation() {
     let world = World::new();
     let Some((_server, port)) = ntfy(&world) else { return };
     let hook = Hook::start();
@@ -793,7 +793,7 @@ fn a_button_on_a_telephone_acknowledges_by_ntfy_and_ends_the_escalation() {
     let line = text.lines().find(|line| line.contains("\"message\"")).unwrap();
     let message: Value = serde_json::from_str(line).unwrap();
     assert_eq!((&message["title"], &message["priority"]), (&"Fire".into(), &4.into()));
-    // What the telephone does when the button is pressed.
+    // Send the request that the phone sends when the button is pressed.
     let (action, body) = (&message["actions"][0], message["actions"][0]["body"].as_str().unwrap());
     assert_eq!(action["action"], "http");
     let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
@@ -821,7 +821,7 @@ fn a_refused_alert_fails_the_command_and_does_not_suppress_the_next() {
 }
 
 #[test]
-fn an_escalation_passes_every_unreachable_member_at_once() {
+fn an_escalation_skips_every_unreachable_member_at_once() {
     let (dead, alive) = (Hook::start(), Hook::start());
     dead.say(400);
     let world = world(&format!(

@@ -1,18 +1,19 @@
-//! Rebuilds on other disks and cards, with the real tools. What needs a device mapper, or a boot, is in benches/ (layers.py, machines.py).
+//! Rebuilding a machine on different disks and network interfaces, with the real tools. Tests that need a device
+//! mapper or a boot are in benches/ (layers.py, machines.py).
 
 use crate::skip::{are_there, has_root};
 use crate::small_machine::on_machine;
 use crate::sources::among_mounts;
 use crate::world::World;
 
-fn play(script: &str) {
+fn run_script(script: &str) {
     on_machine(&[include_str!("../support/other-hardware.sh"), script].concat());
 }
 
 #[test]
 #[ignore = "system"]
 fn a_data_disk_that_has_survived_is_kept_with_its_database() {
-    play(
+    run_script(
         r#"machine 'label: dos\nsize=120MiB, type=83\ntype=83'; data_disk /srv; add 2 /srv/a/inner; echo lost > root/srv/a/inner/file
         sed -i "s|^UUID=$(uuid ${data}p1)|${data}p1|" root/etc/fstab
         echo yesterday | tee root/srv/a/other > root/srv/orders; sqlite3 root/srv/app.db 'CREATE TABLE t AS SELECT 1'
@@ -30,8 +31,8 @@ fn a_data_disk_that_has_survived_is_kept_with_its_database() {
 
 #[test]
 #[ignore = "system"]
-fn a_saved_disk_that_has_survived_is_not_missed_and_swap_is_found_by_its_uuid() {
-    play(
+fn a_surviving_saved_disk_is_not_reported_missing_and_swap_is_found_by_its_uuid() {
+    run_script(
         r#"machine 'label: dos\nsize=150MiB, type=83\ntype=82'; data_disk /data; mkswap -q ${disk}p2; swap=$(uuid ${disk}p2)
         resume=etc/initramfs-tools/conf.d/resume
         echo "${disk}p2 none swap sw" >> root/etc/fstab; echo RESUME=${disk}p2 | install -D /dev/stdin root/$resume
@@ -48,7 +49,7 @@ fn a_drill_of_files_does_not_make_up_for_a_rebuild_that_has_failed() {
     if !are_there(&["qemu-system-x86_64"]) {
         return;
     }
-    play(
+    run_script(
         r#"machine 'label: dos\ntype=83'; protect; own="--config $PWD/own/lifeboat.toml"
         stand_in /sbin/grub-install false; ends 0 inside $own backup files; burn; [ ! -d /lib/modules ] || mount -t tmpfs none /lib/modules
         unset LIFEBOAT_REPO; ends 4 $LB $own drill --boot --dir .; ends 4 $LB $own status; told 'drill --boot files'
@@ -56,14 +57,14 @@ fn a_drill_of_files_does_not_make_up_for_a_rebuild_that_has_failed() {
     );
 }
 
-/// Its files fit only compressed, and its mount names its second disk.
+/// The files fit only when compressed, and the mount refers to the second disk.
 #[test]
 #[ignore = "system"]
-fn a_compressed_btrfs_on_two_disks_comes_back_as_a_mirror() {
+fn a_compressed_btrfs_on_two_disks_is_restored_as_a_mirror() {
     if !are_there(&["mkfs.btrfs"]) {
         return;
     }
-    play(
+    run_script(
         r#"machine 'label: dos\ntype=83'; own=$disk; blank a 200M; a=$disk; blank b 200M; b=$disk; disk=$own
         sed -i "s|$disk|& $a $b|; s|OLD||" root/bin/lsblk; mkfs.btrfs -q -d raid1 -m raid1 $b $a
         cp $(command -v btrfs) root/bin; ldd root/bin/btrfs | grep -o '[[:space:]]/[^ ]*' | xargs cp -n --parents -t root
@@ -76,8 +77,8 @@ fn a_compressed_btrfs_on_two_disks_comes_back_as_a_mirror() {
 
 #[test]
 #[ignore = "system"]
-fn a_bound_directory_is_restored_once_even_if_only_its_second_name_was_saved() {
-    play(
+fn a_bind_mounted_directory_is_restored_once_even_if_only_its_second_path_was_saved() {
+    run_script(
         r#"machine 'label: dos\ntype=83'; data_disk /data
         for name in www mail; do
             mkdir root/data/$name root/var/$name; echo $name > root/data/$name/file; mount --bind root/data/$name root/var/$name
@@ -93,7 +94,7 @@ fn a_bound_directory_is_restored_once_even_if_only_its_second_name_was_saved() {
 #[test]
 #[ignore = "system"]
 fn several_file_systems_shrink_onto_a_disk_with_large_sectors() {
-    play(
+    run_script(
         r#"machine 'label: dos\nstart=63, size=400001, type=83\nstart=409598, type=5\nstart=409600, size=400003, type=83' 400M
         add 5 /srv; (cd root/srv && seq 3000 | xargs touch); protect; burn
         blank small 130M; onto 2; told 'too small'; test -z "$(wipefs $disk)"
@@ -104,8 +105,8 @@ fn several_file_systems_shrink_onto_a_disk_with_large_sectors() {
 
 #[test]
 #[ignore = "system"]
-fn a_new_card_takes_the_place_of_the_old_or_the_rescue_says_that_none_does() {
-    play(
+fn a_new_network_interface_replaces_the_old_one_or_the_rescue_reports_that_none_does() {
+    run_script(
         r#"machine 'label: dos\ntype=83'; old=52:54:00:0d:15:a5 new=52:54:00:00:00:02; mkdir root/etc/netplan
         for n in $(seq 20); do echo "- $n $old" > root/etc/netplan/$n.yaml; done
         echo "network: {ethernets: {ens3: {match: {macaddress: $old}}}}" | tee root/etc/licence > root/etc/netplan/50-cloud-init.yaml
@@ -122,8 +123,8 @@ fn a_new_card_takes_the_place_of_the_old_or_the_rescue_says_that_none_does() {
 
 #[test]
 #[ignore = "system"]
-fn a_file_system_that_is_made_otherwise_than_asked_is_reported() {
-    play(
+fn a_file_system_created_differently_than_requested_is_reported() {
+    run_script(
         r#"machine 'label: dos\ntype=83'; protect; burn; blank new 200M; mount -t tmpfs none /usr/local/sbin
         echo 'for last; do :; done; /usr/sbin/mkfs.ext4 "$@" && tune2fs -O large_dir $last' | sed '1i#!/bin/sh' |
             install /dev/stdin /usr/local/sbin/mkfs.ext4
@@ -131,14 +132,14 @@ fn a_file_system_that_is_made_otherwise_than_asked_is_reported() {
     );
 }
 
-/// The stand-in for the boot loader starts nothing.
+/// The stub boot loader boots nothing.
 #[test]
 #[ignore = "system"]
 fn without_any_kernel_no_kit_boots_and_a_scheduled_drill_rebuilds_outside_the_guest() {
     if !are_there(&["qemu-system-x86_64"]) {
         return;
     }
-    play(
+    run_script(
         r#"machine 'label: dos\ntype=83'; protect; own="--config $PWD/own/lifeboat.toml"
         ends 2 inside $own kit create --bootable --shares 2/3; told 'no kernel of its own'; test $($LB key list | grep -c kit) = 0
         sed -i 's/^.job.files.$/&\nschedule = "hourly"\nboot_every = "30d"/' own/lifeboat.toml

@@ -1,4 +1,4 @@
-//! Pages open with their verdict, and claim only what is so.
+//! HTML reports start with their verdict, and claim only the compliance controls that were met.
 
 use engine::base::time::Timestamp;
 use recovery::drill::report::report;
@@ -50,14 +50,14 @@ fn a_report_claims_a_control_only_if_the_drill_has_met_it() {
 }
 
 #[test]
-fn a_drill_on_the_source_machine_claims_no_other_platform_whatever_the_host_is_called() {
+fn a_drill_on_the_source_machine_claims_no_other_platform_regardless_of_the_host_name() {
     let site = Site::new();
     site.ok(&["backup", "--all"]);
     site.ok(&["drill", "--rto", "1h", "--rpo", "1h"]);
     let page = site.ok(&["drill", "report", "--format", "html"]).stdout;
     assert_eq!(claimed(&page), ["SOC", "ISO"]);
     assert!(!page.contains("another platform") && page.matches("class=\"track\"").count() == 4, "{page}");
-    // A legend speaks only of what is drawn.
+    // The legend lists only what is drawn.
     let status = site.run(&["status", "--html"]).stdout;
     assert!(status.contains("Ringed") && !status.contains("The line") && !status.contains("<polyline"));
 }

@@ -1,4 +1,4 @@
-//! Restores that are planned: built, shown, carried out, cut off and gone on with, and cleaned up behind.
+//! Restore plans: building, showing, applying, interrupting, resuming and cleaning up.
 
 use std::fs;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::program::{NoSideFiles, finish};
+use crate::program::{NoSidecars, finish};
 pub use crate::skip::can_confine;
 use crate::world::{World, assert_same, make_sample};
 
@@ -111,7 +111,7 @@ fn a_dry_run_prints_every_command_and_does_nothing() {
 
 #[test]
 #[ignore = "system"]
-fn commands_of_a_sandbox_write_nothing_outside_it_and_reach_nobody() {
+fn sandboxed_commands_write_nothing_outside_the_sandbox_and_have_no_network() {
     if !can_confine() {
         return;
     }
@@ -148,7 +148,7 @@ fn commands_of_a_sandbox_write_nothing_outside_it_and_reach_nobody() {
 
 #[test]
 #[ignore = "system"]
-fn cleanup_of_a_sandbox_in_which_nothing_ran_is_kept_in_too() {
+fn cleanup_of_a_sandbox_in_which_nothing_ran_is_confined_too() {
     if !can_confine() {
         return;
     }
@@ -164,7 +164,7 @@ fn cleanup_of_a_sandbox_in_which_nothing_ran_is_kept_in_too() {
 
 #[test]
 #[ignore = "system"]
-fn a_failure_halts_or_goes_on_as_its_component_says_and_is_tried_again_first() {
+fn a_failure_halts_or_continues_as_its_component_specifies_and_is_retried_first() {
     if !can_confine() {
         return;
     }
@@ -200,7 +200,7 @@ fn a_failure_halts_or_goes_on_as_its_component_says_and_is_tried_again_first() {
 }
 
 #[test]
-fn a_sandbox_is_not_put_where_something_is_and_two_runs_do_not_meet() {
+fn a_sandbox_is_not_created_over_existing_files_and_two_runs_do_not_overlap() {
     let world = backed_up();
     let file = plan_file(&world, "place", "", &files(&world, ""));
     let plan = build(&world, &file);
@@ -232,7 +232,7 @@ fn objectives_that_are_missed_have_their_own_exit_status() {
 }
 
 #[test]
-fn mistakes_in_a_plan_file_are_told_with_their_lines() {
+fn errors_in_a_plan_file_are_reported_with_line_numbers() {
     let world = backed_up();
     let file = plan_file(&world, "wrong", "", "[component.a]\nkind = \"files\"\npath = \"/etc\"\n");
     let run = world.run(&["plan", "build", &file]);
@@ -245,7 +245,7 @@ fn mistakes_in_a_plan_file_are_told_with_their_lines() {
 }
 
 #[test]
-fn a_plan_file_that_init_writes_is_built_as_it_is() {
+fn a_plan_file_written_by_init_builds_without_edits() {
     let world = backed_up();
     for kind in ["sandbox", "running-system"] {
         let path = world.path(format!("{kind}.toml"));
@@ -258,7 +258,7 @@ fn a_plan_file_that_init_writes_is_built_as_it_is() {
 
 #[test]
 fn plans_are_compared_and_verified() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     let world = backed_up();
     let one = build(&world, &plan_file(&world, "one", "", &files(&world, "")));
     let other = build(&world, &plan_file(&world, "one", "", &files(&world, "exclude = [\"small-1\"]")));
@@ -275,8 +275,8 @@ fn plans_are_compared_and_verified() {
     assert_eq!(world.run(&["plan", "apply", id(&one)]).status, Some(1));
 }
 
-/// A plan with steps of every sort, whose commands leave a line each time they run.
-fn crashing(world: &World) -> String {
+/// A plan with every kind of step, whose commands append a line each time they run.
+fn plan_for_crash_test(world: &World) -> String {
     let log = |name: &str| world.path("sandbox").join(name).display().to_string();
     let (once, often, last) = (log("once"), log("often"), log("last"));
     let data = files(world, "");
@@ -293,16 +293,16 @@ fn crashing(world: &World) -> String {
 
 #[test]
 #[ignore = "system"]
-fn a_run_killed_at_any_line_of_its_journal_is_gone_on_with() {
+fn a_run_killed_at_any_line_of_its_journal_is_resumed() {
     if !crate::skip::are_there(&["strace"]) || !can_confine() {
         return;
     }
     let world = backed_up();
-    let file = crashing(&world);
+    let file = plan_for_crash_test(&world);
     let plan = build(&world, &file);
     let words = ["plan", "apply", id(&plan), "--json"];
     let mut cut_off = 0;
-    // fdatasync makes each line of the journal durable, fsync everything else that is written whole.
+    // Each journal line is synced with fdatasync, and files that are written whole with fsync.
     for call in ["fdatasync", "fsync"] {
         for moment in 1..100 {
             let _ = fs::remove_dir_all(world.path("sandbox"));
@@ -312,7 +312,7 @@ fn a_run_killed_at_any_line_of_its_journal_is_gone_on_with() {
             cut_off += 1;
             let has_ended = !world.path(format!("state/plans/{}.journal", id(&plan))).exists();
             if has_ended && world.path("sandbox/last").exists() {
-                // Killed as the journal of a run that was over was put away.
+                // The process was killed while it archived the journal of a finished run.
                 continue;
             }
             let run = world.run(&words);
@@ -329,18 +329,18 @@ fn a_run_killed_at_any_line_of_its_journal_is_gone_on_with() {
     assert!(cut_off >= 14, "only {cut_off} moments were tried");
 }
 
-/// Runs the program and kills it at its `moment`th `call`; false if it has fewer, and succeeds.
+/// Runs the program and kills it at its `moment`th `call`. Returns false if it makes fewer calls and succeeds.
 pub fn kill_at(world: &World, words: &[&str], call: &str, moment: u32) -> bool {
     let trace = format!("trace={call}");
     let inject = format!("inject={call}:signal=KILL:when={moment}");
     let run = finish(traced(world, words, &["-o", "/dev/null", "-e", &trace, "-e", &inject]));
-    // A child of the program may be the one that is hit.
+    // The kill may hit a child process instead.
     let is_killed = run.status.is_none() || run.status != Some(0) && run.stderr.contains("signal");
     assert!(is_killed || run.status == Some(0), "it has failed without a kill: {run:?}");
     is_killed
 }
 
-/// The command below strace with these options.
+/// The command, run under strace with these options.
 pub fn traced(world: &World, words: &[&str], options: &[&str]) -> Command {
     let plain = world.command(words);
     let mut command = Command::new("strace");

@@ -1,4 +1,4 @@
-//! Disks that a plan must not overwrite are not overwritten: a matrix on loop devices.
+//! A plan never overwrites a disk that it must not touch: a matrix on loop devices.
 
 use std::fs;
 use std::path::PathBuf;
@@ -18,7 +18,8 @@ struct Captured {
     size: u64,
 }
 
-/// A world with a snapshot that knows its machine; `None`, said aloud, where this machine cannot do that.
+/// A world whose snapshot includes the system state. Reports a skip and returns `None` if this machine cannot capture
+/// it.
 fn world() -> Option<(World, Captured)> {
     let skip = |why: &str| {
         crate::skip::skip(why);
@@ -45,7 +46,7 @@ fn world() -> Option<(World, Captured)> {
     Some((world, Captured { from, size: disk["size_bytes"].as_u64().unwrap() }))
 }
 
-/// A file of `size` bytes seen as a disk, until dropped.
+/// A loop device on a file of `size` bytes, detached when dropped.
 struct Loop {
     device: String,
     file: PathBuf,
@@ -60,8 +61,8 @@ impl Loop {
         Self { device: String::from_utf8(output.stdout).unwrap().trim().to_owned(), file }
     }
 
-    /// What its beginning holds, where every file system and partition table leaves its mark.
-    fn mark(&self) -> Vec<u8> {
+    /// The first bytes of the disk, which every file system and partition table modifies.
+    fn first_bytes(&self) -> Vec<u8> {
         use std::io::Read as _;
         let mut bytes = Vec::new();
         fs::File::open(&self.file).unwrap().take(4 * MIB).read_to_end(&mut bytes).unwrap();
@@ -104,49 +105,49 @@ fn built(world: &World, file: &str) -> Result<String, Run> {
     }
 }
 
-/// Fails unless the run ended with this status and said this, and the disk is as it was.
-fn refused(run: &Run, status: i32, says: &str, disk: &Loop, before: &[u8]) {
+/// Asserts that the run exited with `status` and printed `says`, and that the disk is unchanged.
+fn assert_refused(run: &Run, status: i32, says: &str, disk: &Loop, before: &[u8]) {
     assert_eq!(run.status, Some(status), "{says}: {run:?}");
     assert!(run.stderr.contains(says), "{says}: {run:?}");
-    assert!(disk.mark() == before, "{says}: the disk was written to");
+    assert!(disk.first_bytes() == before, "{says}: the disk was written to");
 }
 
 #[test]
 #[ignore = "system"]
-fn a_disk_that_is_not_meant_in_use_protected_or_unconfirmed_is_not_touched() {
+fn a_wrong_busy_protected_or_unconfirmed_disk_is_not_touched() {
     let Some((world, captured)) = world() else { return };
     let disk = Loop::new(&world, "disk", captured.size + (64 << 20));
     let to = disk.device.clone();
-    let empty = disk.mark();
+    let empty = disk.first_bytes();
     let apply = |id: &str, confirm: &str| world.run(&["plan", "apply", id, "--confirm", confirm]);
 
     let run = built(&world, &plan_file(&world, &captured, "serial:NO-SUCH-DISK", "")).unwrap_err();
-    refused(&run, 1, "no disk on this machine has this identity", &disk, &empty);
+    assert_refused(&run, 1, "no disk on this machine has this identity", &disk, &empty);
     let protect = format!("protect = [{to:?}]");
     let run = built(&world, &plan_file(&world, &captured, &to, &protect)).unwrap_err();
-    refused(&run, 2, "protect", &disk, &empty);
+    assert_refused(&run, 2, "protect", &disk, &empty);
 
     let file = plan_file(&world, &captured, &to, "");
     let id = built(&world, &file).unwrap();
     let mut command = world.command(&["plan", "apply", &id]);
     command.stdin(std::process::Stdio::null());
     let run = crate::program::finish(command);
-    refused(&run, 13, "was not confirmed", &disk, &empty);
+    assert_refused(&run, 13, "was not confirmed", &disk, &empty);
     let run = apply(&id, "/dev/loop99");
-    refused(&run, 13, "was not confirmed", &disk, &empty);
+    assert_refused(&run, 13, "was not confirmed", &disk, &empty);
     if has_script() {
-        // At a terminal, only its name will do, and three mistakes are enough.
+        // At a terminal, only the disk's name is accepted, and three wrong answers abort the run.
         let typed = ["yes", "/dev/sda", ""];
         let run = on_a_terminal(&world.command(&["plan", "apply", &id]), "Type its name", &typed);
         assert_eq!(run.status, Some(13), "{run:?}");
         assert_eq!(run.stdout.matches(&format!("Type its name ({to})")).count(), 3, "{run:?}");
-        assert!(run.stdout.contains("the name does not match") && disk.mark() == empty, "{run:?}");
+        assert!(run.stdout.contains("the name does not match") && disk.first_bytes() == empty, "{run:?}");
     }
 
     sh(&format!("mkfs.ext4 -q {to}"));
-    let filled = disk.mark();
+    let filled = disk.first_bytes();
     let run = apply(&id, &to);
-    refused(&run, 1, "it contains ext4 data", &disk, &filled);
+    assert_refused(&run, 1, "it contains ext4 data", &disk, &filled);
 
     let text = fs::read_to_string(&file).unwrap();
     fs::write(&file, text.replace("#WIPE", "wipe = true")).unwrap();
@@ -158,18 +159,18 @@ fn a_disk_that_is_not_meant_in_use_protected_or_unconfirmed_is_not_touched() {
     let rebuilt = built(&world, &file).unwrap_err();
     let shown = world.run(&["plan", "show", &id]);
     sh(&format!("umount {}", at.display()));
-    refused(&run, 1, "mounted at", &disk, &filled);
-    refused(&rebuilt, 1, "mounted at", &disk, &filled);
+    assert_refused(&run, 1, "mounted at", &disk, &filled);
+    assert_refused(&rebuilt, 1, "mounted at", &disk, &filled);
     assert!(shown.status == Some(0) && shown.stderr.contains("cannot be applied now"), "{shown:?}");
     let shown = world.run(&["plan", "show", &id]);
     assert!(!shown.stderr.contains("cannot be applied"), "{shown:?}");
 
-    // The sandboxes of other tests may still hold a copy of the mount; it goes with them.
+    // The sandboxes of other tests may hold a copy of the mount until they exit.
     sh(&format!("timeout 60 sh -c 'until mkswap {to} >/dev/null 2>&1; do sleep 0.1; done'; swapon {to}"));
-    let swap = disk.mark();
+    let swap = disk.first_bytes();
     let run = apply(&id, &to);
     sh(&format!("swapoff {to}"));
-    refused(&run, 1, "swap on", &disk, &swap);
+    assert_refused(&run, 1, "swap on", &disk, &swap);
 
     let run = if has_script() {
         on_a_terminal(&world.command(&["plan", "apply", &id]), "Type its name", &["no", &to])
@@ -177,12 +178,12 @@ fn a_disk_that_is_not_meant_in_use_protected_or_unconfirmed_is_not_touched() {
         apply(&id, &to)
     };
     assert_eq!(run.status, Some(0), "at last it may: {run:?}");
-    assert!(disk.mark() != swap);
+    assert!(disk.first_bytes() != swap);
 }
 
 #[test]
 #[ignore = "system"]
-fn a_disk_that_is_another_or_smaller_than_it_was_is_not_touched() {
+fn a_disk_that_was_swapped_or_has_shrunk_is_not_touched() {
     let Some((world, captured)) = world() else { return };
     let disk = Loop::new(&world, "disk", captured.size + (64 << 20));
     let to = disk.device.clone();
@@ -193,16 +194,16 @@ fn a_disk_that_is_another_or_smaller_than_it_was_is_not_touched() {
     sh(&format!("losetup {to} {}", other.display()));
     let swapped = Loop { device: to.clone(), file: other };
     std::mem::forget(disk);
-    let before = swapped.mark();
+    let before = swapped.first_bytes();
     let run = world.run(&["plan", "apply", &id, "--confirm", &to]);
-    refused(&run, 1, "is out of date", &swapped, &before);
+    assert_refused(&run, 1, "is out of date", &swapped, &before);
     let run = world.run(&["plan", "apply", &id, "--confirm", &to, "--accept-changes"]);
-    refused(&run, 1, "when the plan was built", &swapped, &before);
+    assert_refused(&run, 1, "when the plan was built", &swapped, &before);
 }
 
 #[test]
 #[ignore = "system"]
-fn the_disk_that_holds_the_repository_is_not_touched() {
+fn the_disk_that_contains_the_repository_is_not_touched() {
     let Some((world, captured)) = world() else { return };
     let disk = Loop::new(&world, "disk", captured.size + (64 << 20));
     let to = disk.device.clone();
@@ -230,7 +231,7 @@ fn the_disk_that_holds_the_repository_is_not_touched() {
     }
 }
 
-/// Runs the program where udev tells these serial numbers, which it alone sees.
+/// Runs the program with a private udev database that reports these serial numbers.
 fn with_serials(world: &World, serials: &[(&Loop, &str)], words: &[&str]) -> Run {
     let mut script = String::from("mount -t tmpfs none /run; mkdir -p /run/udev/data; ");
     for (disk, serial) in serials {
@@ -251,7 +252,7 @@ fn with_serials(world: &World, serials: &[(&Loop, &str)], words: &[&str]) -> Run
 
 #[test]
 #[ignore = "system"]
-fn a_disk_is_found_by_its_number_wherever_it_is_plugged_in_and_two_of_one_number_are_none() {
+fn a_disk_is_found_by_its_serial_number_and_a_duplicate_number_matches_no_disk() {
     let Some((world, captured)) = world() else { return };
     let (one, other) =
         (Loop::new(&world, "one", captured.size + MIB), Loop::new(&world, "other", captured.size + MIB));
@@ -267,24 +268,25 @@ fn a_disk_is_found_by_its_number_wherever_it_is_plugged_in_and_two_of_one_number
     assert_eq!(built.status, Some(0), "{built:?}");
     let plan: Value = serde_json::from_str(&built.stdout).unwrap();
     let id = plan["id"].as_str().unwrap();
-    let empty = one.mark();
+    let empty = one.first_bytes();
     let apply = |serials: &[(&Loop, &str)], confirm: &str| {
         with_serials(&world, serials, &["plan", "apply", id, "--confirm", confirm])
     };
-    // Since then a twin appeared.
+    // A second disk with the same serial number has appeared since.
     let run = apply(&[(&one, "TWIN-7"), (&other, "TWIN-7")], "serial:TWIN-7");
     assert_eq!(run.status, Some(1), "{run:?}");
     assert!(run.stderr.contains("it is ambiguous"), "{run:?}");
-    assert!(one.mark() == empty && other.mark() == empty);
-    // They were swapped: the node that it had confirms nothing, and the number finds it at the other.
+    assert!(one.first_bytes() == empty && other.first_bytes() == empty);
+    // The disks were swapped: the old device node no longer confirms the disk, and the serial number finds it at the
+    // other.
     let swapped = [(&one, "OTHER-8"), (&other, "TWIN-7")];
     let run = apply(&swapped, &one.device);
     assert_eq!(run.status, Some(13), "{run:?}");
-    assert!(one.mark() == empty && other.mark() == empty);
+    assert!(one.first_bytes() == empty && other.first_bytes() == empty);
     let run = apply(&swapped, "serial:TWIN-7");
     assert_eq!(run.status, Some(0), "{run:?}");
-    assert!(one.mark() == empty, "the disk at the old node was written to");
-    assert!(other.mark() != empty);
+    assert!(one.first_bytes() == empty, "the disk at the old node was written to");
+    assert!(other.first_bytes() != empty);
 }
 
 #[test]
@@ -292,7 +294,7 @@ fn a_disk_is_found_by_its_number_wherever_it_is_plugged_in_and_two_of_one_number
 fn a_disk_that_is_too_small_is_refused_before_anything_is_planned_on_it() {
     let Some((world, captured)) = world() else { return };
     let disk = Loop::new(&world, "small", captured.size / 2);
-    let empty = disk.mark();
+    let empty = disk.first_bytes();
     let run = built(&world, &plan_file(&world, &captured, &disk.device, "")).unwrap_err();
-    refused(&run, 2, "is too small", &disk, &empty);
+    assert_refused(&run, 2, "is too small", &disk, &empty);
 }

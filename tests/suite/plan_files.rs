@@ -19,7 +19,7 @@ use recovery::plan::file::render::{PlanLayout, PlanTable, render};
 
 use crate::properties::seeded;
 
-/// Pieces that mean something to TOML, to patterns, or to the escaped form of a path.
+/// Fragments that are special in TOML, in patterns, or in the escaped form of a path.
 const PIECES: &[&str] = &[
     "a", "x", "fc", "n", " ", "\\", "\"", "'", "'''", "\n", "\r", "\t", "#", "=", ".", "[", "]", "{{", "}",
     "*", "?", "!", "\x7f", "\x01", "\u{85}", "\u{200c}", "\u{feff}", "ü", "🚀", "escaped:",
@@ -95,7 +95,7 @@ proptest! {
     #![proptest_config(seeded(200))]
 
     #[test]
-    fn what_is_printed_is_read_as_the_same_plan(file in file(), comment in text()) {
+    fn a_printed_plan_is_parsed_as_the_same_plan(file in file(), comment in text()) {
         let layout = PlanLayout {
             header: comment.clone(),
             order: file.component.keys().rev().cloned().collect(),

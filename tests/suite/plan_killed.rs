@@ -1,5 +1,5 @@
-//! A disk with partitions and file systems, made again on another one by runs that are killed at every line
-//! of their journal: whoever goes on comes to the same disk.
+//! A disk with partitions and file systems is rebuilt on another disk by runs that are killed at every line of their
+//! journal. Resuming always produces the same disk.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -28,13 +28,13 @@ fn is_possible() -> bool {
     crate::skip::has_loop_devices() && crate::skip::are_there(&["strace", "sfdisk", "partx", "mkswap"])
 }
 
-/// A loop device that is gone with this.
+/// A loop device that is detached when dropped.
 struct Disk {
     device: String,
 }
 
-/// Waits until nothing holds the image: the kernel detaches a device for real once no namespace has its
-/// file systems mounted, and another test's may have a copy of every mount for a moment.
+/// Waits until the image is no longer in use. The kernel detaches a device only once no namespace has its file systems
+/// mounted, and another test's namespace may briefly hold a copy of every mount.
 fn wait_until_free(image: &Path) {
     let begun = Instant::now();
     loop {
@@ -65,8 +65,8 @@ impl Drop for Disk {
 
 /// A world whose snapshot captured a machine of one disk: ext4 at /boot and at /, and swap.
 ///
-/// The disk is a loop device, which no machine counts among its own; in a namespace of the backup's own,
-/// lsblk tells of it as of a disk, and fstab names what is on it. All else is as it is.
+/// The disk is a loop device, which a capture would ignore. So the backup runs in its own namespace, where lsblk
+/// reports the device as a disk and fstab lists its file systems. Everything else is real.
 fn captured(world: &World) -> Disk {
     let old = Disk::new(&world.path("old.img"), OLD_BYTES);
     let device = &old.device;
@@ -110,7 +110,7 @@ fn captured(world: &World) -> Disk {
 }
 
 /// Everything about the new disk that a machine would notice.
-fn seen(image: &Path) -> String {
+fn describe_disk(image: &Path) -> String {
     wait_until_free(image);
     let disk = Disk { device: sh(&format!("losetup --find --show --partscan '{}'", image.display())) };
     let device = &disk.device;
@@ -132,7 +132,7 @@ fn seen(image: &Path) -> String {
     told
 }
 
-/// Ends what a killed run left attached or mounted, as the machine's restart would.
+/// Detaches and unmounts what a killed run left behind, as a reboot would.
 fn restart(image: &Path, root: &Path) {
     let (root, file) = (root.display(), image.display());
     let script = format!(
@@ -156,7 +156,7 @@ impl Machine {
     fn new() -> Self {
         let world = World::new();
         let old = captured(&world);
-        // By another name than the kernel calls it.
+        // Refer to the disk by a different name than the kernel's.
         std::os::unix::fs::symlink(".", world.path("there")).unwrap();
         let (image, root) = (world.path("there/new.img"), world.path("mnt"));
         let text = format!(
@@ -185,7 +185,7 @@ impl Machine {
         self.world.run(&[&self.words()[..], more].concat())
     }
 
-    fn begin_anew(&self) {
+    fn reset_disk(&self) {
         restart(&self.image, &self.root);
         let _ = fs::remove_file(&self.image);
         let _ = fs::remove_dir_all(&self.root);
@@ -202,7 +202,7 @@ impl Drop for Machine {
 
 #[test]
 #[ignore = "system"]
-fn what_is_done_is_on_the_disk_before_the_journal_says_so() {
+fn each_step_is_synced_to_the_disk_before_the_journal_records_it() {
     if !is_possible() {
         return;
     }
@@ -220,7 +220,7 @@ fn what_is_done_is_on_the_disk_before_the_journal_says_so() {
 
 #[test]
 #[ignore = "system"]
-fn a_disk_comes_out_the_same_wherever_the_run_that_made_it_was_killed() {
+fn a_rebuilt_disk_is_identical_wherever_the_run_was_killed() {
     if !is_possible() {
         return;
     }
@@ -229,23 +229,23 @@ fn a_disk_comes_out_the_same_wherever_the_run_that_made_it_was_killed() {
     assert_eq!(whole.status, Some(0), "{whole:?}");
     let steps: serde_json::Value = serde_json::from_str(&whole.stdout).unwrap();
     let steps = steps["steps"].as_array().unwrap().len();
-    let expected = seen(&machine.image);
+    let expected = describe_disk(&machine.image);
     assert!(expected.contains("etc/motd") && expected.contains("LABEL=boot"), "{expected}");
     let (mut killed, mut asked) = (0, 0);
-    // Each line of the journal is made durable by one fdatasync: killed there, the line may or may not be.
+    // Each journal line is synced by one fdatasync. After a kill there, the line may or may not be durable.
     for moment in 1..200 {
-        machine.begin_anew();
+        machine.reset_disk();
         if !kill_at(&machine.world, &machine.words(), "fdatasync", moment) {
             break;
         }
         killed += 1;
-        // Every second time the machine starts anew as well: nothing is mounted or attached any more.
+        // Every second time, simulate a reboot as well: nothing is mounted or attached any more.
         if moment % 2 == 0 {
             restart(&machine.image, &machine.root);
         }
         let mut run = machine.apply(&[]);
         while run.status == Some(13) && asked < 50 {
-            // Nothing tells whether it was done: a person looks, and has it done once more.
+            // It is unknown whether the step completed, so the operator checks and has it repeated.
             asked += 1;
             let record: serde_json::Value = serde_json::from_str(&run.stdout).unwrap();
             let steps = record["steps"].as_array().unwrap();
@@ -258,7 +258,7 @@ fn a_disk_comes_out_the_same_wherever_the_run_that_made_it_was_killed() {
             run = machine.apply(&waiting);
         }
         assert_eq!(run.status, Some(0), "{moment}: {run:?}");
-        assert_eq!(seen(&machine.image), expected, "{moment}: {run:?}");
+        assert_eq!(describe_disk(&machine.image), expected, "{moment}: {run:?}");
         assert!(!machine.root.join("etc").exists(), "{moment}: it is still mounted");
     }
     eprintln!("{steps} steps, killed at {killed} lines of the journal; {asked} times a person was asked");

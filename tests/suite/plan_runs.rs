@@ -1,4 +1,4 @@
-//! What runs of plans are told, what they leave behind, and what proves it; and what they ask at a terminal.
+//! Plan runs: what their commands receive, the records and evidence that they leave, and their terminal prompts.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -7,11 +7,11 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::program::{NoSideFiles, Run};
+use crate::program::{NoSidecars, Run};
 pub use crate::skip::{can_confine, has_script};
 use crate::world::{World, files_below, this_machine};
 
-/// A plan with a sandbox and these components, built; its id.
+/// Builds a plan with a sandbox and these components, and returns its id.
 pub fn built(world: &World, name: &str, target: &str, components: &str) -> String {
     let root = world.path("sandbox");
     let text = format!(
@@ -49,7 +49,7 @@ fn kept(world: &World) -> Vec<String> {
 
 #[test]
 #[ignore = "system"]
-fn commands_are_told_their_plan_run_and_step() {
+fn commands_receive_their_plan_run_and_step() {
     if !can_confine() {
         return;
     }
@@ -72,7 +72,7 @@ fn commands_are_told_their_plan_run_and_step() {
 }
 
 #[test]
-fn a_run_that_is_over_leaves_its_record_and_journal_alone() {
+fn a_finished_run_leaves_only_its_record_and_journal() {
     let world = backed_up();
     let source = world.path("source");
     let data = format!("[component.data]\nkind = \"files\"\nfrom = {source:?}\n");
@@ -97,7 +97,7 @@ fn a_run_that_is_over_leaves_its_record_and_journal_alone() {
 
 #[test]
 fn a_run_is_signed_and_tampering_with_it_is_found_wherever_it_happens() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     let world = backed_up();
     let data = format!("[component.data]\nkind = \"files\"\nfrom = {:?}\n", world.path("source"));
     let id = built(&world, "proved", "", &data);
@@ -136,7 +136,7 @@ fn a_run_is_signed_and_tampering_with_it_is_found_wherever_it_happens() {
     assert!(told.contains("differs from the signed copy"), "{told}");
     found("no record", &kept, &|_| "{}".to_owned());
 
-    // A whole past that was made up: the chain of hashes holds, the signature does not go along.
+    // A completely forged history has a valid hash chain, but the signature does not match.
     let object = world.path("repo").join(&key);
     let sealed = fs::read(&object).unwrap();
     let mut broken = sealed.clone();
@@ -150,7 +150,7 @@ fn a_run_is_signed_and_tampering_with_it_is_found_wherever_it_happens() {
     assert!(lost.status == Some(4) && lost.stdout.contains("no longer in the repository"), "{lost:?}");
     fs::write(&object, sealed).unwrap();
 
-    // Elsewhere, and after everything here is gone, the repository tells what was done.
+    // The repository shows the run on another machine, and after all local state is lost.
     fs::remove_dir_all(world.path("state/plans")).unwrap();
     let whole = verify();
     assert_eq!(whole.status, Some(0), "{whole:?}");
@@ -162,7 +162,7 @@ fn a_run_is_signed_and_tampering_with_it_is_found_wherever_it_happens() {
 }
 
 #[test]
-fn a_run_that_cannot_be_signed_says_so_and_is_done_all_the_same() {
+fn a_run_that_cannot_be_signed_reports_that_and_still_completes() {
     let world = backed_up();
     let data = format!("[component.data]\nkind = \"files\"\nfrom = {:?}\n", world.path("source"));
     let id = built(&world, "unsigned", "", &data);
@@ -179,7 +179,7 @@ fn a_run_that_cannot_be_signed_says_so_and_is_done_all_the_same() {
 }
 
 #[test]
-fn what_anybody_could_put_beside_the_evidence_hides_none_and_keeps_none_from_being_signed() {
+fn junk_beside_the_evidence_neither_hides_it_nor_prevents_signing() {
     let world = backed_up();
     let source = world.path("source");
     let data = format!("[component.data]\nkind = \"files\"\nfrom = {source:?}\n");
@@ -205,7 +205,7 @@ fn what_anybody_could_put_beside_the_evidence_hides_none_and_keeps_none_from_bei
 }
 
 #[test]
-fn a_session_that_could_not_be_signed_is_told_apart_from_tampering() {
+fn a_session_that_could_not_be_signed_is_distinguished_from_tampering() {
     let world = backed_up();
     let source = world.path("source");
     let data = format!("[component.data]\nkind = \"files\"\nfrom = {source:?}\n");
@@ -230,7 +230,7 @@ fn a_session_that_could_not_be_signed_is_told_apart_from_tampering() {
 }
 
 /// A plan file for the system below `machine`.
-fn onto(world: &World, components: &str) -> String {
+fn plan_file_for_machine(world: &World, components: &str) -> String {
     let (file, root) = (world.path("onto.toml"), world.path("machine"));
     let text = format!(
         "schema = \"lifeboat.plan-file/1\"\nname = \"onto\"\n[target]\nkind = \"running-system\"\nroot = \
@@ -241,13 +241,14 @@ fn onto(world: &World, components: &str) -> String {
 }
 
 #[test]
-fn a_machine_in_use_is_changed_only_after_its_name_was_given() {
+fn a_live_machine_is_changed_only_after_its_name_is_confirmed() {
     let world = backed_up();
     let root = world.path("machine");
     let source = world.path("source");
     let there = root.join(source.strip_prefix("/").unwrap());
     fs::create_dir_all(&there).unwrap();
-    let file = onto(&world, &format!("[component.data]\nkind = \"files\"\npaths = {source:?}\n"));
+    let file =
+        plan_file_for_machine(&world, &format!("[component.data]\nkind = \"files\"\npaths = {source:?}\n"));
     // Nothing is lost.
     assert_eq!(world.run(&["plan", "apply", &file]).status, Some(0));
     fs::write(there.join("a"), "newer").unwrap();
@@ -257,18 +258,18 @@ fn a_machine_in_use_is_changed_only_after_its_name_was_given() {
     let machine = this_machine();
     assert!(refused.stderr.contains(&format!("--confirm {machine}")), "{refused:?}");
     assert_eq!(fs::read_to_string(there.join("a")).unwrap(), "newer");
-    // Without a name the newest plan is meant.
+    // Without a name, the newest plan is used.
     let run = world.run(&["plan", "apply", "--confirm", &machine]);
     assert_eq!(run.status, Some(0), "{run:?}");
     assert_eq!(fs::read(there.join("a")).unwrap(), fs::read(source.join("a")).unwrap());
 }
 
 #[test]
-fn a_run_that_is_not_over_is_named_with_the_command_that_continues_it() {
+fn an_unfinished_run_is_reported_with_the_command_that_resumes_it() {
     let world = backed_up();
     let (done, machine) = (world.path("done"), this_machine());
     let command = format!("[component.c]\nkind = \"command\"\nrun = \"test -e {}\"\n", done.display());
-    let file = onto(&world, &command);
+    let file = plan_file_for_machine(&world, &command);
     assert_eq!(world.run(&["plan", "apply", &file, "--confirm", &machine]).status, Some(1));
     let runs = world.json(&["plan", "runs", "--json"]);
     let command = format!("lifeboat plan apply {}", &runs["unfinished"][0]["plan"].as_str().unwrap()[..12]);
@@ -283,8 +284,8 @@ fn a_run_that_is_not_over_is_named_with_the_command_that_continues_it() {
     assert!(!run.stdout.contains(&command), "{run:?}");
 }
 
-/// Runs the program on a terminal of its own and types one of `answers` each time that it shows `prompt`;
-/// what stood on the terminal, and its status.
+/// Runs the program on its own terminal and types the next of `answers` each time it shows `prompt`. Returns the
+/// terminal output and the exit status.
 pub fn on_a_terminal(plain: &Command, prompt: &str, answers: &[&str]) -> Run {
     let words = std::iter::once(plain.get_program()).chain(plain.get_args());
     let quoted: Vec<String> =
@@ -301,7 +302,7 @@ pub fn on_a_terminal(plain: &Command, prompt: &str, answers: &[&str]) -> Run {
     let mut screen = child.stdout.take().unwrap();
     let (mut shown, mut typed) = (Vec::new(), 0);
     let mut buffer = [0; 4096];
-    // The screen ends with the program, or with the terminal that it leaves.
+    // The output ends when the program exits or the terminal is closed.
     while let Ok(count) = screen.read(&mut buffer) {
         shown.extend_from_slice(&buffer[..count]);
         let text = String::from_utf8_lossy(&shown);
@@ -318,11 +319,11 @@ pub fn on_a_terminal(plain: &Command, prompt: &str, answers: &[&str]) -> Run {
 }
 
 const SECRET: &str = "correct horse battery staple";
-/// Its SHA-256, by which a command knows it without its being told.
+/// The secret's SHA-256, so that a command can check the secret without containing it.
 const SECRET_HASH: &str = "c4bbcb1fbec99d65bf59d85c8cb62ee2db963f0fe106f483d9afa73bd4e39a8a";
 
-/// Fails where the secret stands in any file of the state directory or of the repository's evidence.
-fn assert_untold(world: &World) {
+/// Fails if the secret appears in any file of the state directory or of the repository's evidence.
+fn assert_secret_not_stored(world: &World) {
     let all = files_below(&world.path("state")).into_iter().chain(files_below(&world.path("cache")));
     for path in all {
         let bytes = fs::read(&path).unwrap();
@@ -333,7 +334,7 @@ fn assert_untold(world: &World) {
 
 #[test]
 #[ignore = "system"]
-fn a_secret_reaches_its_command_and_nothing_that_is_kept_or_told() {
+fn a_secret_reaches_its_command_but_is_never_stored_or_printed() {
     if !can_confine() {
         return;
     }
@@ -353,16 +354,16 @@ fn a_secret_reaches_its_command_and_nothing_that_is_kept_or_told() {
     let record = applied(&world, &id, &["--secret", &given]);
     assert_eq!(record["outcome"], "done", "{record}");
     assert_eq!(fs::read_to_string(world.path("sandbox/known")).unwrap(), "well\n");
-    assert_untold(&world);
-    // One that tells it and fails: neither the error nor the journal repeat it.
+    assert_secret_not_stored(&world);
+    // A command that prints the secret and fails: neither the error nor the journal repeats it.
     fs::remove_dir_all(world.path("sandbox")).unwrap();
     let id = built(&world, "telling", "", &components("\"cat >&2; exit 3\""));
     let run = world.run(&["plan", "apply", &id, "--json", "--secret", &given]);
     assert_eq!(run.status, Some(1), "{run:?}");
     assert!(run.stdout.contains("status 3: (a secret)"), "{run:?}");
     assert!(!run.stdout.contains(SECRET) && !run.stderr.contains(SECRET), "{run:?}");
-    assert_untold(&world);
-    // Nobody gave it, and there is nobody to ask.
+    assert_secret_not_stored(&world);
+    // The secret was not supplied, and there is no terminal to prompt on.
     let run = world.run(&["plan", "apply", &id]);
     assert_eq!(run.status, Some(13), "{run:?}");
     assert!(run.stdout.contains("--secret database=FILE"), "{run:?}");
@@ -370,7 +371,7 @@ fn a_secret_reaches_its_command_and_nothing_that_is_kept_or_told() {
 
 #[test]
 #[ignore = "system"]
-fn a_secret_is_asked_for_at_the_terminal_and_not_shown_there() {
+fn a_secret_is_prompted_for_at_the_terminal_without_echo() {
     if !can_confine() || !has_script() {
         return;
     }
@@ -382,7 +383,7 @@ fn a_secret_is_asked_for_at_the_terminal_and_not_shown_there() {
     assert_eq!(run.status, Some(0), "{run:?}");
     assert!(run.stdout.contains("The secret database:"), "{run:?}");
     assert_eq!(fs::read_to_string(world.path("sandbox/known")).unwrap(), SECRET);
-    assert_untold(&world);
+    assert_secret_not_stored(&world);
 }
 
 #[test]

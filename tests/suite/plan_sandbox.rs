@@ -1,5 +1,5 @@
-//! What a plan brings up in a sandbox: databases in servers of its own, a service beside them, and questions
-//! that only what was restored can answer.
+//! Plans that start database servers and a service in a sandbox, and verify them with queries that only the restored
+//! data can satisfy.
 
 use std::fs;
 use std::path::Path;
@@ -8,13 +8,13 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::databases::{
-    MARIADB_PROGRAMS, PG_PROGRAMS, PG_SHOP, json, mariadb_ask, mariadb_new, pg_ask, pg_new, run, text,
+    MARIADB_PROGRAMS, PG_PROGRAMS, PG_SHOP, json, mariadb_new, mariadb_query, pg_new, pg_query, run, text,
 };
 use crate::plan_runs::can_confine;
 use crate::servers::{Server, are_there, find, succeed};
 use crate::world::World;
 
-/// A service that answers what the restored database says.
+/// A service that responds with data from the restored database.
 const SERVICE: &str = r#"
 import http.server, subprocess
 class Answer(http.server.BaseHTTPRequestHandler):
@@ -42,9 +42,9 @@ impl Shop {
         let world = World::new();
         let server = pg_new(&world.path("one"));
         let dir = server.dir.clone();
-        pg_ask(&dir, "postgres", "CREATE ROLE app LOGIN PASSWORD 'secret'");
-        pg_ask(&dir, "postgres", "CREATE DATABASE shop OWNER app");
-        pg_ask(&dir, "shop", PG_SHOP);
+        pg_query(&dir, "postgres", "CREATE ROLE app LOGIN PASSWORD 'secret'");
+        pg_query(&dir, "postgres", "CREATE DATABASE shop OWNER app");
+        pg_query(&dir, "shop", PG_SHOP);
         let file = world.path("app.db");
         succeed({
             let mut command = Command::new("sqlite3");
@@ -74,7 +74,7 @@ impl Shop {
         Self { world, _server: server }
     }
 
-    /// What `plan init` writes, with its root here, and `more` behind it.
+    /// The output of `plan init`, with its root in this sandbox and `more` appended.
     fn plan_file(&self, name: &str, target: &str, more: &str) -> String {
         let path = self.world.path(format!("{name}.toml"));
         let words =
@@ -110,8 +110,8 @@ fn step<'r>(record: &'r Value, id: &str) -> &'r Value {
     found.unwrap_or_else(|| panic!("{id}: {record}"))
 }
 
-/// Questions that hold of the shop.
-fn questions(world: &World) -> String {
+/// Verifications that the restored shop passes.
+fn shop_verifications(world: &World) -> String {
     let (root, source) = (world.path("sandbox"), world.path("source"));
     let restored = format!("{}{}", root.display(), source.display());
     format!(
@@ -138,12 +138,12 @@ fn can_run_it() -> bool {
 
 #[test]
 #[ignore = "system"]
-fn databases_and_a_service_come_up_in_a_sandbox_answer_and_are_gone() {
+fn databases_and_a_service_start_in_a_sandbox_respond_and_are_removed() {
     if !can_run_it() {
         return;
     }
     let shop = Shop::new();
-    let file = shop.plan_file("drill", "", &questions(&shop.world));
+    let file = shop.plan_file("drill", "", &shop_verifications(&shop.world));
     let id = shop.build(&file);
     let shown = run(&shop.world, &["plan", "show", &id]);
     assert!(shown.stdout.contains("start a temporary server for main"), "{shown:?}");
@@ -157,18 +157,18 @@ fn databases_and_a_service_come_up_in_a_sandbox_answer_and_are_gone() {
     let seen: Vec<&str> =
         record["sandbox"]["verified"].as_array().unwrap().iter().map(|one| one.as_str().unwrap()).collect();
     assert!(seen.contains(&"its processes and network"), "{seen:?}");
-    // What is written here is what the source says, and nothing was done to it.
-    assert_eq!(pg_ask(&shop.world.path("one"), "shop", "SELECT sum(balance) FROM account"), "10000");
+    // The source database was not modified, and still has the expected sum.
+    assert_eq!(pg_query(&shop.world.path("one"), "shop", "SELECT sum(balance) FROM account"), "10000");
 }
 
 #[test]
 #[ignore = "system"]
-fn servers_and_services_of_a_sandbox_come_up_again_when_a_run_goes_on() {
+fn sandboxed_servers_and_services_restart_when_a_run_is_resumed() {
     if !can_run_it() {
         return;
     }
     let shop = Shop::new();
-    let file = shop.plan_file("again", "", &questions(&shop.world));
+    let file = shop.plan_file("again", "", &shop_verifications(&shop.world));
     let id = shop.build(&file);
     let (status, record) = shop.apply(&id, &["--until", "databases/database:main:load:shop"]);
     assert_eq!((status, &record["outcome"]), (Some(0), &"unfinished".into()), "{record}");
@@ -197,7 +197,7 @@ fn a_sandbox_in_an_image_holds_databases_and_services_too() {
     let shop = Shop::new();
     let image = shop.world.path("sandbox.img");
     let target = format!("image = {image:?}\nsize = \"400M\"");
-    let file = shop.plan_file("image", &target, &questions(&shop.world));
+    let file = shop.plan_file("image", &target, &shop_verifications(&shop.world));
     let id = shop.build(&file);
     let (status, record) = shop.apply(&id, &[]);
     assert_eq!((status, &record["outcome"]), (Some(0), &"done".into()), "{record}");
@@ -235,7 +235,7 @@ fn a_verification_that_fails_says_what_was_expected_and_what_was_found() {
     };
     let sql = "kind = \"sql\"\nengine = \"postgres\"\ndatabase = \"shop\"\n";
     let more = [
-        questions(&shop.world),
+        shop_verifications(&shop.world),
         asks("count", &format!("{sql}query = \"SELECT count(*) FROM account\"\nexpect = \"99\"")),
         asks("table", &format!("{sql}query = \"SELECT 1 FROM nothing\"")),
         asks("status", "kind = \"http\"\nurl = \"http://127.0.0.1:8080/other\""),
@@ -262,8 +262,8 @@ fn a_verification_that_fails_says_what_was_expected_and_what_was_found() {
         assert!(failed["state"] == "failed" && says.iter().all(|word| why.contains(word)), "{id}: {failed}");
     }
     assert_eq!(step(&record, "enabled/verify-unit")["state"], "done", "{record}");
-    // One that must hold ends the plan.
-    let halting = questions(&shop.world).replace("expect = \"10000\"", "expect = \"10001\"");
+    // A failed required verification stops the plan.
+    let halting = shop_verifications(&shop.world).replace("expect = \"10000\"", "expect = \"10001\"");
     let id = shop.build(&shop.plan_file("halting", "", &halting));
     let done = run(&shop.world, &["plan", "apply", &id]);
     assert_eq!(done.status, Some(1), "{done:?}");
@@ -273,14 +273,14 @@ fn a_verification_that_fails_says_what_was_expected_and_what_was_found() {
 
 #[test]
 #[ignore = "system"]
-fn mariadb_comes_up_in_a_sandbox_and_is_asked() {
+fn mariadb_starts_in_a_sandbox_and_is_queried() {
     if !are_there(MARIADB_PROGRAMS) || !can_confine() {
         return;
     }
     let world = World::new();
     let server = mariadb_new(&world.path("one"));
     let one = server.dir.clone();
-    mariadb_ask(
+    mariadb_query(
         &one,
         "CREATE DATABASE shop; USE shop; CREATE TABLE account(id INT PRIMARY KEY, balance INT);
         INSERT INTO account SELECT seq, 100 FROM seq_1_to_100;
@@ -304,15 +304,15 @@ fn mariadb_comes_up_in_a_sandbox_and_is_asked() {
 
 #[test]
 #[ignore = "system"]
-fn a_whole_cluster_comes_up_in_a_sandbox_and_is_asked() {
+fn a_whole_cluster_starts_in_a_sandbox_and_is_queried() {
     if !are_there(PG_PROGRAMS) || !can_confine() {
         return;
     }
     let world = World::new();
     let server = pg_new(&world.path("one"));
     let dir = server.dir.clone();
-    pg_ask(&dir, "postgres", "CREATE DATABASE shop");
-    pg_ask(&dir, "shop", PG_SHOP);
+    pg_query(&dir, "postgres", "CREATE DATABASE shop");
+    pg_query(&dir, "shop", PG_SHOP);
     let bin = find("pg_dump").unwrap().parent().unwrap().to_owned();
     let keys = format!(
         "engine = 'postgres'\nmethod = 'base'\nsocket = {dir:?}\nuser = 'postgres'\nbin_dir = {bin:?}\n"
@@ -326,7 +326,8 @@ fn a_whole_cluster_comes_up_in_a_sandbox_and_is_asked() {
     assert_eq!(done["outcome"], "done", "{done}");
 }
 
-/// Restores all databases of the newest snapshot in a sandbox, with `more` behind the component; the record.
+/// Restores all databases of the newest snapshot in a sandbox, with `more` appended to the component. Returns the
+/// record.
 fn drilled(world: &World, more: &str) -> Value {
     let root = world.path("sandbox");
     let text = format!(
@@ -346,7 +347,7 @@ fn path(world: &World, name: impl AsRef<Path>) -> String {
 
 #[test]
 #[ignore = "system"]
-fn where_no_server_can_be_started_building_says_what_is_missing() {
+fn if_no_server_can_be_started_the_build_reports_what_is_missing() {
     if !can_run_it() {
         return;
     }

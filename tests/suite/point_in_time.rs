@@ -1,6 +1,6 @@
 //! PostgreSQL is recovered to a point in time with exactly the rows of that moment, or not at all.
 //!
-//! The oracle is the server's own record of when each transaction committed. `places` also plays a few of the
+//! The oracle is the server's own record of when each transaction committed. `locations` also runs a few of the
 //! generated clusters of benches/ledger.py.
 
 mod cluster;
@@ -14,7 +14,7 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use crate::point_in_time::cluster::{Cluster, LEDGER, ids, text};
-use crate::program::{NoSideFiles, finish};
+use crate::program::{NoSidecars, finish};
 use crate::world::{files_below, this_machine};
 
 #[test]
@@ -28,7 +28,7 @@ fn every_kind_of_target_is_reached_exactly_on_both_sides_of_a_fork() {
     first.extend(pg.write(2));
     pg.sql("SELECT pg_create_restore_point('before_upgrade')");
     pg.ends(0, &["backup", "db"]);
-    // The store is away, and the archiver is killed with the server.
+    // The store is unavailable, and the archiver is killed with the server.
     fs::rename(pg.world.path("repo"), pg.world.path("away")).unwrap();
     first.extend(pg.write(12));
     pg.stop();
@@ -47,7 +47,7 @@ fn every_kind_of_target_is_reached_exactly_on_both_sides_of_a_fork() {
     pg.refuses(&["--at", &first[20].1], 2, "--at latest");
     pg.refuses(&["--at", "before_lunch"], 2, "\"before_upgrade\"");
 
-    // The original is recovered in its place, and goes on archiving, on a new timeline.
+    // The original is recovered in place, and continues archiving on a new timeline.
     let in_place = ["database", "restore", "main", "--at", &first[12].1, "--replace"];
     assert!(pg.ends(1, &in_place).stderr.contains("a server is running"));
     pg.stop();
@@ -74,7 +74,7 @@ fn every_kind_of_target_is_reached_exactly_on_both_sides_of_a_fork() {
     pg.ends(0, &["check", "--read-data"]);
 }
 
-/// Segments wait. That is shown without the repository, and is an alarm once they have waited for long.
+/// Asserts that pending segments are shown without the repository, and raise an alarm once they are old.
 fn expect_lag(pg: &Cluster) {
     let log = &pg.json(&["status"])["logs"][0];
     assert!(log["waiting"].as_u64() > Some(1) && log["from"].is_array(), "{log}");
@@ -102,8 +102,8 @@ fn age(dir: &Path) {
 
 #[test]
 #[ignore = "system"]
-fn only_the_end_of_the_log_passes_for_its_end() {
-    let _bare = NoSideFiles::begin();
+fn only_the_real_end_of_the_log_is_reported_as_its_end() {
+    let _bare = NoSidecars::begin();
     let Some(mut pg) = Cluster::new(None, "14d") else { return };
     pg.ends(0, &["backup", "db"]);
     let (before, _) = (pg.write(3), pg.archive());
@@ -149,7 +149,7 @@ fn only_the_end_of_the_log_passes_for_its_end() {
     let position = refused.split_once("`--at ").unwrap().1.split_once('`').unwrap().0;
     assert_eq!(pg.recover(&["--at", position]).0, ids(&before), "the advice leads up to the gap");
 
-    // Whoever had a key that was removed may have written anything.
+    // The holder of a removed key may have written anything.
     fs::write(&object, stored).unwrap();
     let keys = pg.json(&["key", "list"]).to_string();
     let slot = keys.split('"').find(|word| word.starts_with("writer-")).unwrap();
@@ -182,7 +182,7 @@ fn retention_rotation_and_copies_keep_the_window() {
     assert_eq!(pg.json(&["copy", "--to", "./offsite"])["log_files"], 0);
     assert_eq!(pg.recover(&["--at", &all[5].1, "--repo", "./offsite"]).0, ids(&all[..6]));
 
-    // With a window that has passed by the next backup, the first backup and its log go.
+    // If the window has passed by the next backup, the first backup and its log are deleted.
     let file = pg.world.path("lifeboat.toml");
     fs::write(&file, fs::read_to_string(&file).unwrap().replace("14d", "1s")).unwrap();
     pg.ends(0, &["backup", "db"]);
@@ -200,7 +200,7 @@ fn retention_rotation_and_copies_keep_the_window() {
 #[ignore = "system"]
 fn drills_plans_and_rescues_replay_the_log() {
     let Some(mut pg) = Cluster::new(None, "14d").filter(|_| crate::skip::can_confine()) else { return };
-    // A server that obeyed this would not start.
+    // A server that applied this setting would not start.
     pg.sql("ALTER SYSTEM SET shared_preload_libraries = 'of_the_lost_machine'");
     pg.ends(0, &["backup", "db"]);
     let all = pg.write(8);
@@ -232,7 +232,7 @@ fn drills_plans_and_rescues_replay_the_log() {
 
 #[test]
 #[ignore = "system"]
-fn the_runbook_takes_a_server_back_to_before_the_damage() {
+fn the_runbook_rolls_a_server_back_to_before_the_damage() {
     let Some(mut pg) = Cluster::new(None, "14d") else { return };
     let (file, people) = (pg.world.path("lifeboat.toml"), "channels = 'nobody'\n");
     let channel = "[channel.nobody]\ntype = 'command'\nprogram = ['sh', '-c', 'cat > /dev/null']\n";
@@ -259,7 +259,7 @@ fn the_runbook_takes_a_server_back_to_before_the_damage() {
 
 #[test]
 #[ignore = "system"]
-fn what_never_reached_the_repository_is_not_passed_over() {
+fn a_log_that_never_reached_the_repository_is_not_silently_skipped() {
     let Some(mut pg) = Cluster::new(None, "14d") else { return };
     pg.ends(0, &["backup", "db"]);
     let all = pg.write(1);

@@ -1,5 +1,5 @@
-//! Each role does all of its work with the rights that `store policy` prints for it, on a server that grants
-//! those and nothing else.
+//! Each role can do all its work with the permissions that `store policy` prints for it, on a server that grants only
+//! those.
 
 use std::fs;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ struct Roles {
 }
 
 impl Roles {
-    /// A repository with a slot for each role, and the rights that are printed for it.
+    /// A repository with a slot for each role, and that role's printed permissions.
     fn new(fake: Fake, options: &str) -> Self {
         let url = format!("s3://{}{options}", fake.url());
         let roles = Self { sandbox: Sandbox::new(), fake, url };
@@ -70,7 +70,7 @@ impl Roles {
         self.ends(who, words, 0)
     }
 
-    /// Does it, and nothing that was asked for is refused.
+    /// Runs the command, and asserts its exit status and that the server denied no request.
     fn ends(&self, who: &str, words: &[&str], status: i32) -> Run {
         let run = self.run(who, words);
         let refused = self.fake.refused();
@@ -87,7 +87,8 @@ impl Roles {
         Client::new(Arc::new(self.store(who))).unwrap()
     }
 
-    /// A run that a restorer begins, a maintainer approves and the restorer ends: claims and evidence.
+    /// A restorer starts a run, a maintainer approves it and the restorer finishes it. This writes claims and
+    /// evidence.
     fn run_a_runbook(&self) {
         fs::create_dir_all(self.sandbox.path("books")).unwrap();
         let text = "schema = \"lifeboat.runbook/1\"\ntitle = \"A test\"\n\
@@ -101,8 +102,7 @@ impl Roles {
         self.ok("maintainer", &["runbook", "history", "--repository"]);
     }
 
-    /// What a maintainer finds out about the store, where it may not look at how the bucket is set up, nor
-    /// write without a condition.
+    /// Probes the store as a maintainer, who may neither read the bucket's configuration nor write unconditionally.
     fn probe(&self) {
         let run = self.run("maintainer", &["store", "probe", &self.url]);
         let mut refused = self.fake.refused();
@@ -110,7 +110,7 @@ impl Roles {
         assert_eq!((run.status, refused), (Some(0), Vec::new()), "{run:?}");
     }
 
-    /// All that each role is there for.
+    /// Runs every operation that each role is meant for.
     fn work(&self) {
         self.ok("writer", &["backup", "source", "--host", "web1"]);
         fs::write(self.sandbox.path("source/dir/text"), "another text").unwrap();
@@ -147,8 +147,8 @@ impl Roles {
         self.ok("restorer", &["runbook", "publish", "full-site-loss"]);
     }
 
-    /// What a thief of a host's credentials cannot do.
-    fn assert_a_thief_gets_nowhere(&self) {
+    /// Asserts what an attacker with a host's credentials cannot do.
+    fn assert_attacker_is_denied(&self) {
         let client = self.client("writer");
         for meta in client.list("").unwrap() {
             let is_passing = meta.key.as_str().starts_with("sessions/");
@@ -156,7 +156,7 @@ impl Roles {
                 matches!(client.block_on(client.store().delete(&meta.key)), Err(StoreError::Denied { .. }));
             assert!(is_refused || is_passing, "{} was deleted", meta.key);
         }
-        // A `put` names no condition.
+        // A `put` is unconditional.
         let body = Bytes::from_static(b"pay up");
         let mut keys: Vec<ObjectKey> = ["config", "keys/thief.age", "epochs/00000001", "runbooks/r/00000001"]
             .map(|name| ObjectKey::new(name).unwrap())
@@ -175,17 +175,17 @@ impl Roles {
 
 #[test]
 #[ignore = "system"]
-fn each_role_works_with_the_rights_that_are_printed_for_it() {
+fn each_role_works_with_its_printed_permissions() {
     let roles = Roles::new(Fake::new(), "");
     roles.work();
     roles.run_a_runbook();
     roles.probe();
-    roles.assert_a_thief_gets_nowhere();
+    roles.assert_attacker_is_denied();
 }
 
 #[test]
 #[ignore = "system"]
-fn the_rights_for_locks_are_enough_to_lock_and_to_renew() {
+fn the_lock_permissions_are_enough_to_lock_and_to_renew() {
     let lock = "&lock=governance&lock-for=20d";
     let roles = Roles::new(Fake::locking(), lock);
     roles.work();
@@ -195,11 +195,11 @@ fn the_rights_for_locks_are_enough_to_lock_and_to_renew() {
     roles.ok("maintainer", &["lock", "audit", "--within", "4d"]);
     roles.ok("maintainer", &["lock", "sweep", "--older-than", "0s"]);
     roles.ok("maintainer", &["recover", "--as-of", "2026-11-24 04:00"]);
-    // A lease that is meant to end in the next century is no writer's to give.
+    // A writer may not set a lock that expires in the next century.
     let longer = roles.url.replace("lock-for=20d", "lock-for=30000d");
     let run = roles.run("writer", &["backup", "source", "--host", "web1", "--repo", &longer]);
     assert!(run.status != Some(0) && roles.fake.refused()[0].contains("PutObjectRetention"), "{run:?}");
-    roles.assert_a_thief_gets_nowhere();
+    roles.assert_attacker_is_denied();
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn a_night_without_changes_renews_nothing_while_there_is_plenty_of_time() {
     let lock = "&lock=governance&lock-for=20d";
     let roles = Roles::new(Fake::locking(), lock);
     roles.work();
-    // The first backup learns the locks of what others have added since the host's last one.
+    // The first backup reads the locks of objects that others have added since this host's last backup.
     roles.ok("writer", &["backup", "source", "--host", "web1"]);
     assert!(!roles.fake.log().iter().any(|line| line.starts_with("PUT") && line.contains("?retention")));
     let begun = roles.fake.log().len();
@@ -220,13 +220,13 @@ fn a_night_without_changes_renews_nothing_while_there_is_plenty_of_time() {
         log.iter().filter(|line| line.starts_with(method) && line.contains("?retention")).collect()
     };
     assert!(of("PUT").is_empty(), "{log:#?}");
-    // Each backup asks once whether the server keeps the lock of what it just committed.
+    // Each backup checks once that the server applied the lock to the object it just committed.
     let asked = of("GET");
     assert!(
         asked.len() <= 3 && asked.iter().filter(|line| line.contains("snapshots/")).count() >= 3,
         "{asked:#?}"
     );
-    // A host that has lost its cache asks, and renews nothing either.
+    // A host that has lost its cache queries the locks, and renews nothing either.
     fs::remove_dir_all(roles.sandbox.path("cache-writer")).unwrap();
     let begun = roles.fake.log().len();
     roles.ok("writer", &["backup", "source", "--host", "web1"]);

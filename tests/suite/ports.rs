@@ -1,7 +1,7 @@
-//! Ports for servers that must be told their port.
+//! Allocates ports for servers that cannot choose their own.
 //!
 //! A port that the kernel chose and the test released may go to any other socket before the server binds it.
-//! These lie below the kernel's range, and each is handed out once.
+//! These ports are below the kernel's ephemeral range, and each is handed out once.
 
 use std::net::UdpSocket;
 use std::sync::Mutex;
@@ -9,7 +9,7 @@ use std::sync::Mutex;
 pub fn free_port() -> u16 {
     // Holding the UDP port of the same number claims it, also against other runs of the tests.
     static CLAIMS: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
-    // A trial listener could live on in a child that another thread is starting.
+    // A probe listener could be inherited by a child process that another thread is starting.
     let used = ["tcp", "tcp6"]
         .map(|table| std::fs::read_to_string(format!("/proc/net/{table}")).unwrap_or_default())
         .concat();

@@ -1,4 +1,4 @@
-//! A zoo of small PostgreSQL databases, each dumped, loaded, and compared with its source.
+//! A corpus of small PostgreSQL databases, each dumped, loaded, and compared with its source.
 //!
 //! The oracle is the text that `pg_dump` prints of both, in the database's own encoding: the catalogue and the
 //! raw bytes of every value. It shares no code with Lifeboat's own comparison.
@@ -17,7 +17,7 @@ use crate::program::Run;
 use crate::servers::{Server, are_there, directory, find, succeed, unprivileged};
 use crate::world::World;
 
-/// The database with most of the animals.
+/// The database with most of the test cases.
 const LARGEST: &str = "it's \"größe\"";
 
 /// The programs of the system's PostgreSQL.
@@ -90,7 +90,7 @@ impl Postgres {
         succeed(command);
     }
 
-    /// What the `pg_dump` in `bin` prints of `database`, without comments, and with its bytes escaped.
+    /// The output of the `pg_dump` in `bin` for `database`, without comments, and with its bytes escaped.
     fn printed(&self, bin: &Path, database: &str, options: &[&str]) -> Vec<String> {
         let encoding = self.ask(database, "SHOW server_encoding");
         let mut command = self.client(&bin.join("pg_dump"), database);
@@ -109,7 +109,7 @@ impl Postgres {
     }
 
     /// Makes this server the source of the job, dumped by the programs in `bin`.
-    fn be_source(&self, world: &World, bin: &Path, more: &str) {
+    fn configure_as_source(&self, world: &World, bin: &Path, more: &str) {
         let (socket, user) = (&self.server.dir, self.user);
         configure(
             world,
@@ -168,14 +168,15 @@ fn altered(world: &World, bin: &Path, name: &str, script: &str) -> PathBuf {
     dir
 }
 
-/// The zoo lives in a server of `from`, is dumped by `dumper`, and loaded by `loader` into a server of `into`.
+/// Creates the corpus in a server of `from`, dumps it with `dumper`, and loads it with `loader` into a server of
+/// `into`.
 /// The two servers have different time zones and first superusers.
-fn travels(world: &World, [from, dumper, loader, into]: [&Path; 4], more: &[&str]) {
+fn assert_round_trip(world: &World, [from, dumper, loader, into]: [&Path; 4], more: &[&str]) {
     let one = Postgres::new(&world.path("one"), from, "admin", "<+0530>-05:30");
     let two = Postgres::new(&world.path("two"), into, "postgres", "<-08>+08");
     one.play(include_str!("postgres_zoo/roles.sql"));
     one.play(include_str!("postgres_zoo/databases.sql"));
-    one.be_source(world, dumper, "");
+    one.configure_as_source(world, dumper, "");
     expect(&run(world, &["backup", "db"]), 0, &[]);
     expect(&two.restore(world, loader, more), 0, &[]);
 
@@ -204,31 +205,31 @@ fn travels(world: &World, [from, dumper, loader, into]: [&Path; 4], more: &[&str
 
 #[test]
 #[ignore = "system"]
-fn the_zoo_comes_back_in_the_same_version() {
+fn the_corpus_is_restored_in_the_same_version() {
     let Some(bin) = system() else { return };
-    travels(&World::new(), [&bin, &bin, &bin, &bin].map(PathBuf::as_path), &["--jobs", "1"]);
+    assert_round_trip(&World::new(), [&bin, &bin, &bin, &bin].map(PathBuf::as_path), &["--jobs", "1"]);
 }
 
 #[test]
 #[ignore = "system"]
-fn the_zoo_comes_back_in_version_18() {
+fn the_corpus_is_restored_in_version_18() {
     let world = World::new();
     let Some(bin) = newest() else { return };
-    travels(&world, [&bin, &bin, &bin, &bin].map(PathBuf::as_path), &["--jobs", "3"]);
+    assert_round_trip(&world, [&bin, &bin, &bin, &bin].map(PathBuf::as_path), &["--jobs", "3"]);
 }
 
 #[test]
 #[ignore = "system"]
-fn the_zoo_comes_back_from_a_newer_pg_dump() {
+fn the_corpus_is_restored_from_a_newer_pg_dump() {
     let world = World::new();
     let (Some(old), Some(new)) = (system(), newest()) else { return };
-    travels(&world, [&old, &new, &old, &old].map(PathBuf::as_path), &["--jobs", "3"]);
+    assert_round_trip(&world, [&old, &new, &old, &old].map(PathBuf::as_path), &["--jobs", "3"]);
 }
 
 #[test]
 #[ignore = "system"]
-fn the_zoo_moves_into_a_server_that_is_newer_than_all_programs() {
+fn the_corpus_is_restored_into_a_server_that_is_newer_than_all_programs() {
     let world = World::new();
     let (Some(old), Some(new)) = (system(), newest()) else { return };
-    travels(&world, [&old, &old, &old, &new].map(PathBuf::as_path), &[]);
+    assert_round_trip(&world, [&old, &old, &old, &new].map(PathBuf::as_path), &[]);
 }

@@ -1,19 +1,19 @@
-//! Runs the program as a user does, in an environment of its own.
+//! Runs the program as a user does, in an isolated environment.
 
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// A home directory that nobody else uses, and what is run in it.
+/// A private home directory in which to run commands.
 pub struct Sandbox {
-    /// Removed with everything in it at the end.
+    /// Deleted with its contents when dropped.
     pub home: tempfile::TempDir,
 }
 
-/// How a run ended.
+/// The result of a command.
 #[derive(Debug)]
 pub struct Run {
-    /// The exit status; `None` where a signal ended it.
+    /// The exit status, or `None` if a signal killed the process.
     pub status: Option<i32>,
     /// Standard output.
     pub stdout: String,
@@ -22,12 +22,12 @@ pub struct Run {
 }
 
 impl Sandbox {
-    /// An empty one.
+    /// Creates an empty sandbox.
     pub fn new() -> Self {
         Self { home: tempfile::tempdir().unwrap() }
     }
 
-    /// A path in it.
+    /// A path in the sandbox.
     pub fn path(&self, name: impl AsRef<Path>) -> PathBuf {
         self.home.path().join(name)
     }
@@ -39,8 +39,8 @@ impl Sandbox {
 
     /// Another `program` in the same environment.
     pub fn command_of(&self, program: &Path, words: &[&str]) -> Command {
-        if LACKS_SIDE_FILES.get() {
-            remove_side_files(self.home.path(), 2);
+        if LACKS_SIDECARS.get() {
+            remove_sidecars(self.home.path(), 2);
         }
         let mut command = Command::new(program);
         command
@@ -53,13 +53,13 @@ impl Sandbox {
         command
     }
 
-    /// Runs it to its end.
+    /// Runs the program to completion.
     pub fn run(&self, words: &[&str]) -> Run {
         finish(self.command(words))
     }
 }
 
-/// Runs a command to its end.
+/// Runs a command to completion.
 pub fn finish(mut command: Command) -> Run {
     let output = command.output().unwrap();
     Run {
@@ -85,31 +85,31 @@ pub fn finish_undisturbed(command: &Command) -> Run {
 }
 
 thread_local! {
-    static LACKS_SIDE_FILES: Cell<bool> = const { Cell::new(false) };
+    static LACKS_SIDECARS: Cell<bool> = const { Cell::new(false) };
 }
 
-/// For tests of what is lost. While it lives, each command of this thread finds the repositories of its sandbox
-/// without parity and spares, as an earlier release leaves them.
-pub struct NoSideFiles;
+/// A guard for data-loss tests. While it exists, each command of this thread sees its sandbox's repositories without
+/// parity and redundant copies, as an earlier release leaves them.
+pub struct NoSidecars;
 
-impl NoSideFiles {
+impl NoSidecars {
     pub fn begin() -> Self {
-        LACKS_SIDE_FILES.set(true);
+        LACKS_SIDECARS.set(true);
         Self
     }
 }
 
-impl Drop for NoSideFiles {
+impl Drop for NoSidecars {
     fn drop(&mut self) {
-        LACKS_SIDE_FILES.set(false);
+        LACKS_SIDECARS.set(false);
     }
 }
 
-fn remove_side_files(dir: &Path, depth: u32) {
+fn remove_sidecars(dir: &Path, depth: u32) {
     let _ = std::fs::remove_dir_all(dir.join("parity"));
     for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
         if depth > 0 && entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            remove_side_files(&entry.path(), depth - 1);
+            remove_sidecars(&entry.path(), depth - 1);
         }
     }
 }

@@ -6,8 +6,8 @@ use crate::plan_runs::on_a_terminal;
 use crate::skip::has_script;
 use crate::world::{World, noise};
 
-/// The lines that stay on a terminal that was sent `shown`. It knows what the progress line uses: a carriage
-/// return, and erasing to the end of the line.
+/// The lines left on a terminal that was sent `shown`. Emulates only what the progress line uses: carriage return, and
+/// erase to end of line.
 fn screen(shown: &str) -> Vec<String> {
     let render = |sent: &str| {
         let (mut line, mut column) = (Vec::new(), 0);
@@ -38,7 +38,7 @@ fn shown(world: &World, words: &[&str], status: i32) -> String {
 
 #[test]
 #[ignore = "system"]
-fn a_backup_shows_how_far_its_uploads_are_and_leaves_only_its_result() {
+fn a_backup_shows_upload_progress_and_leaves_only_its_result() {
     if !has_script() {
         return;
     }

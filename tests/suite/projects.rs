@@ -1,4 +1,5 @@
-//! A project is its compose file, its exact images, and its files at one instant. The scripts are in `projects/`.
+//! Compose projects: a backup has the compose file, the exact images, and the files at one instant. The scripts are in
+//! `projects/`.
 
 use crate::compose::play;
 
@@ -16,13 +17,13 @@ fn setup_finds_a_busy_project_which_is_drilled_and_rescued_on_its_own_release() 
 
 #[test]
 #[ignore = "system"]
-fn on_podman_too() {
+fn setup_finds_a_busy_project_on_podman_too() {
     play("podman", case!("instant"));
 }
 
 #[test]
 #[ignore = "system"]
-fn after_a_bad_upgrade_a_project_goes_back_whole_or_not_at_all() {
+fn after_a_bad_upgrade_a_project_is_rolled_back_completely_or_not_at_all() {
     play("docker", case!("back"));
 }
 
@@ -34,25 +35,25 @@ fn a_project_may_be_edited_share_folders_be_stopped_and_be_given_up() {
 
 #[test]
 #[ignore = "system"]
-fn no_end_of_a_backup_leaves_a_project_paused_or_unhealthy() {
+fn a_backup_never_leaves_a_project_paused_or_unhealthy_however_it_ends() {
     play("docker", case!("killed"));
 }
 
 #[test]
 #[ignore = "system"]
-fn what_appears_after_setup_is_named_once_and_gets_a_job() {
+fn anything_that_appears_after_setup_is_reported_once_and_gets_a_job() {
     play("docker", case!("later"));
 }
 
 #[test]
 #[ignore = "system"]
-fn going_back_spares_a_home_directory_and_the_data_of_other_projects() {
+fn a_rollback_preserves_a_home_directory_and_the_data_of_other_projects() {
     play("docker", case!("neighbours"));
 }
 
 #[test]
 #[ignore = "system"]
-fn a_project_that_has_drifted_from_its_backup_is_reported_and_not_harmed() {
+fn a_project_that_has_drifted_from_its_backup_is_reported_and_not_damaged() {
     play("docker", case!("drift"));
 }
 
@@ -64,7 +65,7 @@ fn each_database_has_its_own_result_although_another_service_cannot_start() {
 
 #[test]
 #[ignore = "system"]
-fn a_service_that_did_not_run_at_the_backup_is_named_and_no_success_if_it_had_crashed() {
+fn a_service_that_was_down_at_backup_time_is_reported_and_is_not_a_success_if_it_had_crashed() {
     play("docker", case!("stopped"));
 }
 

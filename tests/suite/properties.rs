@@ -1,4 +1,4 @@
-//! Round trips: what is written in one of Lifeboat's formats, or printed for people, is read back as the same.
+//! Round-trip properties: values written in Lifeboat's formats, or printed for people, are parsed back unchanged.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -25,7 +25,7 @@ use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-/// The same `cases` in every run, unless `LIFEBOAT_TEST_SEED` asks for others.
+/// Generates the same `cases` in every run, unless `LIFEBOAT_TEST_SEED` sets another seed.
 pub fn seeded(cases: u32) -> ProptestConfig {
     ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() }
 }
@@ -101,7 +101,7 @@ proptest! {
     ) {
         let entries: Vec<TreeEntry> = entries.into_iter().map(|(name, entry)| TreeEntry { name, ..entry }).collect();
         let (names, unread) = (names.into_iter().collect(), unread.into_iter().collect());
-        let left_out = OmittedEntries { names, unread, ..OmittedEntries::default() };
+        let left_out = OmittedEntries { excluded: names, unreadable: unread, ..OmittedEntries::default() };
         let mut tree = Vec::new();
         left_out.clone().encode(&mut tree).unwrap();
         entries.iter().for_each(|entry| encode_entry(entry, &mut tree).unwrap());
@@ -115,7 +115,7 @@ proptest! {
         let mut fetch =
             |range: Range<u64>| Ok::<_, Infallible>(pack.body.slice(range.start as usize..range.end as usize));
         let reader = PackReader::open(&identities, pack.body.len() as u64, fetch).unwrap();
-        let directory = reader.read_whole(&mut fetch, |_, id, chunk| *id == id_of(chunk)).unwrap();
+        let directory = reader.verify_all_chunks(&mut fetch, |_, id, chunk| *id == id_of(chunk)).unwrap();
         let listed = directory.blocks.iter().flat_map(|block| &block.chunks).map(|(id, _)| *id);
         prop_assert!(listed.eq(blocks.iter().flatten().map(|chunk| id_of(chunk))));
         prop_assert_eq!(directory, pack.directory.clone());
@@ -164,7 +164,7 @@ is_last: false,
     }
 
     #[test]
-    fn a_printed_time_names_its_moment(seconds in -9_999_999_999..99_999_999_999i64, nanos in 0..1_000_000_000u32) {
+    fn a_printed_time_is_parsed_as_the_same_instant(seconds in -9_999_999_999..99_999_999_999i64, nanos in 0..1_000_000_000u32) {
         let time = Timestamp { seconds, nanos };
         prop_assert_eq!(period::parse(&format::rfc3339(time), time).unwrap().first, time);
         let second = period::parse(&format::utc(time), time).unwrap();
@@ -175,7 +175,7 @@ is_last: false,
     }
 
     #[test]
-    fn a_spelled_duration_is_read_as_the_same(seconds in any::<u64>(), shift in 0..64u32) {
+    fn a_printed_duration_is_parsed_as_the_same(seconds in any::<u64>(), shift in 0..64u32) {
         let time = Duration::from_secs(seconds >> shift);
         prop_assert_eq!(duration::parse(&duration::format_duration(time)), Ok(time));
     }

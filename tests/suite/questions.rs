@@ -1,4 +1,4 @@
-//! What people ask of their backups: versions of a file, growth, lists of sources, and what `prune` would free.
+//! Queries about backups: a file's versions, repository growth, source lists, and the space that `prune` would free.
 
 use std::fs;
 use std::process::Command;
@@ -13,7 +13,7 @@ fn back_up(world: &World, more: &[&str]) -> Value {
     world.json(&[&["backup", "--json"], more].concat())
 }
 
-/// Backs up until the files are old enough for their times to be relied on.
+/// Backs up until the files are old enough for their timestamps to be trusted.
 fn settle(world: &World, more: &[&str]) {
     wait_for("a backup that reads nothing", Duration::from_secs(120), || {
         back_up(world, more)["read_bytes"] == 0
@@ -27,7 +27,7 @@ fn history_has_each_change_of_contents_and_its_commands_restore_them() {
     fs::write(world.path("source/other"), "other").unwrap();
     let (file, mut ids) = (world.path("source/it's a file"), Vec::new());
     for state in [None, Some("one"), Some("one"), Some("two"), None, None, Some("one")] {
-        // Writing gives the same contents a new time.
+        // Rewriting the same contents changes only the timestamp.
         let _ = state.map_or_else(|| fs::remove_file(&file), |text| fs::write(&file, text));
         ids.push(back_up(&world, &["source"])["snapshot"].clone());
         back_up(&world, &["source/other"]);
@@ -56,7 +56,7 @@ fn history_has_each_change_of_contents_and_its_commands_restore_them() {
 }
 
 #[test]
-fn growth_counts_what_is_new_once_and_where_it_is() {
+fn growth_counts_new_data_once_and_shows_its_location() {
     let world = World::new();
     let write = |name: &str, bytes: usize, seed| {
         fs::create_dir_all(world.path(name).parent().unwrap()).unwrap();
@@ -85,7 +85,7 @@ fn growth_counts_what_is_new_once_and_where_it_is() {
 }
 
 #[test]
-fn a_list_names_the_same_files_however_it_is_saved() {
+fn a_source_list_selects_the_same_files_however_it_is_saved() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     for name in ["a", "#b", " c ", "source/d*", "source/line\nfeed", "unlisted"] {
@@ -118,7 +118,7 @@ fn a_list_names_the_same_files_however_it_is_saved() {
 }
 
 #[test]
-fn sources_that_change_cost_only_what_is_new_and_fill_neither_screen_nor_disk() {
+fn changing_sources_store_only_new_data_and_fill_neither_screen_nor_disk() {
     for words in [&["--files-from", "list"][..], &["listed", "--config", "job.toml"]] {
         let world = World::new();
         fs::create_dir(world.path("source")).unwrap();
@@ -156,7 +156,7 @@ fn sources_that_change_cost_only_what_is_new_and_fill_neither_screen_nor_disk() 
 }
 
 #[test]
-fn a_dry_run_of_forget_and_prune_changes_nothing_and_foresees_what_the_real_one_frees() {
+fn a_dry_run_of_forget_and_prune_changes_nothing_and_predicts_the_space_freed() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     for number in 0..3 {

@@ -1,4 +1,4 @@
-//! Names and paths stay text in what other programs read; those programs are the oracle.
+//! Names and paths are quoted correctly in text that other programs parse. Those programs are the oracle.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -30,7 +30,7 @@ fn samples<S: Strategy>(count: usize, strategy: S) -> Vec<S::Value> {
     (0..count).map(|_| strategy.new_tree(&mut runner).unwrap().current()).collect()
 }
 
-/// The words that `shell` makes of `quoted`.
+/// The words that `shell` parses from `quoted`.
 fn read_by(shell: &str, quoted: impl Iterator<Item = String>) -> Vec<Vec<u8>> {
     let script = format!("printf '%s\\0' {}", quoted.collect::<Vec<_>>().join(" "));
     let output = Command::new(shell).args(["-c", &script]).output().unwrap().stdout;
@@ -73,7 +73,7 @@ fn a_word_passes_through_cron_and_the_shell() {
 fn files(scheduler: Scheduler, number: usize, job: &str, path: &str) -> Option<Vec<(String, String)>> {
     let path = PathBuf::from(path);
     let task = ScheduledTask {
-        resume: None,
+        resume_script: None,
         name: format!("t{number}"),
         arguments: vec!["backup".into(), job.into()],
         repository: "r".into(),
@@ -151,7 +151,7 @@ fn a_name_in_a_chat_message_is_not_markup() {
 }
 
 #[test]
-fn a_name_stays_in_its_place_in_the_line_for_nagios() {
+fn a_name_cannot_break_the_nagios_output_line() {
     let world = World::new();
     fs::write(world.path("c.toml"), "[repository.r]\nurl = 'repo'\n[job.\"a|b\\nc='\"]\nsources = 'c.toml'")
         .unwrap();

@@ -1,4 +1,4 @@
-//! What `recover` says and does in particular cases, and the ways from a wiped bucket to data.
+//! `recover` in specific cases, and the ways to get data back from a wiped bucket.
 
 use std::fs;
 
@@ -12,12 +12,12 @@ use crate::runbook::Site;
 use crate::world::{assert_same, noise};
 
 /// A site whose repository is in a locked bucket.
-struct Locked {
+struct LockedSite {
     site: Site,
     fake: Fake,
 }
 
-impl Locked {
+impl LockedSite {
     fn empty() -> Self {
         let (site, fake) = (Site::new(), Fake::locking());
         fake.list_in_pages_of(1000);
@@ -65,7 +65,7 @@ impl Locked {
         listed["snapshots"].as_array().unwrap().len()
     }
 
-    /// A time by the bucket's clock, between what came before and what comes after.
+    /// A time on the bucket's clock that is after all earlier writes and before all later ones.
     fn moment(&self) -> String {
         self.fake.pass(20);
         chrono::DateTime::from_timestamp(self.fake.now() - 10, 0).unwrap().format("%FT%TZ").to_string()
@@ -86,7 +86,7 @@ impl Locked {
         let _ = ["state", "cache"].map(|name| fs::remove_dir_all(self.site.path(name)));
     }
 
-    fn assert_is_back(&self, target: &str) {
+    fn assert_restored(&self, target: &str) {
         let source = self.site.path("source");
         assert_same(&source, &self.site.path(target).join(source.strip_prefix("/").unwrap()));
     }
@@ -94,8 +94,8 @@ impl Locked {
 
 #[test]
 #[ignore = "system"]
-fn what_was_forgotten_until_a_time_stays_so_and_later_protections_come_back() {
-    let locked = Locked::new();
+fn snapshots_forgotten_before_the_given_time_stay_forgotten_and_later_protections_are_restored() {
+    let locked = LockedSite::new();
     let [old, kept, _] = ["one", "two", "three"].map(|text| locked.back_up(text));
     locked.ends(0, &format!("forget {old} --prune"));
     locked.ends(0, &format!("protect {kept}"));
@@ -115,8 +115,8 @@ fn what_was_forgotten_until_a_time_stays_so_and_later_protections_come_back() {
 
 #[test]
 #[ignore = "system"]
-fn without_a_key_a_wiped_bucket_comes_back_but_a_thiefs_prune_is_not_called_undone() {
-    let locked = Locked::new();
+fn without_a_key_a_wiped_bucket_is_restored_but_an_attackers_prune_is_not_reported_as_undone() {
+    let locked = LockedSite::new();
     let [old, _] = ["one", "two"].map(|text| locked.back_up(text));
     locked.identity("stranger");
     locked.wipe();
@@ -132,8 +132,8 @@ fn without_a_key_a_wiped_bucket_comes_back_but_a_thiefs_prune_is_not_called_undo
 
 #[test]
 #[ignore = "system"]
-fn what_is_destroyed_is_named_and_the_rest_comes_back() {
-    let locked = Locked::new();
+fn destroyed_objects_are_reported_and_the_rest_is_restored() {
+    let locked = LockedSite::new();
     locked.back_up("one");
     let before = locked.keys("packs/");
     let lost = locked.back_up("two");
@@ -154,8 +154,8 @@ fn what_is_destroyed_is_named_and_the_rest_comes_back() {
 
 #[test]
 #[ignore = "system"]
-fn an_owner_whom_a_thief_has_locked_out_is_told_the_way_back_in() {
-    let locked = Locked::new();
+fn an_owner_locked_out_by_an_attacker_is_told_how_to_regain_access() {
+    let locked = LockedSite::new();
     locked.back_up("one");
     let listed: Value = serde_json::from_str(&locked.ends(0, "key list --json").stdout).unwrap();
     let own = listed["slots"][0]["name"].as_str().unwrap().to_owned();
@@ -180,8 +180,8 @@ fn an_owner_whom_a_thief_has_locked_out_is_told_the_way_back_in() {
 
 #[test]
 #[ignore = "system"]
-fn a_rescue_takes_the_original_of_what_a_thief_has_rewritten_and_a_silenced_host_is_named() {
-    let locked = Locked::new();
+fn a_rescue_uses_the_original_of_a_maliciously_rewritten_snapshot_and_reports_a_silenced_host() {
+    let locked = LockedSite::new();
     locked.fake.bucket(|bucket| bucket.now = chrono::Utc::now().timestamp() - 60);
     locked.back_up("precious");
     std::thread::sleep(std::time::Duration::from_millis(1100));
@@ -198,17 +198,17 @@ fn a_rescue_takes_the_original_of_what_a_thief_has_rewritten_and_a_silenced_host
     assert!(warned.contains(&resume), "{warned}");
     locked.ends(0, &resume);
     locked.ends(0, &format!("rescue --before {clean} --target back"));
-    locked.assert_is_back("back");
+    locked.assert_restored("back");
     locked.ends(0, warned.split_once("rewrote it: lifeboat ").unwrap().1.lines().next().unwrap());
     locked.ends(0, "forget --keep-last 1 --prune");
     locked.ends(0, "rescue --target newest");
-    locked.assert_is_back("newest");
+    locked.assert_restored("newest");
 }
 
 #[test]
 #[ignore = "system"]
-fn a_displaced_repository_is_swept_only_on_request_and_then_not_called_back() {
-    let locked = Locked::new();
+fn a_displaced_repository_is_swept_only_on_request_and_then_not_reported_as_restored() {
+    let locked = LockedSite::new();
     locked.back_up("precious");
     let earlier = locked.keys("snapshots/").pop();
     locked.keys("").iter().for_each(|key| locked.fake.bucket(|bucket| bucket.delete(key)));
@@ -221,7 +221,7 @@ fn a_displaced_repository_is_swept_only_on_request_and_then_not_called_back() {
     };
     let recipient = locked.identity("thief");
     assert_eq!(elsewhere(&format!("init --repo ./new --recipient {recipient}")).status, Some(0));
-    // Without any snapshot, all hidden data might be that of lost ones.
+    // With no snapshots at all, any hidden data might belong to lost snapshots.
     assert_eq!(elsewhere("backup source --repo ./new --identity thief").status, Some(0));
     for (key, body) in crate::kinds::objects_below(&locked.site.path("new")) {
         locked.fake.put_behind(&format!("pre/fix/{key}"), &body);
@@ -237,8 +237,8 @@ fn a_displaced_repository_is_swept_only_on_request_and_then_not_called_back() {
 
 #[test]
 #[ignore = "system"]
-fn no_second_rotation_takes_the_place_of_one_that_a_thief_has_hidden() {
-    let locked = Locked::new();
+fn no_second_rotation_replaces_one_that_an_attacker_has_hidden() {
+    let locked = LockedSite::new();
     locked.ends(0, "key rotate");
     locked.back_up("one");
     locked.keys("keys/generations/").iter().for_each(|key| locked.fake.bucket(|bucket| bucket.delete(key)));
@@ -249,7 +249,7 @@ fn no_second_rotation_takes_the_place_of_one_that_a_thief_has_hidden() {
 #[test]
 #[ignore = "system"]
 fn a_kit_and_a_rescue_read_a_wiped_bucket_as_it_was() {
-    let locked = Locked::new();
+    let locked = LockedSite::new();
     locked.back_up("precious");
     fs::write(locked.site.path("kit.pass"), "a passphrase for the kit").unwrap();
     locked.ends(0, "config publish");
@@ -263,14 +263,14 @@ fn a_kit_and_a_rescue_read_a_wiped_bucket_as_it_was() {
     let opened = finish(open);
     assert!(opened.status == Some(0) && opened.stdout.contains("--as-of"), "{opened:?}");
     locked.ends(0, &format!("rescue --target back --as-of {clean}"));
-    locked.assert_is_back("back");
+    locked.assert_restored("back");
     assert_eq!(locked.keys(""), [""; 0], "nothing was written");
 }
 
 #[test]
 #[ignore = "system"]
 fn a_database_is_recovered_from_a_wiped_bucket_as_it_was() {
-    let locked = Locked::empty();
+    let locked = LockedSite::empty();
     fs::copy(crate::releases::releases()[2].join("keys/restorer.txt"), locked.site.path("identity")).unwrap();
     EVERYTHING.iter().for_each(|(key, body)| locked.fake.put_behind(&format!("pre/fix/{key}"), body));
     let (clean, line) = (locked.moment(), "database restore main --host db1 --at latest --to then --dry-run");
@@ -283,7 +283,7 @@ fn a_database_is_recovered_from_a_wiped_bucket_as_it_was() {
 #[test]
 #[ignore = "system"]
 fn the_hidden_end_of_a_log_fails_the_locks_and_a_recovery_to_the_latest_state() {
-    let locked = Locked::empty();
+    let locked = LockedSite::empty();
     fs::copy(crate::releases::releases()[2].join("keys/restorer.txt"), locked.site.path("identity")).unwrap();
     EVERYTHING.iter().for_each(|(key, body)| locked.fake.put_behind(&format!("pre/fix/{key}"), body));
     let latest = "database restore main --host db1 --at latest --to then --dry-run";
@@ -306,7 +306,7 @@ fn the_hidden_end_of_a_log_fails_the_locks_and_a_recovery_to_the_latest_state() 
 #[test]
 #[ignore = "system"]
 fn a_copy_and_an_import_renew_the_locks_of_what_they_rely_on() {
-    let locked = Locked::new();
+    let locked = LockedSite::new();
     let url = format!("s3://{}&lock=governance&lock-for=30d", locked.fake.url());
     locked.ends(0, &format!("init --repo ./first --like {url} --recipient {}", locked.identity("first.key")));
     locked.ends(0, "backup source --repo ./first --identity first.key");
@@ -334,8 +334,8 @@ fn a_copy_and_an_import_renew_the_locks_of_what_they_rely_on() {
 
 #[test]
 #[ignore = "system"]
-fn a_pack_that_was_replaced_for_good_is_found_by_the_proof() {
-    let locked = Locked::new();
+fn a_permanently_replaced_pack_is_found_by_the_verification() {
+    let locked = LockedSite::new();
     fs::write(locked.site.path("source/large"), noise(200_000, 1)).unwrap();
     locked.back_up("one");
     locked.fake.bucket(|bucket| {
@@ -348,8 +348,8 @@ fn a_pack_that_was_replaced_for_good_is_found_by_the_proof() {
 
 #[test]
 #[ignore = "system"]
-fn a_protected_snapshot_that_cannot_come_back_is_a_loss_unless_its_owner_gave_it_up() {
-    let locked = Locked::new();
+fn an_unrecoverable_protected_snapshot_is_a_loss_unless_its_owner_gave_it_up() {
+    let locked = LockedSite::new();
     let old = locked.back_up("one");
     let packs = locked.keys("packs/");
     fs::remove_dir_all(locked.site.path("source")).unwrap();
@@ -368,8 +368,8 @@ fn a_protected_snapshot_that_cannot_come_back_is_a_loss_unless_its_owner_gave_it
 
 #[test]
 #[ignore = "system"]
-fn what_was_published_and_the_keys_that_were_added_during_an_attack_are_named() {
-    let locked = Locked::new();
+fn items_published_and_keys_added_during_an_attack_are_reported() {
+    let locked = LockedSite::new();
     locked.back_up("one");
     locked.ends(0, "config publish");
     let recover = format!("recover --apply --as-of {}", locked.moment());
@@ -388,7 +388,7 @@ fn what_was_published_and_the_keys_that_were_added_during_an_attack_are_named() 
 #[test]
 #[ignore = "system"]
 fn the_ransomware_runbook_goes_from_a_wiped_bucket_to_the_data() {
-    let locked = Locked::new();
+    let locked = LockedSite::new();
     let good = locked.back_up("precious");
     let clean = chrono::Utc::now().format("%FT%TZ");
     std::thread::sleep(std::time::Duration::from_millis(1100));
@@ -413,7 +413,7 @@ fn the_ransomware_runbook_goes_from_a_wiped_bucket_to_the_data() {
 #[test]
 #[ignore = "system"]
 fn a_protected_snapshot_and_its_decision_stay_locked_beyond_the_window() {
-    let locked = Locked::new();
+    let locked = LockedSite::new();
     let [old, unprotected, _] = ["one", "two", "three"].map(|text| locked.back_up(text));
     locked.ends(0, &format!("protect {old}"));
     let audit: Value = serde_json::from_str(&locked.ends(0, "lock audit --window 0s --json").stdout).unwrap();

@@ -1,4 +1,4 @@
-//! `prune` shrinks a history of dumps, and every version comes back as it was.
+//! `prune` regroups a history of dumps to shrink it, and every version is still restored unchanged.
 
 use std::fs;
 use std::process::Command;
@@ -48,7 +48,7 @@ impl History {
         self.world.objects("packs").iter().map(|pack| pack.metadata().unwrap().len()).sum()
     }
 
-    fn assert_whole(&self) {
+    fn assert_intact(&self) {
         ok(&self.world, "check --read-data");
         for (id, dump) in &self.nights {
             let name = format!("{id}:{}", self.world.path("source/dump").display());
@@ -71,21 +71,21 @@ fn a_history_shrinks_once_and_the_newest_dump_stays_where_it_is() {
     assert_eq!(history.world.json(&["prune", "--json"])["packs_regrouped"], 15);
     assert!(history.pack_bytes() * 3 < before, "{} of {before}", history.pack_bytes());
     assert!(all.iter().all(|pack| pack.exists() || older.contains(pack)));
-    history.assert_whole();
+    history.assert_intact();
 
     let packs = history.world.objects("packs");
     fs::remove_dir_all(history.world.path("cache")).unwrap();
     ok(&history.world, "prune --max-unused 0%");
     assert_eq!(history.world.objects("packs"), packs);
 
-    // A fifth of the versions is much less than a fifth of the space.
+    // Forgetting a fifth of the versions frees much less than a fifth of the space.
     [15, 0, 0, 0].into_iter().for_each(|night| history.forget(night));
     let report = history.world.json(&["prune", "--json"]);
     assert!(report["bytes_unused"].as_u64().unwrap() * 8 < history.pack_bytes(), "{report}");
     let grouped = history.pack_bytes();
     assert_eq!(history.world.json(&["prune", "--max-unused", "0%", "--json"])["bytes_unused"], 0);
     assert!(history.pack_bytes() < grouped + grouped / 32, "{} after {grouped}", history.pack_bytes());
-    history.assert_whole();
+    history.assert_intact();
     if has_tools() {
         let world = &history.world;
         recover(&world.path("repo"), &world.path("identity"), &world.path("by hand"));
@@ -105,7 +105,7 @@ fn pruning_every_night_keeps_a_rolling_history_small() {
         ok(&history.world, "prune");
     }
     assert!(history.pack_bytes() < 9 * 1_500_000, "{}", history.pack_bytes());
-    history.assert_whole();
+    history.assert_intact();
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn locked_and_cold_packs_are_left_alone() {
 }
 
 #[test]
-fn a_damaged_old_pack_is_recorded_for_backups_and_holds_up_no_other() {
+fn a_damaged_old_pack_is_recorded_for_backups_and_blocks_no_other() {
     let mut history = History::of(1);
     let first = history.world.objects("packs").pop().unwrap();
     (0..4).for_each(|_| history.add_night());
@@ -178,7 +178,7 @@ fn a_damaged_old_pack_is_recorded_for_backups_and_holds_up_no_other() {
     assert_eq!(world.restore(&world.path("source"), "out", &[]).status, Some(0));
     assert!(fs::read(world.path("out/dump")).unwrap() == history.nights[0].1);
     ok(world, "prune");
-    history.assert_whole();
+    history.assert_intact();
 }
 
 #[test]
@@ -210,7 +210,7 @@ fn a_run_killed_at_any_write_loses_nothing_and_the_next_finishes_the_regrouping(
                 "{call} {moment}: {} of {before}",
                 history.pack_bytes()
             );
-            history.assert_whole();
+            history.assert_intact();
         }
     }
     assert!(kills >= 15, "{kills}");
@@ -224,7 +224,7 @@ fn packs_from_before_a_rotation_stay_for_the_keys_of_that_time() {
     (0..4).for_each(|_| history.add_night());
     assert_eq!(history.world.json(&["prune", "--json"])["packs_regrouped"], 3);
     assert!(before.iter().all(|pack| pack.exists()));
-    history.assert_whole();
+    history.assert_intact();
 }
 
 #[test]

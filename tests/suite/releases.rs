@@ -1,4 +1,4 @@
-//! What each release has stored (fixtures/releases) is read, continued and maintained as it is.
+//! The data stored by each release (fixtures/releases) can be read, extended and maintained without migration.
 
 mod fifth;
 mod fourth;
@@ -46,7 +46,7 @@ impl Golden {
         let sandbox = Sandbox::new();
         let copied = Command::new("cp").arg("-r").arg(directory.join(".")).arg(sandbox.path("")).status();
         assert!(copied.unwrap().success());
-        // A writer takes the snapshot that was stored last for the newest, and git keeps no times.
+        // A writer treats the most recently stored snapshot as the newest, and git does not preserve mtimes.
         let contents = fs::read_to_string(directory.join("contents.json")).unwrap_or_default();
         for path in files_below(&sandbox.path("repository/snapshots")) {
             let place = contents.find(path.file_name().unwrap().to_str().unwrap()).unwrap_or(0);
@@ -60,7 +60,7 @@ impl Golden {
         Self::of(&releases()[0])
     }
 
-    /// Runs `line` with the identity `keys/<key>.txt`; it must end with `status`.
+    /// Runs `line` with the identity `keys/<key>.txt`. It must exit with `status`.
     fn run(&self, key: &str, status: i32, line: &str) -> Run {
         let mut command = self.sandbox.command(&line.split(' ').collect::<Vec<_>>());
         let variable =
@@ -81,7 +81,7 @@ impl Golden {
         ids(&self.json(key, "snapshots"))
     }
 
-    /// Restores the snapshots of `contents`, and compares them with what it says.
+    /// Restores the snapshots listed in `contents`, and compares them with their descriptions there.
     fn restore_all(&self, key: &str, contents: &Value) {
         for snapshot in contents["snapshots"].as_array().unwrap() {
             let out = tempfile::tempdir_in(self.sandbox.path("")).unwrap();
@@ -178,7 +178,7 @@ fn every_key_of_every_release_opens_what_it_stored() {
 
 #[test]
 #[ignore = "system"]
-fn what_every_release_stored_is_read_without_lifeboat() {
+fn the_data_of_every_release_is_read_without_lifeboat() {
     for release in releases().into_iter().filter(|_| has_tools()) {
         let (golden, contents) = (Golden::of(&release), read_json(&release.join("contents.json")));
         let path = |name| golden.sandbox.path(name);
@@ -188,7 +188,7 @@ fn what_every_release_stored_is_read_without_lifeboat() {
 }
 
 #[test]
-fn the_log_the_roster_the_disk_and_the_import_of_the_third_release_are_read() {
+fn the_log_the_host_list_the_disk_and_the_import_of_the_third_release_are_read() {
     let release = &releases()[2];
     let (golden, contents) = (Golden::of(release), read_json(&release.join("contents.json")));
     golden.run("maintainer", 0, "prune");
@@ -218,7 +218,7 @@ fn the_log_the_roster_the_disk_and_the_import_of_the_third_release_are_read() {
 }
 
 #[test]
-fn the_golden_repositories_that_came_with_the_releases_hold_what_they_say() {
+fn the_golden_repositories_of_the_releases_match_their_descriptions() {
     for directory in [fixtures().join("releases/dfcdc22"), fixtures().to_owned()] {
         let golden = Golden::of(&directory.join("golden-v1"));
         fs::create_dir(golden.sandbox.path("keys")).unwrap();
@@ -229,7 +229,7 @@ fn the_golden_repositories_that_came_with_the_releases_hold_what_they_say() {
 }
 
 #[test]
-fn the_repository_of_every_release_takes_backups_and_is_pruned_repaired_and_copied() {
+fn the_repository_of_every_release_accepts_backups_and_is_pruned_repaired_and_copied() {
     for release in releases() {
         let (golden, mut contents) = (Golden::of(&release), read_json(&release.join("contents.json")));
         let new = golden.continue_with("web1", "restorer");
@@ -250,13 +250,13 @@ fn the_repository_of_every_release_takes_backups_and_is_pruned_repaired_and_copi
         golden.run("restorer", 0, "copy --to ./second");
         let copies = golden.json("restorer", "snapshots --repo ./second");
         assert_eq!(ids(&copies).len(), golden.ids("restorer").len());
-        // Only writers of the first release look there, and must stop: their snapshots would be void.
+        // Only writers of the first release read this, and they must stop: their snapshots would be invalid.
         assert_eq!(golden.sandbox.path("repository/gc/state").exists(), release == releases()[0]);
     }
 }
 
 #[test]
-fn the_key_of_an_early_slot_is_revoked_if_a_snapshot_tells_it() {
+fn the_key_of_an_early_slot_is_revoked_if_a_snapshot_identifies_it() {
     let golden = Golden::first();
     let slot = files_below(&golden.sandbox.path("repository/keys")).pop().unwrap();
     let stolen = fs::read(&slot).unwrap();
@@ -265,7 +265,7 @@ fn the_key_of_an_early_slot_is_revoked_if_a_snapshot_tells_it() {
     fs::write(slot.with_file_name("writer-web2-00000000.age"), stolen).unwrap();
     assert!(golden.run("web2", 12, "backup keys --host web2").stderr.contains("was removed"));
     assert_eq!(golden.ids("restorer").len(), 3);
-    // This one has signed no snapshot.
+    // This key has signed no snapshot.
     let run = golden.run("restorer", 0, "key remove keeper --json");
     assert!(run.stdout.contains("\"revoked\":false") && run.stderr.contains("is not revoked"), "{run:?}");
     golden.run("maintainer", 12, "snapshots");
@@ -305,7 +305,7 @@ fn keys_are_rotated_once_no_early_slot_would_be_left_without_them() {
 }
 
 #[test]
-fn a_host_still_misses_the_snapshot_that_it_remembered_under_the_first_release() {
+fn a_host_still_detects_the_loss_of_a_snapshot_that_it_recorded_under_the_first_release() {
     let golden = Golden::first();
     let id = golden.json("restorer", "key list")["repository"].as_str().unwrap().to_owned();
     let chain = golden.sandbox.path(format!(".local/state/lifeboat/{id}/chain"));

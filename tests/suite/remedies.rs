@@ -1,4 +1,4 @@
-//! Whatever is damaged, the remedies that are named lead out of it, and nothing is lost that could be kept.
+//! After any damage, following the suggested remedies repairs the repository, and loses nothing that could be kept.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -8,21 +8,21 @@ use std::process::Command;
 use engine::crypto::x25519::Identity;
 use serde_json::Value;
 
-use crate::program::{NoSideFiles, Run, finish};
+use crate::program::{NoSidecars, Run, finish};
 use crate::world::{World, assert_same, files_below, noise};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Harm {
+enum RemedyFault {
     Deleted,
     Halved,
     Flipped,
-    /// The object and its spare copy are both overwritten.
+    /// The object and its redundant copy are both overwritten.
     BothRotten,
     SpareRotten,
 }
 
-/// A used repository: a host with a writer's key, a rotation, a prune, a protection and a configuration.
-struct Used {
+/// A repository with history: a host with a writer key, a rotation, a prune, a protection and a configuration.
+struct UsedRepository {
     world: World,
     /// The snapshots, oldest first, each with the seed of its file `changes`.
     snapshots: Vec<(String, u64)>,
@@ -55,7 +55,7 @@ fn back_up(world: &World) -> Run {
     finish(command)
 }
 
-fn used() -> Used {
+fn used() -> UsedRepository {
     let world = World::new();
     enrol(&world);
     fs::create_dir(world.path("source")).unwrap();
@@ -119,37 +119,37 @@ fn used() -> Used {
         ("notes of a check", last("evidence", &|_| true)),
         ("published file", last("runbooks", &|_| true)),
     ]);
-    Used { world, snapshots, objects }
+    UsedRepository { world, snapshots, objects }
 }
 
-fn spare_of(object: &Path) -> PathBuf {
+fn redundant_copy_of(object: &Path) -> PathBuf {
     if object.ends_with("config") {
         return object.with_file_name("keys/config.spare");
     }
     format!("{}.spare", object.display()).into()
 }
 
-/// Returns the files that it has damaged and left in place; `None` if the object cannot have this damage.
-fn apply(harm: Harm, object: &Path) -> Option<Vec<PathBuf>> {
-    let (mut bytes, spare) = (fs::read(object).unwrap(), spare_of(object));
+/// Returns the files that it damaged and left in place, or `None` if this fault does not apply to the object.
+fn apply(harm: RemedyFault, object: &Path) -> Option<Vec<PathBuf>> {
+    let (mut bytes, spare) = (fs::read(object).unwrap(), redundant_copy_of(object));
     let (middle, rot) = (bytes.len() / 2, noise(bytes.len() + 100, 7));
     let damaged = match harm {
-        Harm::Deleted => return fs::remove_file(object).ok().map(|()| Vec::new()),
-        Harm::BothRotten | Harm::SpareRotten if !spare.exists() => return None,
-        Harm::Halved => vec![(object.to_owned(), bytes[..middle].to_vec())],
-        Harm::Flipped => {
+        RemedyFault::Deleted => return fs::remove_file(object).ok().map(|()| Vec::new()),
+        RemedyFault::BothRotten | RemedyFault::SpareRotten if !spare.exists() => return None,
+        RemedyFault::Halved => vec![(object.to_owned(), bytes[..middle].to_vec())],
+        RemedyFault::Flipped => {
             bytes[middle] ^= 4;
             vec![(object.to_owned(), bytes)]
         }
-        Harm::BothRotten => vec![(object.to_owned(), rot.clone()), (spare, rot)],
-        Harm::SpareRotten => vec![(spare, rot)],
+        RemedyFault::BothRotten => vec![(object.to_owned(), rot.clone()), (spare, rot)],
+        RemedyFault::SpareRotten => vec![(spare, rot)],
     };
     damaged.iter().for_each(|(path, bytes)| fs::write(path, bytes).unwrap());
     Some(damaged.into_iter().map(|(path, _)| path).collect())
 }
 
-/// Follows typed remedies until backup, check and prune end with 0. Returns the actions that it took.
-fn follow(world: &World, cell: &str) -> Vec<String> {
+/// Follows typed remedies until backup, check and prune exit with status 0. Returns the actions taken.
+fn follow_remedies(world: &World, cell: &str) -> Vec<String> {
     let run = |words: &[&str]| world.run(&[words, &["--json", "--identity", "export"]].concat());
     let (mut taken, mut next) = (Vec::<String>::new(), Value::Null);
     while taken.len() < 10 {
@@ -160,7 +160,7 @@ fn follow(world: &World, cell: &str) -> Vec<String> {
                 return taken;
             };
             next = document(&failed)["remedy"].clone();
-            // A check that has mended what it found leaves nothing to do.
+            // A check that has repaired what it found leaves nothing to do.
             let is_mended = next["action"] == "none" && !taken.contains(&"none".into());
             assert!(is_mended || next["command"][0] == "lifeboat", "{cell}: after {taken:?}: {failed:?}");
         }
@@ -180,7 +180,7 @@ fn follow(world: &World, cell: &str) -> Vec<String> {
 }
 
 /// The seeds of the snapshots whose file `changes` can no longer be read.
-fn lost(used: &Used) -> BTreeSet<u64> {
+fn lost(used: &UsedRepository) -> BTreeSet<u64> {
     let path = used.world.path("source/changes");
     let listed = used.world.json(&["snapshots", "--json"]);
     let ids = listed["snapshots"].as_array().unwrap().iter().map(|one| one["id"].as_str().unwrap());
@@ -190,8 +190,8 @@ fn lost(used: &Used) -> BTreeSet<u64> {
     used.snapshots.iter().map(|(_, seed)| *seed).filter(|seed| !found.contains(&noise(3000, *seed))).collect()
 }
 
-/// Damages one object of each of `kinds` in every way. Each may cost the snapshots with the given seeds.
-fn lead_out(kinds: &[(&str, &[u64])]) {
+/// Damages one object of each of `kinds` in every way. Only the snapshots with the given seeds may be lost.
+fn assert_remedies_work(kinds: &[(&str, &[u64])]) {
     let used = used();
     let world = &used.world;
     let copy = |from: &str, to: &str| {
@@ -204,7 +204,13 @@ fn lead_out(kinds: &[(&str, &[u64])]) {
     };
     fs::remove_dir_all(world.path("repo/tmp")).unwrap();
     copy("", ".good");
-    let harms = [Harm::Deleted, Harm::Halved, Harm::Flipped, Harm::BothRotten, Harm::SpareRotten];
+    let harms = [
+        RemedyFault::Deleted,
+        RemedyFault::Halved,
+        RemedyFault::Flipped,
+        RemedyFault::BothRotten,
+        RemedyFault::SpareRotten,
+    ];
     for ((kind, may_lose), harm) in
         crate::campaign::sample(kinds.iter().flat_map(|kind| harms.map(|harm| (kind, harm))), 4)
     {
@@ -212,28 +218,31 @@ fn lead_out(kinds: &[(&str, &[u64])]) {
         copy(".good", "");
         let Some(damaged) = apply(harm, &used.objects[kind]) else { continue };
         let bodies: Vec<Vec<u8>> = damaged.iter().map(|path| fs::read(path).unwrap()).collect();
-        let taken = follow(world, &cell);
+        let taken = follow_remedies(world, &cell);
         let lost = lost(&used);
         assert!(lost.iter().all(|seed| may_lose.contains(seed)), "{cell}: {taken:?} lost {lost:?}");
-        // Only `prune` and `key remove` destroy.
+        // Only `prune` and `key remove` delete data.
         if !kind.contains("data") && may_lose.is_empty() && !taken.contains(&"replace-key".into()) {
             let kept: Vec<Vec<u8>> = world.objects("").iter().map(|path| fs::read(path).unwrap()).collect();
-            let is_spent = *kind == "list" && harm == Harm::BothRotten;
+            let is_spent = *kind == "list" && harm == RemedyFault::BothRotten;
             assert!(
                 is_spent || bodies.iter().all(|body| kept.contains(body)),
                 "{cell}: {taken:?} destroyed it"
             );
         }
-        if harm != Harm::BothRotten && spare_of(&used.objects[kind]).exists() && cell != "slot Deleted" {
+        if harm != RemedyFault::BothRotten
+            && redundant_copy_of(&used.objects[kind]).exists()
+            && cell != "slot Deleted"
+        {
             assert_eq!(taken, ["repair"], "{cell}");
         }
     }
 }
 
 #[test]
-fn the_remedies_lead_out_of_damaged_packs() {
-    let _bare = NoSideFiles::begin();
-    lead_out(&[
+fn the_remedies_resolve_damaged_packs() {
+    let _bare = NoSidecars::begin();
+    assert_remedies_work(&[
         ("shared data", &[]),
         ("protected data", &[2]),
         ("old data", &[3]),
@@ -244,9 +253,9 @@ fn the_remedies_lead_out_of_damaged_packs() {
 }
 
 #[test]
-fn the_remedies_lead_out_of_damaged_records() {
-    let _bare = NoSideFiles::begin();
-    lead_out(&[
+fn the_remedies_resolve_damaged_records() {
+    let _bare = NoSidecars::begin();
+    assert_remedies_work(&[
         ("recorded snapshot", &[1]),
         ("snapshot", &[3]),
         ("newest snapshot", &[4]),
@@ -257,8 +266,8 @@ fn the_remedies_lead_out_of_damaged_records() {
 }
 
 #[test]
-fn the_remedies_lead_out_of_a_damaged_record_that_is_protected() {
-    let _bare = NoSideFiles::begin();
+fn the_remedies_resolve_a_damaged_protected_record() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     fs::write(world.path("data/a"), "a").unwrap();
@@ -280,10 +289,10 @@ fn the_remedies_lead_out_of_a_damaged_record_that_is_protected() {
 }
 
 #[test]
-fn the_remedies_lead_out_of_damage_to_what_has_a_spare_copy() {
+fn the_remedies_resolve_damage_to_objects_with_a_redundant_copy() {
     let kinds =
         ["config", "slot", "certificate", "renewal", "generations", "epoch", "old epoch", "list", "decision"];
-    lead_out(&kinds.map(|kind| (kind, &[][..])));
+    assert_remedies_work(&kinds.map(|kind| (kind, &[][..])));
 }
 
 /// A backup of five files that do not compress, with one bit flipped at `percent` of their pack.
@@ -304,8 +313,8 @@ fn with_a_flipped_bit(percent: usize) -> World {
 }
 
 #[test]
-fn what_a_restore_can_salvage_is_not_lost_and_one_repair_stores_it_anew() {
-    let _bare = NoSideFiles::begin();
+fn data_that_a_restore_can_salvage_is_not_lost_and_one_repair_stores_it_again() {
+    let _bare = NoSidecars::begin();
     let world = with_a_flipped_bit(100);
     for words in [&["check", "--read-data", "--json"][..], &["check", "--json"]] {
         let check = world.run(words);
@@ -325,8 +334,8 @@ fn what_a_restore_can_salvage_is_not_lost_and_one_repair_stores_it_anew() {
 }
 
 #[test]
-fn check_names_the_files_that_a_restore_loses_and_a_replacement_is_the_last_step() {
-    let _bare = NoSideFiles::begin();
+fn check_lists_the_files_that_a_restore_loses_and_a_replacement_is_the_last_step() {
+    let _bare = NoSidecars::begin();
     let world = with_a_flipped_bit(50);
     let names = |list: &Value| -> Vec<String> {
         let name = |one: &Value| one["path"].as_str().unwrap().rsplit('/').next().unwrap().to_owned();
@@ -342,7 +351,7 @@ fn check_names_the_files_that_a_restore_loses_and_a_replacement_is_the_last_step
 
 #[test]
 fn one_repair_heals_replicas_from_each_other() {
-    let Used { world, objects, .. } = used();
+    let UsedRepository { world, objects, .. } = used();
     let replica =
         |name| format!("[[repository.main.replica]]\nname = \"{name}\"\nurl = {:?}\n", world.path(name));
     let config =
@@ -353,7 +362,7 @@ fn one_repair_heals_replicas_from_each_other() {
     for kind in ["config", "certificate", "epoch", "decision", "segment", "snapshot", "old data"] {
         let key = objects[kind].strip_prefix(world.path("repo")).unwrap();
         let intact = fs::read(&objects[kind]).unwrap();
-        for (harm, names) in [(Harm::Deleted, &["repo"][..]), (Harm::Halved, &["repo", "b"])] {
+        for (harm, names) in [(RemedyFault::Deleted, &["repo"][..]), (RemedyFault::Halved, &["repo", "b"])] {
             names.iter().for_each(|name| drop(apply(harm, &world.path(name).join(key))));
             let repair = run(&["repair"]);
             assert_eq!(repair.status, Some(0), "{kind} {harm:?}: {repair:?}");
@@ -366,7 +375,7 @@ fn one_repair_heals_replicas_from_each_other() {
 }
 
 #[test]
-fn what_a_forget_and_a_prune_leave_is_not_worth_a_word() {
+fn the_leftovers_of_forget_and_prune_are_not_reported() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     for seed in 0..3 {
@@ -379,14 +388,16 @@ fn what_a_forget_and_a_prune_leave_is_not_worth_a_word() {
 }
 
 #[test]
-fn a_lost_slot_keeps_its_last_copy_and_comes_back_with_the_keys_that_it_missed() {
-    let Used { world, objects, .. } = used();
+fn a_lost_slot_keeps_its_last_copy_and_is_restored_with_the_keys_that_it_missed() {
+    let UsedRepository { world, objects, .. } = used();
     fs::remove_file(&objects["slot"]).unwrap();
     ok(world.run(&["key", "rotate"]));
     let repair = world.run(&["repair", "--json"]);
     let remedy = &document(&repair)["remedy"];
     assert!(repair.status == Some(4) && remedy["needs_decision"] == true, "{repair:?}");
-    assert!(spare_of(&objects["slot"]).exists() && back_up(&world).stderr.contains("`lifeboat key add`"));
+    assert!(
+        redundant_copy_of(&objects["slot"]).exists() && back_up(&world).stderr.contains("`lifeboat key add`")
+    );
     assert_eq!(world.run(&["repair", "--slot", "writer-nobody-00000000"]).status, Some(2));
     ok(world.run(&["repair", "--slot", remedy["command"][3].as_str().unwrap()]));
     ok(world.run(&["backup", "source"]));
@@ -394,8 +405,8 @@ fn a_lost_slot_keeps_its_last_copy_and_comes_back_with_the_keys_that_it_missed()
 }
 
 #[test]
-fn to_a_key_from_before_a_rotation_nothing_is_damaged() {
-    let Used { world, .. } = used();
+fn a_key_from_before_a_rotation_sees_no_false_damage() {
+    let UsedRepository { world, .. } = used();
     ok(world.run(&["key", "rotate"]));
     fs::write(world.path("source/changes"), "for the new keys").unwrap();
     let id = document(&ok(back_up(&world)))["snapshot"].as_str().unwrap().to_owned();
@@ -423,8 +434,8 @@ fn to_a_key_from_before_a_rotation_nothing_is_damaged() {
 }
 
 #[test]
-fn what_file_managers_leave_behind_is_no_finding_and_stops_nothing() {
-    let Used { world, snapshots, .. } = used();
+fn files_left_by_file_managers_are_not_reported_and_block_nothing() {
+    let UsedRepository { world, snapshots, .. } = used();
     let mut litter = Vec::new();
     for object in world.objects("") {
         let beside = format!("._{}", object.file_name().unwrap().display());
@@ -445,12 +456,12 @@ fn what_file_managers_leave_behind_is_no_finding_and_stops_nothing() {
 }
 
 #[test]
-fn status_names_the_remedy_until_it_has_helped() {
-    let Used { world, objects, .. } = used();
+fn status_shows_the_remedy_until_the_problem_is_fixed() {
+    let UsedRepository { world, objects, .. } = used();
     let config = format!("[repository.main]\nurl = {:?}\n", world.path("repo"));
     fs::write(world.path("lifeboat.toml"), config).unwrap();
     let run = |command: &str| world.run(&[command, "--config", "lifeboat.toml", "--repo", "main"]);
-    apply(Harm::Halved, &objects["segment"]);
+    apply(RemedyFault::Halved, &objects["segment"]);
     assert!(run("check").stdout.contains("Next: run `lifeboat repair --repo main`"));
     assert!(run("status").stdout.contains("lifeboat repair --repo main"), "{:?}", run("status"));
     assert!(ok(run("repair")).stdout.starts_with("to repair: index/"));

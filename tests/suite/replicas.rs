@@ -1,4 +1,4 @@
-//! A repository on three stores, any of which is lost, empty, damaged or behind in turn.
+//! A repository on three stores, each of which in turn is lost, empty, damaged or out of date.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::process::Command;
 
 use engine::crypto::x25519::Identity;
 
-use crate::program::{NoSideFiles, Run, Sandbox, finish};
+use crate::program::{NoSidecars, Run, Sandbox, finish};
 use crate::world::{assert_same, files_below, make_sample, noise};
 
 mod outage;
@@ -42,7 +42,7 @@ impl Replicated {
     }
 
     /// A repository on the store `a` alone, with one backup; the replica `b` is configured afterwards.
-    fn widened() -> Self {
+    fn with_added_replica() -> Self {
         let world = Self::configured();
         let configuration = fs::read_to_string(world.path("lifeboat.toml")).unwrap();
         let (before, after) = configuration.split_once("[[repository.main.replica]]\nname = 'b'").unwrap();
@@ -57,7 +57,7 @@ impl Replicated {
         world
     }
 
-    /// Has reads go to the replica `name` alone, while it can be read.
+    /// Directs all reads to the replica `name`, as long as it is readable.
     fn prefer(&self, name: &str) {
         let weight = |other: &str| u32::from(other == name);
         let configuration = format!(
@@ -109,7 +109,7 @@ impl Replicated {
         serde_json::from_str(&self.expect(status, words).stdout).unwrap()
     }
 
-    /// Restores the newest snapshot, which must be just like the source.
+    /// Restores the newest snapshot, which must be identical to the source.
     fn assert_restores(&self, name: &str) -> Run {
         let source = format!("latest:{}", self.path("source").display());
         let run = self.expect(0, &["restore", &source, "--target", self.path(name).to_str().unwrap()]);
@@ -121,12 +121,12 @@ impl Replicated {
         fs::rename(self.path(name), self.path(format!("{name}-gone"))).unwrap();
     }
 
-    fn bring_back(&self, name: &str) {
+    fn reconnect(&self, name: &str) {
         fs::rename(self.path(format!("{name}-gone")), self.path(name)).unwrap();
     }
 
-    /// Runs `act`, and then puts the replica `name` back as it was before, as if it had missed every write.
-    fn behind_the_back_of(&self, name: &str, act: impl FnOnce()) {
+    /// Runs `act`, and then rolls the replica `name` back, as if it had missed every write.
+    fn with_writes_missed_by(&self, name: &str, act: impl FnOnce()) {
         let (replica, copy) = (self.path(name), self.path("before"));
         assert!(Command::new("cp").arg("-a").args([&replica, &copy]).status().unwrap().success());
         act();
@@ -134,7 +134,7 @@ impl Replicated {
         fs::rename(copy, replica).unwrap();
     }
 
-    /// Loses the replica `name` for good, and fills it anew while `away` cannot be reached.
+    /// Wipes the replica `name`, and refills it while `away` is unreachable.
     fn refill_without(&self, name: &str, away: &str) {
         fs::remove_dir_all(self.path(name)).unwrap();
         fs::remove_dir_all(self.path("state")).unwrap();
@@ -168,7 +168,7 @@ fn damage(path: &Path) {
 }
 
 #[test]
-fn all_replicas_get_the_same_and_any_single_one_gives_everything_back() {
+fn all_replicas_get_the_same_objects_and_any_single_one_restores_everything() {
     let world = Replicated::new();
     let report = world.json(0, &["backup", "sample", "--json"]);
     assert_eq!(report["replicas"]["state"], "ok");
@@ -179,12 +179,12 @@ fn all_replicas_get_the_same_and_any_single_one_gives_everything_back() {
         lost.iter().for_each(|name| world.lose(name));
         fs::remove_dir_all(world.path("cache")).unwrap();
         world.assert_restores(&format!("from-{survivor}"));
-        lost.iter().for_each(|name| world.bring_back(name));
+        lost.iter().for_each(|name| world.reconnect(name));
     }
 }
 
 #[test]
-fn a_backup_with_a_replica_down_is_degraded_and_the_next_one_makes_up_for_it() {
+fn a_backup_with_a_replica_down_is_degraded_and_the_next_one_catches_up() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     for down in NAMES {
@@ -199,7 +199,7 @@ fn a_backup_with_a_replica_down_is_degraded_and_the_next_one_makes_up_for_it() {
         world.assert_restores(&format!("without-{down}"));
         let degraded = world.expect(6, &["backup", "sample"]);
         assert!(degraded.stderr.contains(&format!("replica {down} is unreachable")), "{degraded:?}");
-        world.bring_back(down);
+        world.reconnect(down);
         world.expect(0, &["backup", "sample"]);
         world.expect(0, &["replica", "status", "--deep"]);
         assert_eq!(world.objects("a"), world.objects("b"));
@@ -208,14 +208,14 @@ fn a_backup_with_a_replica_down_is_degraded_and_the_next_one_makes_up_for_it() {
 }
 
 #[test]
-fn what_only_a_replica_that_is_away_has_is_not_called_lost() {
+fn data_that_only_an_offline_replica_has_is_not_reported_as_lost() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     world.lose("a");
     world.add_file("while-a-was-away");
     world.expect(6, &["backup", "sample"]);
-    world.bring_back("a");
-    // Another machine does not know what `a` has missed, and `b` goes away before that is made up for.
+    world.reconnect("a");
+    // Another machine does not know which writes `a` has missed, and `b` goes offline before `a` catches up.
     fs::remove_dir_all(world.path("state")).unwrap();
     world.lose("b");
     let pruned = world.expect(14, &["prune"]);
@@ -223,14 +223,14 @@ fn what_only_a_replica_that_is_away_has_is_not_called_lost() {
     let again = world.expect(6, &["backup", "sample"]);
     assert!(!again.stderr.contains("missing or damaged"), "{again:?}");
     world.assert_restores("restored");
-    world.bring_back("b");
+    world.reconnect("b");
     world.expect(0, &["replica", "sync"]);
     world.expect(0, &["prune"]);
     world.expect(0, &["check", "--read-data"]);
 }
 
 #[test]
-fn a_backup_without_its_quorum_fails_and_says_who_is_missing_but_everything_can_be_read() {
+fn a_backup_without_its_quorum_fails_and_lists_the_missing_replicas_but_everything_can_be_read() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     world.lose("a");
@@ -243,12 +243,12 @@ fn a_backup_without_its_quorum_fails_and_says_who_is_missing_but_everything_can_
 }
 
 #[test]
-fn damage_in_a_replica_is_read_around_and_mended() {
+fn damage_in_a_replica_is_bypassed_and_repaired() {
     for damaged in NAMES {
         let world = Replicated::new();
         world.expect(0, &["backup", "sample"]);
         for object in world.objects(damaged) {
-            // Slots are tried one after the other and named when they do not open; nothing verifies them.
+            // Slots are tried in turn and reported if they do not open. Nothing verifies them.
             if !object.starts_with("keys") {
                 damage(&world.path(damaged).join(object));
             }
@@ -295,7 +295,7 @@ fn a_new_replica_gets_no_damaged_copy_and_a_good_one_is_never_replaced() {
 }
 
 #[test]
-fn a_forget_that_failed_stays_without_effect_and_a_protection_that_it_did_not_see_holds() {
+fn a_failed_forget_has_no_effect_and_a_protection_that_it_did_not_see_still_applies() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     world.add_file("later");
@@ -303,7 +303,7 @@ fn a_forget_that_failed_stays_without_effect_and_a_protection_that_it_did_not_se
     let count = || world.json(0, &["snapshots", "--json"])["snapshots"].as_array().unwrap().len();
     world.lose("a");
     world.expect(6, &["protect", "latest~1"]);
-    world.bring_back("a");
+    world.reconnect("a");
     world.lose("b");
     world.lose("c");
     // Only a machine that has never seen the protection gets as far as writing.
@@ -311,19 +311,19 @@ fn a_forget_that_failed_stays_without_effect_and_a_protection_that_it_did_not_se
     let memory = files_below(&world.path("state")).into_iter().find(|path| path.ends_with("protected"));
     fs::remove_file(memory.unwrap()).unwrap();
     world.expect(1, &["forget", "latest~1"]);
-    world.bring_back("b");
-    world.bring_back("c");
+    world.reconnect("b");
+    world.reconnect("c");
     assert_eq!(count(), 2);
     world.lose("a");
     world.lose("b");
     world.expect(1, &["forget", "latest"]);
-    world.bring_back("a");
-    world.bring_back("b");
+    world.reconnect("a");
+    world.reconnect("b");
     assert_eq!(count(), 2);
 }
 
 #[test]
-fn a_key_slot_that_a_replica_still_has_is_told_and_goes_with_the_next_sync() {
+fn a_key_slot_left_on_a_replica_is_reported_and_deleted_by_the_next_sync() {
     let world = Replicated::new();
     let is_slots =
         |object: &PathBuf| object.starts_with("keys") && !object.to_string_lossy().contains(".removed");
@@ -338,7 +338,7 @@ fn a_key_slot_that_a_replica_still_has_is_told_and_goes_with_the_next_sync() {
     world.lose("c");
     let run = world.expect(6, &["key", "remove", slot.file_stem().unwrap().to_str().unwrap()]);
     assert!(run.stderr.contains("replica c"), "{run:?}");
-    world.bring_back("c");
+    world.reconnect("c");
     assert!(both > one);
     assert_eq!((lists("a"), lists("c")), (one, both));
     world.expect(0, &["replica", "sync"]);
@@ -358,12 +358,12 @@ fn a_key_that_was_removed_or_replaced_stays_so_whichever_machine_syncs() {
     let run = world.expect(6, &change);
     assert!(run.stderr.contains("replica c"), "{run:?}");
     let other = Identity::generate().to_recipient().to_string();
-    world.bring_back("c");
+    world.reconnect("c");
     world.expect(0, &["key", "add", "--role", "restorer", "--recipient", &other, "--label", "gone"]);
     world.lose("c");
     let run = world.expect(6, &["key", "remove", "gone", "--not-stolen"]);
     assert!(run.stderr.contains("replica c"), "{run:?}");
-    world.bring_back("c");
+    world.reconnect("c");
     // Another machine knows nothing of what the replica has missed.
     fs::remove_dir_all(world.path("state")).unwrap();
     let is_slot = |object: &PathBuf| object.extension().is_some_and(|suffix| suffix == "age");
@@ -387,7 +387,7 @@ fn a_key_that_was_removed_or_replaced_stays_so_whichever_machine_syncs() {
 }
 
 #[test]
-fn whatever_changes_the_repository_ends_with_6_while_a_replica_is_away() {
+fn every_modifying_command_exits_with_status_6_while_a_replica_is_offline() {
     let world = Replicated::new();
     for name in ["one", "two", "three"] {
         world.add_file(name);
@@ -410,14 +410,14 @@ fn whatever_changes_the_repository_ends_with_6_while_a_replica_is_away() {
 }
 
 #[test]
-fn a_restore_mends_the_bad_copies_it_meets_and_says_so() {
+fn a_restore_repairs_and_reports_the_bad_copies_that_it_reads() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
-    // The good one is read only where no other answers.
+    // The intact replica is read only if no other responds.
     let configuration = fs::read_to_string(world.path("lifeboat.toml")).unwrap();
     let configuration = configuration.replace("name = 'c'", "name = 'c'\nweight = 0");
     fs::write(world.path("lifeboat.toml"), configuration).unwrap();
-    // Bad in two of three, in different places: whichever is read first.
+    // Two of the three copies are damaged, at different offsets, so it does not matter which is read first.
     for (name, place) in [("a", 3), ("b", 2)] {
         for pack in files_below(&world.path(name).join("packs")) {
             let mut bytes = fs::read(&pack).unwrap();
@@ -432,7 +432,7 @@ fn a_restore_mends_the_bad_copies_it_meets_and_says_so() {
 }
 
 #[test]
-fn an_empty_directory_where_a_replica_should_be_takes_no_part() {
+fn an_empty_directory_in_place_of_a_replica_is_not_used() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     world.lose("a");
@@ -443,13 +443,13 @@ fn an_empty_directory_where_a_replica_should_be_takes_no_part() {
     assert!(run.stderr.contains("it contains no repository"), "{run:?}");
     assert!(world.objects("a").is_empty());
     fs::remove_dir_all(world.path("a")).unwrap();
-    world.bring_back("a");
+    world.reconnect("a");
     world.expect(0, &["replica", "sync"]);
     world.expect(0, &["replica", "status"]);
 }
 
 #[test]
-fn another_repository_in_the_place_of_a_replica_takes_no_part() {
+fn another_repository_in_place_of_a_replica_is_not_used() {
     let world = Replicated::new();
     let other = Replicated::new();
     world.expect(0, &["backup", "sample"]);
@@ -471,7 +471,7 @@ fn replicas_are_synced_without_a_key_after_they_missed_backups() {
     assert_eq!(status["state"], "degraded");
     assert_eq!(status["replicas"][2]["reachable"], false);
     assert!(status["replicas"][2]["queued_objects"].as_u64().unwrap() > 2);
-    world.bring_back("c");
+    world.reconnect("c");
     assert_eq!(world.json(6, &["replica", "status", "--json"])["replicas"][2]["state"], "behind");
     // The queue is lost with the machine; the listings are enough.
     fs::remove_dir_all(world.path("state")).unwrap();
@@ -488,7 +488,7 @@ fn a_replica_is_added_and_removed_without_losing_anything() {
     world.expect(0, &["backup", "sample"]);
     let new = world.path("new");
     world.configure_new(&new, "zone = 'tower'");
-    // Until it is filled it takes no part, and only who names it fills it.
+    // The new replica is not used until it is filled, and only a command that specifies it fills it.
     let run = world.expect(6, &["replica", "sync"]);
     assert!(run.stderr.contains("lifeboat replica sync new"), "{run:?}");
     world.expect(0, &["replica", "sync", "new"]);
@@ -525,7 +525,7 @@ fn check_compares_the_replicas_on_request() {
 }
 
 #[test]
-fn what_a_killed_backup_left_behind_is_made_up_for() {
+fn replicas_catch_up_after_a_killed_backup() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     let killer = crate::killing::Killer::new();
@@ -533,7 +533,7 @@ fn what_a_killed_backup_left_behind_is_made_up_for() {
         world.lose("c");
         fs::write(world.path("source/more"), noise(300_000, round as u64)).unwrap();
         assert!(killer.kills(world.command(&["backup", "sample"]), "*/b/tmp/*", round + 1), "round {round}");
-        world.bring_back("c");
+        world.reconnect("c");
         world.expect(0, &["backup", "sample"]);
         world.expect(0, &["replica", "sync"]);
         world.expect(0, &["replica", "status", "--deep"]);
@@ -542,7 +542,7 @@ fn what_a_killed_backup_left_behind_is_made_up_for() {
 }
 
 #[test]
-fn commands_about_replicas_say_so_where_there_are_none() {
+fn replica_commands_report_that_there_are_no_replicas() {
     let sandbox = Sandbox::new();
     for words in [["replica", "list"], ["replica", "status"], ["replica", "sync"]] {
         fs::create_dir_all(sandbox.path("repo")).unwrap();
@@ -553,8 +553,8 @@ fn commands_about_replicas_say_so_where_there_are_none() {
     }
 }
 
-/// A pack of contents, which nothing but --read-data reads: those of trees begin with a nought. Damaged in
-/// `c`, of the same length, so that no listing tells.
+/// Damages a data pack in `c` without changing its length, so that no listing shows it. Only --read-data reads data
+/// packs. The names of tree packs begin with 0.
 fn damaged_in_c(world: &Replicated) -> String {
     let is_content = |object: &PathBuf| {
         object.to_str().is_some_and(|name| name.starts_with("packs/") && !name.starts_with("packs/0"))
@@ -581,8 +581,8 @@ fn check_finds_a_damaged_copy_by_comparing_where_another_one_was_read() {
 }
 
 #[test]
-fn check_mends_a_damaged_copy_that_it_reads_and_does_not_call_it_damage_then() {
-    let _bare = NoSideFiles::begin();
+fn check_repairs_a_damaged_copy_that_it_reads_and_then_reports_no_damage() {
+    let _bare = NoSidecars::begin();
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     let pack = damaged_in_c(&world);
@@ -590,7 +590,7 @@ fn check_mends_a_damaged_copy_that_it_reads_and_does_not_call_it_damage_then() {
     let checked = world.json(0, &["check", "--read-data", "--json"]);
     assert!(checked["remarks"].to_string().contains(&pack), "{checked}");
     world.expect(0, &["replica", "status", "--deep"]);
-    // Where another replica cannot be looked at, nobody knows that all of it is well.
+    // If another replica cannot be read, the check cannot confirm that everything is intact.
     damaged_in_c(&world);
     let away = world.path("b-away");
     fs::rename(world.path("b"), &away).unwrap();
@@ -599,7 +599,7 @@ fn check_mends_a_damaged_copy_that_it_reads_and_does_not_call_it_damage_then() {
     assert!(run.stdout.contains("pack-damaged"), "{run:?}");
 }
 
-/// Waits until `is_there`, for a program that is under way.
+/// Polls until `is_there` returns true, while a program is running.
 fn wait_for(what: &str, mut is_there: impl FnMut() -> bool) {
     let begun = std::time::Instant::now();
     while !is_there() {
@@ -608,14 +608,14 @@ fn wait_for(what: &str, mut is_there: impl FnMut() -> bool) {
     }
 }
 
-/// Kills a program that is under way, at once.
+/// Kills a running program immediately.
 fn kill(mut child: std::process::Child) {
     child.kill().unwrap();
     child.wait().unwrap();
 }
 
 #[test]
-fn a_replica_that_is_added_goes_on_where_a_kill_left_it() {
+fn adding_a_replica_resumes_after_a_kill() {
     let world = Replicated::new();
     for n in 0..6 {
         fs::write(world.path("source").join(format!("more-{n}")), noise(3_000_000, 900 + n)).unwrap();
@@ -628,14 +628,14 @@ fn a_replica_that_is_added_goes_on_where_a_kill_left_it() {
     let packs = || files_below(&new.join("packs")).len();
     let mut before = 0;
     for _ in 1..4 {
-        // Slowly, so that there is a middle in which to kill it.
+        // Throttle it, so that it can be killed halfway.
         let mut command = world.command(&[&["--limit-upload", "4M"][..], &add].concat());
         command.stdout(std::process::Stdio::null()).stderr(std::process::Stdio::null());
         let child = command.spawn().unwrap();
         wait_for("no pack was copied", || packs() > before);
         kill(child);
         let after = packs();
-        // What is there is whole, and nobody takes a half-filled replica for a repository.
+        // The copied objects are complete, and a half-filled replica is not mistaken for a repository.
         for object in files_below(&new.join("packs")) {
             let name = object.strip_prefix(&new).unwrap();
             assert_eq!(fs::read(&object).unwrap(), fs::read(world.path("a").join(name)).unwrap());
@@ -664,17 +664,17 @@ fn what_a_replica_missed_is_known_after_a_kill_at_any_moment() {
         let mut command = world.command(&["--limit-upload", "20M", "backup", "sample"]);
         command.stdout(std::process::Stdio::null()).stderr(std::process::Stdio::null());
         let child = command.spawn().unwrap();
-        // The first of them is acknowledged once the next is there.
+        // The first object is acknowledged once the next one exists.
         let more = 2 + round as usize;
         wait_for("nothing was stored", || {
             ["a", "b"].iter().all(|name| world.objects(name).len() >= before + more)
         });
         kill(child);
-        // Whatever both others hold and the third does not, but for what was under way, stands in the queue.
+        // Every object that only the third replica lacks is in the queue, except for writes that were in flight.
         let status = world.json(6, &["replica", "status", "--json"]);
         let queued = status["replicas"][2]["queued_objects"].as_u64().unwrap();
         assert!(queued >= 1, "round {round}: {status}");
-        world.bring_back("c");
+        world.reconnect("c");
         world.expect(0, &["replica", "sync"]);
         world.expect(0, &["replica", "status", "--deep"]);
         world.expect(0, &["backup", "sample"]);
@@ -683,7 +683,7 @@ fn what_a_replica_missed_is_known_after_a_kill_at_any_moment() {
 }
 
 #[test]
-fn a_degraded_backup_is_told_to_whoever_is_to_know_and_so_is_its_end() {
+fn a_degraded_backup_and_its_resolution_are_notified() {
     let world = Replicated::new();
     let configuration = fs::read_to_string(world.path("lifeboat.toml")).unwrap();
     let told = world.path("told");
@@ -710,18 +710,18 @@ fn a_degraded_backup_is_told_to_whoever_is_to_know_and_so_is_its_end() {
     assert_eq!((&first[0]["kind"], &first[0]["job"]), (&"backup".into(), &"sample".into()));
     world.expect(6, &["backup", "sample"]);
     assert_eq!(events().len(), 1, "the same is told once");
-    world.bring_back("b");
+    world.reconnect("b");
     world.expect(0, &["backup", "sample"]);
     assert_eq!(events().len(), 2, "that it is over is told too");
 }
 
 #[test]
-fn a_snapshot_that_one_replica_has_alone_is_told_until_it_is_copied() {
+fn a_snapshot_on_only_one_replica_is_reported_until_it_is_copied() {
     let world = Replicated::new();
     let (single, identity) = (world.path("a"), world.path("identity"));
     let (single, identity) = (single.to_str().unwrap(), identity.to_str().unwrap());
     world.expect(0, &["backup", "./source", "--repo", single, "--identity", identity]);
-    // All of the second backup is everywhere, whatever the one replica had already.
+    // The second backup is complete on every replica, regardless of what one replica already had.
     let run = world.expect(6, &["backup", "sample"]);
     assert!(run.stderr.contains("1 snapshot is on fewer than 2 replicas"), "{run:?}");
     let status = world.json(6, &["replica", "status", "--json"]);
@@ -732,7 +732,7 @@ fn a_snapshot_that_one_replica_has_alone_is_told_until_it_is_copied() {
     fs::remove_dir_all(world.path("cache")).unwrap();
     world.assert_restores("from-c");
     for lost in ["a", "b"] {
-        world.bring_back(lost);
+        world.reconnect(lost);
     }
     world.expect(0, &["replica", "sync"]);
     world.expect(0, &["check", "--read-data", "--repo", "./c", "--identity", identity]);
@@ -741,10 +741,10 @@ fn a_snapshot_that_one_replica_has_alone_is_told_until_it_is_copied() {
 }
 
 #[test]
-fn a_sync_brings_nothing_back_that_the_others_have_deleted() {
+fn a_sync_does_not_resurrect_objects_that_the_other_replicas_have_deleted() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
-    world.behind_the_back_of("c", || {
+    world.with_writes_missed_by("c", || {
         world.expect(0, &["rewrite", "latest", "--exclude", "large"]);
         world.expect(0, &["prune", "--max-unused", "0%"]);
     });
@@ -768,7 +768,7 @@ fn after_a_sync_no_host_is_alarmed_by_records_that_a_single_replica_has() {
         world.expect(0, &["backup", "sample"]);
     }
     world.expect(0, &["forget", "latest~2"]);
-    world.behind_the_back_of("c", || {
+    world.with_writes_missed_by("c", || {
         world.expect(0, &["prune"]);
         world.expect(0, &["forget", "latest~1"]);
     });
@@ -823,7 +823,7 @@ fn a_deep_sync_that_finds_no_good_copy_does_not_advise_itself() {
 }
 
 #[test]
-fn a_sync_brings_back_what_most_replicas_have_lost() {
+fn a_sync_restores_objects_that_most_replicas_have_lost() {
     for folders in
         [&["snapshots"][..], &["packs"], &["index"], &["decisions"], &["snapshots", "packs", "index"]]
     {
@@ -844,7 +844,7 @@ fn a_sync_brings_back_what_most_replicas_have_lost() {
             for command in ["status", "sync"] {
                 assert!(world.expect(6, &["replica", command]).stderr.contains("a maintainer's key"));
             }
-            world.bring_back("identity");
+            world.reconnect("identity");
         }
         world.expect(0, &["replica", "sync"]);
         assert_eq!([world.objects("a"), world.objects("b")], [world.objects("c"), world.objects("c")]);
@@ -854,7 +854,7 @@ fn a_sync_brings_back_what_most_replicas_have_lost() {
 }
 
 #[test]
-fn a_sync_names_a_replica_that_is_away_once() {
+fn a_sync_reports_an_offline_replica_once() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     world.lose("b");
@@ -866,7 +866,7 @@ fn a_sync_names_a_replica_that_is_away_once() {
 }
 
 #[test]
-fn garbage_that_a_single_replica_has_is_collected_with_the_rest() {
+fn garbage_on_a_single_replica_is_pruned_with_the_rest() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     let stray = world.path("c/packs/00/00000000000000000000000000000000");
@@ -879,9 +879,9 @@ fn garbage_that_a_single_replica_has_is_collected_with_the_rest() {
 }
 
 #[test]
-fn packs_that_were_deleted_while_a_replica_was_away_are_not_called_missing_by_other_hosts() {
+fn packs_deleted_while_a_replica_was_offline_are_not_reported_missing_by_other_hosts() {
     let world = Replicated::new();
-    // `latest` prefers this machine, and without /etc/machine-id each state directory is another.
+    // `latest` prefers this machine, and without /etc/machine-id each state directory counts as a different machine.
     for state in ["state", "other"] {
         fs::create_dir_all(world.path(state)).unwrap();
         fs::write(world.path(state).join("machine"), "the same").unwrap();
@@ -890,7 +890,7 @@ fn packs_that_were_deleted_while_a_replica_was_away_are_not_called_missing_by_ot
     world.add_file("more");
     world.expect(0, &["backup", "sample"]);
     world.expect(0, &["forget", "latest"]);
-    world.behind_the_back_of("b", || drop(world.expect(0, &["prune"])));
+    world.with_writes_missed_by("b", || drop(world.expect(0, &["prune"])));
     let mut command = world.command(&["backup", "sample"]);
     command.env("LIFEBOAT_STATE_DIR", world.path("other")).env("LIFEBOAT_CACHE_DIR", world.path("others"));
     let run = finish(command);
@@ -899,13 +899,13 @@ fn packs_that_were_deleted_while_a_replica_was_away_are_not_called_missing_by_ot
 }
 
 #[test]
-fn a_backup_that_failed_for_want_of_replicas_holds_up_no_prune() {
+fn a_backup_that_failed_with_too_few_replicas_does_not_block_prune() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
-    // Before it has begun, and after all of its contents were stored.
+    // The backup fails once before it starts, and once after all its data is stored.
     ["b", "c"].into_iter().for_each(|name| world.lose(name));
     world.expect(1, &["backup", "sample"]);
-    ["b", "c"].into_iter().for_each(|name| world.bring_back(name));
+    ["b", "c"].into_iter().for_each(|name| world.reconnect(name));
     world.expect(0, &["forget", "latest"]);
     assert_eq!(world.json(0, &["prune", "--json"])["ending"], "done");
     world.expect(0, &["backup", "sample"]);
@@ -922,7 +922,7 @@ fn a_backup_that_failed_for_want_of_replicas_holds_up_no_prune() {
 }
 
 #[test]
-fn a_replica_whose_directory_is_empty_or_gone_does_not_count_as_one_that_has_everything() {
+fn a_replica_whose_directory_is_empty_or_missing_does_not_count_as_complete() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     for name in ["b", "c"] {
@@ -944,7 +944,7 @@ fn with_one_of_three_replicas_left_reading_takes_hardly_longer() {
     };
     let both = |target| [time(&["ls", "latest"]), time(&["restore", "latest", "--target", target])];
     let healthy = both("healthy");
-    // One refuses connections, the other takes them and never answers.
+    // One replica refuses connections. The other accepts them and never responds.
     let refusing = crate::ports::free_port();
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let mut configuration = fs::read_to_string(world.path("lifeboat.toml")).unwrap();
@@ -957,20 +957,20 @@ fn with_one_of_three_replicas_left_reading_takes_hardly_longer() {
     fs::write(world.path("lifeboat.toml"), configuration).unwrap();
     for (healthy, took) in healthy.into_iter().zip(both("degraded")) {
         println!("{healthy:?} with all replicas, {took:?} with one of three");
-        // Less than the 30 s for which a silent server is waited for when nobody else answers.
+        // This is less than the 30 s timeout for an unresponsive server when no other replica responds.
         assert!(took < healthy + std::time::Duration::from_secs(25), "{healthy:?}, then {took:?}");
     }
 }
 
 #[test]
-fn a_replica_that_cannot_be_read_or_has_something_alone_is_not_given_up() {
+fn a_replica_that_is_unreadable_or_has_the_only_copy_of_something_is_not_given_up() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     world.lose("a");
     let run = world.expect(1, &["replica", "remove", "a"]);
     assert!(run.stderr.contains("a cannot be read, and may have the only copy of an object"), "{run:?}");
     assert!(!run.stdout.contains("Next"), "{run:?}");
-    world.bring_back("a");
+    world.reconnect("a");
     let pack = world.objects("a").into_iter().find(|object| object.starts_with("packs")).unwrap();
     for name in ["b", "c"] {
         fs::remove_file(world.path(name).join(&pack)).unwrap();
@@ -983,8 +983,8 @@ fn a_replica_that_cannot_be_read_or_has_something_alone_is_not_given_up() {
 }
 
 #[test]
-fn every_message_about_an_empty_replica_names_the_command_that_fills_it() {
-    let world = Replicated::widened();
+fn every_message_about_an_empty_replica_shows_the_command_that_fills_it() {
+    let world = Replicated::with_added_replica();
     let command = "lifeboat replica sync b";
     // Just added, then lost with its disk, then with an empty directory in its place.
     for round in 0..3 {
@@ -1008,7 +1008,7 @@ fn every_message_about_an_empty_replica_names_the_command_that_fills_it() {
 }
 
 #[test]
-fn nobody_claims_to_know_what_a_lost_replica_has() {
+fn no_command_claims_to_know_the_contents_of_a_lost_replica() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     world.lose("b");
@@ -1025,7 +1025,7 @@ fn nobody_claims_to_know_what_a_lost_replica_has() {
     let told = world.json(6, &["replica", "status", "--json"]);
     assert!(told["replicas"][0]["extra"].as_array().unwrap().is_empty(), "{told}");
     assert!(told["replicas"][1]["missing"].is_null() && told["replicas"][0]["missing"].is_array(), "{told}");
-    // Without a quorum, each is named once.
+    // Without a quorum, each replica is reported once.
     let run = world.expect(0, &["snapshots"]);
     let warnings: Vec<&str> = run.stderr.lines().collect();
     assert_eq!(warnings.len(), 2, "{run:?}");
@@ -1038,7 +1038,7 @@ fn nobody_claims_to_know_what_a_lost_replica_has() {
 }
 
 #[test]
-fn a_check_that_could_look_into_no_snapshot_does_not_end_well() {
+fn a_check_that_could_read_no_snapshot_does_not_succeed() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     let writer = Identity::generate();
@@ -1066,8 +1066,8 @@ fn the_only_good_copy_is_not_deleted_with_its_replica() {
 }
 
 #[test]
-fn the_data_of_a_snapshot_whose_record_is_lost_is_not_called_garbage() {
-    let _bare = NoSideFiles::begin();
+fn the_data_of_a_snapshot_whose_record_is_lost_is_not_treated_as_garbage() {
+    let _bare = NoSidecars::begin();
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     let first = world.objects("c").into_iter().find(|object| object.starts_with("snapshots")).unwrap();
@@ -1087,7 +1087,7 @@ fn the_scheduled_sync_brings_a_replica_up_to_date() {
     fs::write(world.path("lifeboat.toml"), configuration + "schedule = 'daily 02:17'\n").unwrap();
     world.lose("c");
     world.expect(6, &["schedule", "run", "backup-sample"]);
-    world.bring_back("c");
+    world.reconnect("c");
     assert_ne!(world.objects("c"), world.objects("a"));
     world.expect(0, &["schedule", "run", "sync-main"]);
     assert_eq!(world.objects("c"), world.objects("a"));
@@ -1132,7 +1132,7 @@ fn a_pack_that_each_replica_has_damaged_elsewhere_is_repaired_from_all_of_them()
 }
 
 #[test]
-fn a_snapshot_that_a_single_replica_has_left_outlives_every_attempt_to_prune_without_it() {
+fn a_snapshot_left_on_a_single_replica_survives_every_attempt_to_prune_without_it() {
     let world = Replicated::new();
     for name in ["one", "two"] {
         world.add_file(name);
@@ -1141,14 +1141,14 @@ fn a_snapshot_that_a_single_replica_has_left_outlives_every_attempt_to_prune_wit
     world.lose("a");
     world.add_file("three");
     world.expect(6, &["backup", "sample"]);
-    world.bring_back("a");
+    world.reconnect("a");
     world.refill_without("b", "c");
     let run = world.expect(14, &["forget", "latest~1", "--prune"]);
     assert!(run.stderr.contains("replica c is unreachable"), "{run:?}");
     world.expect(14, &["prune", "--dry-run"]);
     let run = world.expect(2, &["prune", "--repo", "./a", "--identity", "identity"]);
     assert!(run.stderr.contains("--repo main"), "{run:?}");
-    world.bring_back("c");
+    world.reconnect("c");
     assert!(world.expect(4, &["prune"]).stderr.contains("`lifeboat replica sync`"));
     world.expect(0, &["replica", "sync"]);
     world.expect(0, &["prune"]);
@@ -1164,9 +1164,9 @@ fn rotated_keys_that_a_single_replica_has_left_are_copied_back() {
     world.expect(6, &["key", "rotate"]);
     world.add_file("later");
     world.expect(6, &["backup", "sample"]);
-    world.bring_back("a");
+    world.reconnect("a");
     world.refill_without("b", "c");
-    world.bring_back("c");
+    world.reconnect("c");
     world.expect(6, &["replica", "status"]);
     world.expect(0, &["replica", "sync"]);
     world.lose("c");
@@ -1175,7 +1175,7 @@ fn rotated_keys_that_a_single_replica_has_left_are_copied_back() {
 }
 
 #[test]
-fn a_majority_of_bad_copies_never_replaces_the_good_one_and_costs_no_file() {
+fn a_majority_of_bad_copies_never_replaces_the_good_one_and_loses_no_file() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
     let maintainer = Identity::generate();
@@ -1193,8 +1193,8 @@ fn a_majority_of_bad_copies_never_replaces_the_good_one_and_costs_no_file() {
 }
 
 #[test]
-fn a_replica_that_is_another_name_of_the_only_store_is_not_emptied() {
-    let world = Replicated::widened();
+fn a_replica_that_is_an_alias_of_the_only_store_is_not_emptied() {
+    let world = Replicated::with_added_replica();
     std::os::unix::fs::symlink("a", world.path("b")).unwrap();
     let before = world.objects("a");
     let run = world.expect(2, &["replica", "remove", "b", "--delete-objects"]);
@@ -1250,6 +1250,6 @@ fn a_sync_keeps_the_last_copy_of_a_protection_while_its_snapshot_is_missing() {
     NAMES.iter().for_each(|name| world.lose(&format!("{name}/snapshots")));
     ["a", "b"].iter().for_each(|name| fs::remove_dir_all(world.path(name).join("decisions")).unwrap());
     world.run(&["replica", "sync"]);
-    NAMES.iter().for_each(|name| world.bring_back(&format!("{name}/snapshots")));
+    NAMES.iter().for_each(|name| world.reconnect(&format!("{name}/snapshots")));
     assert!(world.expect(2, &["forget", "latest"]).stderr.contains("is protected"));
 }

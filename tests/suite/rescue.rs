@@ -1,4 +1,4 @@
-//! Two hosts with three jobs and two databases are lost, and one command brings them back.
+//! `rescue`: two hosts with three jobs and two databases are lost, and one command restores them.
 
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
@@ -8,29 +8,29 @@ use std::time::Instant;
 use serde_json::Value;
 
 use crate::databases::{
-    self, MARIADB_PROGRAMS, PG_PROGRAMS, PG_SHOP, mariadb_ask, mariadb_new, mariadb_start, pg_ask, pg_new,
-    text,
+    self, MARIADB_PROGRAMS, PG_PROGRAMS, PG_SHOP, mariadb_new, mariadb_query, mariadb_start, pg_new,
+    pg_query, text,
 };
 use crate::killing::Killer;
-use crate::program::{NoSideFiles, Run, Sandbox, finish};
+use crate::program::{NoSidecars, Run, Sandbox, finish};
 use crate::runbook::Site;
 use crate::servers::{Server, Writer, are_there, find, succeed};
 use crate::world::{World, assert_same, make_sample, noise, this_machine};
 
 /// The site before it is lost: web1 with files and mail, db1 with a PostgreSQL and a SQLite file.
-struct Lost {
+struct LostSite {
     site: Site,
     server: Server,
 }
 
-/// The answer of the shop's database, and of the file's.
+/// The query results from the shop database and from the SQLite file.
 fn sums(server: &Server, file: &std::path::Path) -> (String, String) {
     let mut sqlite = Command::new("sqlite3");
     sqlite.args(["-batch", text(file), "SELECT sum(a) FROM t"]);
-    (pg_ask(&server.dir, "shop", "SELECT count(*), sum(balance) FROM account"), succeed(sqlite))
+    (pg_query(&server.dir, "shop", "SELECT count(*), sum(balance) FROM account"), succeed(sqlite))
 }
 
-impl Lost {
+impl LostSite {
     fn new() -> Option<Self> {
         if !are_there(PG_PROGRAMS) || !are_there(&["sqlite3"]) {
             return None;
@@ -46,8 +46,8 @@ impl Lost {
         sqlite.arg("CREATE TABLE t(a); INSERT INTO t VALUES (1), (41)");
         succeed(sqlite);
         let server = pg_new(&world.path("pg"));
-        pg_ask(&server.dir, "postgres", "CREATE DATABASE shop");
-        pg_ask(&server.dir, "shop", PG_SHOP);
+        pg_query(&server.dir, "postgres", "CREATE DATABASE shop");
+        pg_query(&server.dir, "shop", PG_SHOP);
         let bin = find("pg_dump").unwrap().parent().unwrap().to_owned();
         let config = format!(
             "[defaults]\nhost = 'standby'\n\
@@ -92,8 +92,8 @@ impl Lost {
         assert_eq!(run.status, Some(0), "{run:?}");
     }
 
-    /// Fails unless everything is below `new` and in the server as it was.
-    fn assert_back(&self, before: &(String, String)) {
+    /// Asserts that all files are restored below `new`, and that the server has its original data.
+    fn assert_restored(&self, before: &(String, String)) {
         let new = |host: &str, path: &str| {
             let own = self.path(path);
             self.path("new").join(host).join(own.strip_prefix("/").unwrap())
@@ -111,10 +111,10 @@ fn document(run: &Run) -> Value {
 
 #[test]
 #[ignore = "system"]
-fn one_command_brings_every_job_of_every_host_back_and_says_what_it_compared() {
-    let Some(lost) = Lost::new() else { return };
+fn one_command_restores_every_job_of_every_host_and_reports_what_it_compared() {
+    let Some(lost) = LostSite::new() else { return };
     let before = sums(&lost.server, &lost.path("data/app.db"));
-    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    pg_query(&lost.server.dir, "postgres", "DROP DATABASE shop");
     let target = lost.path("new");
     let words = ["rescue", "--target", text(&target)];
     let shown = lost.run(&[&words[..], &["--dry-run"]].concat());
@@ -141,7 +141,7 @@ fn one_command_brings_every_job_of_every_host_back_and_says_what_it_compared() {
     assert!(summary.contains("(601 rows counted"), "{summary}");
     let jobs = record["rehearsals"].as_array().unwrap();
     assert!(jobs.iter().all(|job| job["compared"]["files"].as_u64() > Some(0)), "{record}");
-    lost.assert_back(&before);
+    lost.assert_restored(&before);
     assert!(!lost.path("state/rescues").read_dir().unwrap().any(|_| true), "it is over");
     let report = lost.run(&["drill", "report"]);
     assert!(report.stdout.starts_with("Rescue "), "{report:?}");
@@ -149,8 +149,8 @@ fn one_command_brings_every_job_of_every_host_back_and_says_what_it_compared() {
 
 #[test]
 #[ignore = "system"]
-fn what_is_missing_of_a_job_is_told_with_the_command_that_brings_it() {
-    let Some(lost) = Lost::new() else { return };
+fn missing_parts_of_a_job_are_reported_with_the_command_that_restores_them() {
+    let Some(lost) = LostSite::new() else { return };
     let target = lost.path("new");
     // The database is still there, and is not replaced.
     let run = lost.run(&["rescue", "db1", "--target", text(&target), "--confirm", &this_machine()]);
@@ -161,8 +161,8 @@ fn what_is_missing_of_a_job_is_told_with_the_command_that_brings_it() {
 
 #[test]
 #[ignore = "system"]
-fn a_job_that_was_never_backed_up_is_missed_by_the_published_configuration() {
-    let Some(lost) = Lost::new() else { return };
+fn a_job_that_was_never_backed_up_is_detected_from_the_published_configuration() {
+    let Some(lost) = LostSite::new() else { return };
     let file = lost.path("etc/lifeboat.toml");
     let config = fs::read_to_string(&file).unwrap();
     fs::write(&file, format!("{config}[job.never]\nsources = '/srv'\nhost = 'web1'\n")).unwrap();
@@ -174,10 +174,10 @@ fn a_job_that_was_never_backed_up_is_missed_by_the_published_configuration() {
 
 #[test]
 #[ignore = "system"]
-fn a_rescue_that_is_killed_again_and_again_brings_back_what_was_lost_meanwhile() {
-    let Some(lost) = Lost::new() else { return };
+fn a_repeatedly_killed_rescue_restores_what_was_lost_in_between() {
+    let Some(lost) = LostSite::new() else { return };
     let before = sums(&lost.server, &lost.path("data/app.db"));
-    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    pg_query(&lost.server.dir, "postgres", "DROP DATABASE shop");
     let target = lost.path("new");
     let words = ["rescue", "--target", text(&target), "--confirm", &this_machine(), "--json"];
     let below = |host: &str, path: &str| target.join(host).join(lost.path(path).strip_prefix("/").unwrap());
@@ -188,7 +188,7 @@ fn a_rescue_that_is_killed_again_and_again_brings_back_what_was_lost_meanwhile()
         [("*journal*", 4), ("*journal*", 9), ("*/web/mail/*", 39), ("*/web/mail/*", 2), ("*/web/mail/*", 1)]
     {
         assert!(killer.kills(lost.site.command(&words), pattern, at), "it had ended: {pattern} {at}");
-        // What is back already is lost, or changed, again.
+        // Files that were already restored are lost or changed again.
         let _ = fs::remove_file(&mail);
         let other = below("web1", "web/mail/8");
         if let Ok(stat) = fs::metadata(&other) {
@@ -205,15 +205,15 @@ fn a_rescue_that_is_killed_again_and_again_brings_back_what_was_lost_meanwhile()
     assert_eq!(jobs.len(), 3);
     let mail = jobs.iter().find(|job| job["name"] == "web1/mail").unwrap();
     assert_eq!(mail["compared"]["files"], 40, "each counts once: {record}");
-    lost.assert_back(&before);
+    lost.assert_restored(&before);
 }
 
 #[test]
 #[ignore = "system"]
-fn a_database_that_was_loaded_before_an_interruption_is_looked_at_again() {
-    let Some(lost) = Lost::new() else { return };
+fn a_database_loaded_before_an_interruption_is_checked_again() {
+    let Some(lost) = LostSite::new() else { return };
     let before = sums(&lost.server, &lost.path("data/app.db"));
-    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    pg_query(&lost.server.dir, "postgres", "DROP DATABASE shop");
     let target = lost.path("new");
     let words = ["rescue", "--target", text(&target), "--confirm", &this_machine(), "--json"];
     // The databases are those of the first host, and its files come last.
@@ -222,34 +222,34 @@ fn a_database_that_was_loaded_before_an_interruption_is_looked_at_again() {
     assert_eq!(sums(&lost.server, &lost.path("data/app.db")), before, "it is loaded");
     fs::remove_dir_all(target.join("web1")).unwrap();
     assert!(killer.kills(lost.site.command(&words), "*/new/web1/*", 1), "it had ended");
-    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    pg_query(&lost.server.dir, "postgres", "DROP DATABASE shop");
     fs::remove_dir_all(target.join("web1")).unwrap();
     assert!(killer.kills(lost.site.command(&words), "*/new/web1/*", 1), "it had ended");
-    // People work with it by now.
-    pg_ask(&lost.server.dir, "shop", "UPDATE account SET balance = 7 WHERE id = 7");
+    // The database is in use by now.
+    pg_query(&lost.server.dir, "shop", "UPDATE account SET balance = 7 WHERE id = 7");
     let run = lost.run(&words);
     assert_eq!(run.status, Some(0), "{run:?}");
     assert!(run.stdout.contains("database main, which has been in use since an earlier rescue"), "{run:?}");
     assert!(!run.stderr.contains("to restore what is missing"), "{run:?}");
-    assert_eq!(pg_ask(&lost.server.dir, "shop", "SELECT balance FROM account WHERE id = 7"), "7");
+    assert_eq!(pg_query(&lost.server.dir, "shop", "SELECT balance FROM account WHERE id = 7"), "7");
 }
 
 #[test]
 #[ignore = "system"]
 fn a_rescue_that_is_repeated_once_a_server_is_up_keeps_what_it_loaded_before() {
-    let Some(lost) = Lost::new() else { return };
+    let Some(lost) = LostSite::new() else { return };
     if !are_there(MARIADB_PROGRAMS) {
         return;
     }
     let maria = mariadb_new(&lost.path("maria"));
-    mariadb_ask(
+    mariadb_query(
         &maria.dir,
         "CREATE DATABASE wiki; CREATE TABLE wiki.page (id INT); INSERT INTO wiki.page VALUES (1)",
     );
     let dir = maria.dir.clone();
     lost.add_job("wiki", "db1", &format!("engine = 'mariadb'\nuser = 'root'\nsocket = {:?}", dir.join("s")));
-    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
-    mariadb_ask(&dir, "DROP DATABASE wiki");
+    pg_query(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    mariadb_query(&dir, "DROP DATABASE wiki");
     drop(maria);
     let target = lost.path("new");
     let words = ["rescue", "db1", "--target", text(&target), "--confirm", &this_machine()];
@@ -268,29 +268,29 @@ fn a_rescue_that_is_repeated_once_a_server_is_up_keeps_what_it_loaded_before() {
         }
         assert!(run.stdout.contains("3 database dumps (602 rows"), "{run:?}");
         assert_eq!(run.stderr.matches("already exist").count(), again.len(), "{run:?}");
-        assert_eq!(mariadb_ask(&maria.dir, "SELECT id FROM wiki.page"), "1");
+        assert_eq!(mariadb_query(&maria.dir, "SELECT id FROM wiki.page"), "1");
     }
-    pg_ask(&lost.server.dir, "shop", "DROP TABLE moved; UPDATE account SET balance = 7 WHERE id = 7");
-    mariadb_ask(&maria.dir, "INSERT INTO wiki.page VALUES (2)");
+    pg_query(&lost.server.dir, "shop", "DROP TABLE moved; UPDATE account SET balance = 7 WHERE id = 7");
+    mariadb_query(&maria.dir, "INSERT INTO wiki.page VALUES (2)");
     let run = lost.run(&words);
     assert_eq!(run.status, Some(3), "{run:?}");
-    // A table that is gone may have been lost; rows that came are people's.
+    // A missing table may have been lost, but new rows are user data.
     assert!(run.stdout.contains("1 of 2 jobs failed: db1/shop"), "{run:?}");
     assert!(run.stdout.contains("a table of the dump is now missing"), "{run:?}");
     assert!(run.stdout.contains("database wiki, which has been in use since an earlier rescue"), "{run:?}");
     assert!(run.stderr.contains(" main --to ANOTHER-SERVER"), "{run:?}");
-    assert_eq!(pg_ask(&lost.server.dir, "shop", "SELECT balance FROM account WHERE id = 7"), "7");
-    assert_eq!(mariadb_ask(&maria.dir, "SELECT count(*) FROM wiki.page"), "2");
+    assert_eq!(pg_query(&lost.server.dir, "shop", "SELECT balance FROM account WHERE id = 7"), "7");
+    assert_eq!(mariadb_query(&maria.dir, "SELECT count(*) FROM wiki.page"), "2");
 }
 
 #[test]
 #[ignore = "system"]
-fn databases_of_two_hosts_that_would_meet_in_one_server_are_named_before_anything_is_done() {
-    let Some(lost) = Lost::new() else { return };
+fn databases_of_two_hosts_that_would_collide_in_one_server_are_reported_before_anything_is_done() {
+    let Some(lost) = LostSite::new() else { return };
     let before = sums(&lost.server, &lost.path("data/app.db"));
     let own = format!("engine = 'postgres'\nsocket = {:?}\nuser = 'postgres'", lost.server.dir);
     lost.add_job("other", "db2", &own);
-    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    pg_query(&lost.server.dir, "postgres", "DROP DATABASE shop");
     let target = lost.path("new");
     let words = ["rescue", "db1", "db2", "--target", text(&target)];
     let clash = "db1/shop also has a database shop for the same server, and is loaded first";
@@ -309,8 +309,8 @@ fn databases_of_two_hosts_that_would_meet_in_one_server_are_named_before_anythin
 
 #[test]
 #[ignore = "system"]
-fn files_that_are_overwritten_are_named_before_anything_happens() {
-    let Some(lost) = Lost::new() else { return };
+fn files_that_will_be_overwritten_are_listed_first() {
+    let Some(lost) = LostSite::new() else { return };
     let target = lost.path("new");
     let there = |name: &str| target.join(lost.path("web/mail").strip_prefix("/").unwrap()).join(name);
     fs::create_dir_all(there("")).unwrap();
@@ -371,11 +371,11 @@ fn a_newer_database_file_stays_until_the_command_that_is_shown_replaces_it() {
         );
     }
     files.iter().for_each(|file| assert_eq!(ask(file, "SELECT count(*) FROM t"), "2"));
-    replace_as_told(&runs[1], |words| databases::run(&world, words));
+    run_suggested_replace(&runs[1], |words| databases::run(&world, words));
     files.iter().for_each(|file| assert_eq!(ask(file, "SELECT count(*) FROM t"), "1"));
 }
 
-fn replace_as_told(rescue: &Run, run: impl Fn(&[&str]) -> Run) {
+fn run_suggested_replace(rescue: &Run, run: impl Fn(&[&str]) -> Run) {
     for line in rescue.stderr.lines().skip_while(|line| !line.contains("LOSE its current")).skip(1) {
         let replaced = run(&line.split_whitespace().skip(1).collect::<Vec<_>>());
         assert_eq!(replaced.status, Some(0), "{line}: {replaced:?}");
@@ -385,11 +385,11 @@ fn replace_as_told(rescue: &Run, run: impl Fn(&[&str]) -> Run) {
 #[test]
 #[ignore = "system"]
 fn a_rescue_after_a_newer_backup_says_what_the_server_has_and_how_to_replace_it() {
-    let Some(lost) = Lost::new() else { return };
-    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    let Some(lost) = LostSite::new() else { return };
+    pg_query(&lost.server.dir, "postgres", "DROP DATABASE shop");
     let words = ["rescue", "db1", "--target", "new", "--confirm", &this_machine()];
     lost.site.ok(&words);
-    let add = || pg_ask(&lost.server.dir, "shop", "UPDATE counted SET moves = moves + 1 RETURNING moves");
+    let add = || pg_query(&lost.server.dir, "shop", "UPDATE counted SET moves = moves + 1 RETURNING moves");
     add();
     lost.site.ok(&["backup", "shop"]);
     add();
@@ -397,13 +397,13 @@ fn a_rescue_after_a_newer_backup_says_what_the_server_has_and_how_to_replace_it(
     assert_eq!((run.status, add().as_str()), (Some(3), "3"), "{run:?}");
     let told = run.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(told.contains("the server already has shop, ") && told.contains("an earlier rescue"), "{run:?}");
-    replace_as_told(&run, |words| lost.run(words));
+    run_suggested_replace(&run, |words| lost.run(words));
     assert_eq!(add(), "2");
 }
 
 #[test]
-fn a_directory_that_is_damaged_in_the_newest_snapshot_comes_from_the_newest_that_has_it_whole() {
-    let _bare = NoSideFiles::begin();
+fn a_directory_damaged_in_the_newest_snapshot_comes_from_the_newest_intact_one() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     let (inner, other) = (world.path("data/inner/a"), world.path("data/other"));
     fs::create_dir_all(inner.parent().unwrap()).unwrap();
@@ -434,7 +434,7 @@ fn holes_of_sparse_files_need_no_room() {
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     let sparse = File::create(world.path("data/sparse")).unwrap();
-    // No disk of a test machine has as much.
+    // This is larger than any test machine's disk.
     sparse.set_len(4 << 40).unwrap();
     assert_eq!(world.run(&["backup", "data", "--host", "web1"]).status, Some(0));
     let target = world.path("new");
@@ -476,13 +476,13 @@ fn what_the_newest_snapshot_lacks_comes_from_the_newest_that_has_it() {
 
 #[test]
 #[ignore = "system"]
-fn a_file_that_no_backup_could_read_lately_is_named_with_a_command_that_brings_it() {
+fn a_file_that_recent_backups_could_not_read_is_reported_with_a_command_that_restores_it() {
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     ["a", "b"].iter().for_each(|name| fs::write(world.path("data").join(name), *name).unwrap());
     let words = ["backup", "data", "--host", "web1"];
     assert_eq!(world.run(&words).status, Some(0));
-    // What root cannot read is rare; a file that is cut while it is read would need luck.
+    // Root can read almost any file, and truncating a file while it is read would be a race.
     let mut command = world.command(&words);
     fs::set_permissions(world.path("data/b"), fs::Permissions::from_mode(0o000)).unwrap();
     if fs::read(world.path("data/b")).is_ok() {
@@ -511,13 +511,13 @@ fn a_file_that_no_backup_could_read_lately_is_named_with_a_command_that_brings_i
 /// Two hosts with four jobs and three databases, of which only the repository and a key are left.
 #[test]
 #[ignore = "system"]
-fn a_lost_site_is_back_and_compared_after_two_commands() {
-    let Some(lost) = Lost::new() else { return };
+fn a_lost_site_is_restored_and_compared_after_two_commands() {
+    let Some(lost) = LostSite::new() else { return };
     if !are_there(MARIADB_PROGRAMS) {
         return;
     }
     let maria = mariadb_new(&lost.path("maria"));
-    mariadb_ask(
+    mariadb_query(
         &maria.dir,
         "CREATE DATABASE wiki; CREATE TABLE wiki.page (id INT PRIMARY KEY, text TEXT); \
          INSERT INTO wiki.page VALUES (1, 'one'), (2, 'two'); \
@@ -535,8 +535,8 @@ fn a_lost_site_is_back_and_compared_after_two_commands() {
     let run = lost.run(&["config", "publish"]);
     assert_eq!(run.status, Some(0), "{run:?}");
     let before = sums(&lost.server, &lost.path("data/app.db"));
-    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
-    mariadb_ask(&maria.dir, "DROP DATABASE wiki");
+    pg_query(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    mariadb_query(&maria.dir, "DROP DATABASE wiki");
     ["etc", "state", "cache"].iter().for_each(|name| drop(fs::remove_dir_all(lost.path(name))));
 
     let (new, begun) = (Sandbox::new(), Instant::now());
@@ -563,12 +563,12 @@ fn a_lost_site_is_back_and_compared_after_two_commands() {
         "{summary}"
     );
     fs::rename(new.path("restored"), lost.path("new")).unwrap();
-    lost.assert_back(&before);
-    assert_eq!(mariadb_ask(&maria.dir, "SELECT text FROM wiki.first"), "one");
+    lost.assert_restored(&before);
+    assert_eq!(mariadb_query(&maria.dir, "SELECT text FROM wiki.first"), "one");
 }
 
-/// Runs a starter as it is written, with somebody who agrees to everything.
-fn carry_out(lost: &Lost, runbook: &str, inputs: &[&str], expected: i32) -> String {
+/// Runs a starter runbook unmodified, approving every prompt.
+fn run_starter(lost: &LostSite, runbook: &str, inputs: &[&str], expected: i32) -> String {
     lost.site.ok(&["runbook", "init", runbook]);
     let mut words = vec!["runbook", "run", runbook];
     inputs.iter().for_each(|input| words.extend(["--input", input]));
@@ -581,13 +581,13 @@ fn carry_out(lost: &Lost, runbook: &str, inputs: &[&str], expected: i32) -> Stri
 
 #[test]
 #[ignore = "system"]
-fn the_starter_for_a_lost_site_brings_all_of_it_back_and_reports_what_was_compared() {
-    let Some(lost) = Lost::new() else { return };
+fn the_starter_for_a_lost_site_restores_all_of_it_and_reports_what_was_compared() {
+    let Some(lost) = LostSite::new() else { return };
     let before = sums(&lost.server, &lost.path("data/app.db"));
-    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    pg_query(&lost.server.dir, "postgres", "DROP DATABASE shop");
     let target = format!("target={}", lost.path("new").display());
-    let report = carry_out(&lost, "full-site-loss", &[&target], 0);
-    lost.assert_back(&before);
+    let report = run_starter(&lost, "full-site-loss", &[&target], 0);
+    lost.assert_restored(&before);
     for part in
         ["Recovered after", "3 jobs restored, and everything", "2 database dumps", "(601", "Not compared: "]
     {
@@ -599,30 +599,30 @@ fn the_starter_for_a_lost_site_brings_all_of_it_back_and_reports_what_was_compar
 
 #[test]
 #[ignore = "system"]
-fn the_starters_for_an_attack_and_for_one_host_bring_back_what_was_there() {
-    let Some(lost) = Lost::new() else { return };
+fn the_starters_for_an_attack_and_for_one_host_restore_the_original_data() {
+    let Some(lost) = LostSite::new() else { return };
     let before = sums(&lost.server, &lost.path("data/app.db"));
     let file = lost.path("etc/lifeboat.toml");
     let more = "[contact.security]\nchannels = 'book'\n[contact.staff]\nchannels = 'book'\n";
     fs::write(&file, fs::read_to_string(&file).unwrap() + more).unwrap();
     let target = |name: &str| format!("target={}", lost.path(name).display());
-    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
-    carry_out(&lost, "ransomware", &[&target("new"), "before=2099-01-01"], 0);
-    lost.assert_back(&before);
-    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    pg_query(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    run_starter(&lost, "ransomware", &[&target("new"), "before=2099-01-01"], 0);
+    lost.assert_restored(&before);
+    pg_query(&lost.server.dir, "postgres", "DROP DATABASE shop");
     fs::remove_dir_all(lost.path("new/db1")).unwrap();
     fs::remove_dir_all(lost.path("state")).unwrap();
-    carry_out(&lost, "one-host", &[&target("new/db1"), "host=db1"], 0);
-    lost.assert_back(&before);
+    run_starter(&lost, "one-host", &[&target("new/db1"), "host=db1"], 0);
+    lost.assert_restored(&before);
 }
 
 #[test]
 #[ignore = "system"]
-fn a_runbook_never_says_recovered_where_something_of_a_job_is_missing() {
-    let Some(lost) = Lost::new() else { return };
+fn a_runbook_never_reports_recovered_if_part_of_a_job_is_missing() {
+    let Some(lost) = LostSite::new() else { return };
     // The database is still there, and is not replaced.
     let target = format!("target={}", lost.path("new").display());
-    let report = carry_out(&lost, "one-host", &[&target, "host=db1"], 3);
+    let report = run_starter(&lost, "one-host", &[&target, "host=db1"], 3);
     assert!(
         report.contains("NOT everything was restored") && !report.contains("Recovered after"),
         "{report}"
@@ -631,7 +631,7 @@ fn a_runbook_never_says_recovered_where_something_of_a_job_is_missing() {
 }
 
 #[test]
-fn what_was_backed_up_by_hand_comes_back_too_and_before_says_until_when() {
+fn manual_backups_are_restored_too_and_before_sets_the_cutoff() {
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     fs::write(world.path("data/a"), "old").unwrap();
@@ -639,7 +639,7 @@ fn what_was_backed_up_by_hand_comes_back_too_and_before_says_until_when() {
     let target = world.path("new");
     let none = world.run(&["rescue", "--target", text(&target), "--before", "2001-01-01"]);
     assert_eq!(none.status, Some(2), "{none:?}");
-    // Nothing is there, so nothing is asked.
+    // The target is empty, so there is no prompt.
     let run = world.run(&["rescue", "--target", text(&target)]);
     assert_eq!(run.status, Some(0), "{run:?}");
     let own = world.path("data");
@@ -665,8 +665,8 @@ fn a_backup_that_a_wrong_clock_dated_in_the_future_does_not_hide_newer_data() {
 }
 
 #[test]
-fn a_damaged_snapshot_costs_no_other_job_and_an_older_one_comes_back_with_a_finding() {
-    let _bare = NoSideFiles::begin();
+fn a_damaged_snapshot_affects_no_other_job_and_an_older_one_is_restored_with_a_finding() {
+    let _bare = NoSidecars::begin();
     let world = World::new();
     for host in ["web1", "db1"] {
         fs::create_dir(world.path(host)).unwrap();

@@ -1,9 +1,9 @@
-//! A repeated rescue loads the databases of a server that failed, and leaves the others as they are.
+//! A repeated rescue loads the databases that failed before, and leaves the others unchanged.
 
 use std::fs;
 
 use crate::databases::{
-    MARIADB_PROGRAMS, PG_PROGRAMS, back_up, configure, mariadb_ask, mariadb_new, pg_ask, pg_new, run,
+    MARIADB_PROGRAMS, PG_PROGRAMS, back_up, configure, mariadb_new, mariadb_query, pg_new, pg_query, run,
 };
 use crate::program::Run;
 use crate::servers::{Server, are_there, find};
@@ -22,7 +22,7 @@ fn jammed_postgres() -> Option<(World, Server)> {
     }
     let world = World::new();
     let server = pg_new(&world.path("pg"));
-    let ask = |database: &str, sql: &str| drop(pg_ask(&server.dir, database, sql));
+    let ask = |database: &str, sql: &str| drop(pg_query(&server.dir, database, sql));
     ["intact", "ledger"].iter().for_each(|name| ask("postgres", &format!("CREATE DATABASE {name}")));
     ["intact", "ledger", "postgres"].iter().for_each(|name| ask(name, "CREATE TABLE t AS SELECT 7 a"));
     ask(
@@ -45,7 +45,7 @@ fn jammed_postgres() -> Option<(World, Server)> {
 #[ignore = "system"]
 fn a_database_of_postgres_that_failed_is_loaded_once_the_cause_is_gone() {
     let Some((world, server)) = jammed_postgres() else { return };
-    let ask = |database: &str, sql: &str| pg_ask(&server.dir, database, sql);
+    let ask = |database: &str, sql: &str| pg_query(&server.dir, database, sql);
     assert!(rescue(&world, 3).stderr.contains(" main --only ledger"));
     ask("intact", "UPDATE t SET a = 8");
     ask("postgres", "UPDATE t SET a = 9");
@@ -59,9 +59,9 @@ fn a_database_of_postgres_that_failed_is_loaded_once_the_cause_is_gone() {
 
 #[test]
 #[ignore = "system"]
-fn what_an_unfinished_rescue_had_loaded_comes_back_if_it_is_lost_again() {
+fn a_database_loaded_by_an_unfinished_rescue_is_restored_if_it_is_lost_again() {
     let Some((world, server)) = jammed_postgres() else { return };
-    let ask = |database: &str, sql: &str| pg_ask(&server.dir, database, sql);
+    let ask = |database: &str, sql: &str| pg_query(&server.dir, database, sql);
     rescue(&world, 3);
     ["DROP DATABASE intact", "DROP TABLE t", "DROP ROLE jam"]
         .iter()
@@ -72,17 +72,20 @@ fn what_an_unfinished_rescue_had_loaded_comes_back_if_it_is_lost_again() {
 
 #[test]
 #[ignore = "system"]
-fn without_its_state_a_rescue_names_the_database_that_is_missing_and_the_command_that_loads_it() {
+fn without_its_state_a_rescue_reports_the_missing_database_and_the_command_that_loads_it() {
     let Some((world, server)) = jammed_postgres() else { return };
     rescue(&world, 3);
-    pg_ask(&server.dir, "postgres", "DROP ROLE jam");
+    pg_query(&server.dir, "postgres", "DROP ROLE jam");
     fs::remove_dir_all(world.path("state")).unwrap();
     let again = rescue(&world, 3);
     let told = again.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(told.contains("already has intact,") && told.contains("the server is missing ledger"), "{again:?}");
+    assert!(
+        told.contains("already has intact,") && told.contains("the server is missing ledger"),
+        "{again:?}"
+    );
     let command = again.stderr.lines().find_map(|line| line.strip_prefix("  lifeboat ")).unwrap();
     assert_eq!(run(&world, &command.split(' ').collect::<Vec<_>>()).status, Some(0), "{command}");
-    assert_eq!(pg_ask(&server.dir, "ledger", "TABLE t"), "7");
+    assert_eq!(pg_query(&server.dir, "ledger", "TABLE t"), "7");
 }
 
 #[test]
@@ -93,7 +96,7 @@ fn a_database_of_mariadb_that_failed_is_loaded_once_the_cause_is_gone() {
     }
     let world = World::new();
     let server = mariadb_new(&world.path("maria"));
-    let ask = |sql: &str| mariadb_ask(&server.dir, sql);
+    let ask = |sql: &str| mariadb_query(&server.dir, sql);
     ask("CREATE DATABASE intact; CREATE TABLE intact.t AS SELECT 7 a; CREATE DATABASE ledger;
          CREATE TABLE ledger.t (a LONGTEXT); INSERT ledger.t VALUES (REPEAT('x', 300000))");
     configure(&world, &format!("engine = 'mariadb'\nuser = 'root'\nsocket = {:?}", server.dir.join("s")));

@@ -1,4 +1,4 @@
-//! Whatever a backup takes as a source comes back through every entrance, byte for byte.
+//! Sources with unusual names are restored byte for byte through every entry point.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::databases::text;
-use crate::program::{NoSideFiles, Run, finish};
+use crate::program::{NoSidecars, Run, finish};
 use crate::servers::{are_there, succeed};
 use crate::world::{World, assert_same, this_machine};
 
-/// Some of them look alike when they are printed carelessly.
+/// Some of these names look alike if they are printed without escaping.
 const NAMES: [&[u8]; 12] = [
     b"back\\slash",
     b"B\xfcro",
@@ -71,7 +71,7 @@ fn files_compared(run: &Run) -> Option<u64> {
 }
 
 #[test]
-fn odd_sources_come_back_through_rescue_drill_and_a_generated_plan() {
+fn unusual_source_names_are_restored_through_rescue_drill_and_a_generated_plan() {
     let world = World::new();
     let sources = sources(&world);
     back_up(&world, &sources);
@@ -92,7 +92,7 @@ fn odd_sources_come_back_through_rescue_drill_and_a_generated_plan() {
 }
 
 #[test]
-fn the_option_path_tells_sources_apart_that_look_alike() {
+fn the_path_option_distinguishes_sources_that_look_alike() {
     let world = World::new();
     let sources = sources(&world);
     sources.chunks(1).for_each(|source| back_up(&world, source));
@@ -108,7 +108,7 @@ fn the_option_path_tells_sources_apart_that_look_alike() {
 
 #[test]
 fn only_the_damaged_one_of_two_similar_names_comes_from_an_older_snapshot() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     let world = World::new();
     sources(&world);
     let (damaged, similar) = (named(&world, b"B\xfcro").join("f"), named(&world, b"B\xe4ro").join("f"));
@@ -175,7 +175,7 @@ fn a_database_in_use_is_left_alone_whatever_its_directory_is_called() {
 }
 
 #[test]
-fn a_target_that_a_plan_cannot_name_is_refused_before_anything_is_written() {
+fn a_target_that_a_plan_cannot_represent_is_refused_before_anything_is_written() {
     let world = World::new();
     back_up(&world, &sources(&world)[..1]);
     let before = fs::read_dir(world.path("src")).unwrap().count();

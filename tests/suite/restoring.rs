@@ -1,7 +1,7 @@
-//! Restores over what is there: other disks, links, closed directories, and things that nobody asked for.
+//! Restoring over existing files: mounted disks, links, inaccessible directories, and files outside the selection.
 //!
-//! What takes a mount or another user runs as root in a mount namespace of its own, by a script that leaves
-//! its findings in files.
+//! Tests that need a mount or another user run a script as root in a private mount namespace. The script writes its
+//! results to files.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
@@ -13,7 +13,7 @@ use engine::crypto::x25519::Identity;
 use crate::program::finish;
 use crate::world::{World, noise, wait_for};
 
-/// Runs `script` as root in a mount namespace; says so and answers `false` where that cannot be had.
+/// Runs `script` as root in a mount namespace. Reports a skip and returns `false` if that is not possible.
 pub fn in_namespace(world: &World, script: &str) -> bool {
     if !crate::skip::can_mount() {
         return false;
@@ -34,7 +34,7 @@ pub fn in_namespace(world: &World, script: &str) -> bool {
 }
 
 #[test]
-fn attributes_come_back_to_a_file_that_is_otherwise_as_it_was() {
+fn attributes_are_restored_to_an_otherwise_unchanged_file() {
     let world = World::new();
     let file = world.path("file");
     fs::write(&file, "x").unwrap();
@@ -53,7 +53,7 @@ fn attributes_come_back_to_a_file_that_is_otherwise_as_it_was() {
 
 #[test]
 #[ignore = "system"]
-fn delete_spares_disks_that_are_mounted_below_what_is_restored() {
+fn delete_skips_disks_mounted_below_the_target() {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir_all(source.join("disk")).unwrap();
@@ -78,7 +78,7 @@ fn delete_spares_disks_that_are_mounted_below_what_is_restored() {
 
 #[test]
 #[ignore = "system"]
-fn a_user_restores_around_what_is_closed_and_into_what_is_read_only() {
+fn a_user_restore_skips_inaccessible_directories_and_writes_into_read_only_ones() {
     let world = World::new();
     let source = world.path("source");
     for path in ["theirs/db", "docs", "own"] {
@@ -107,7 +107,7 @@ fn a_user_restores_around_what_is_closed_and_into_what_is_read_only() {
 }
 
 #[test]
-fn in_place_a_file_comes_back_behind_links_and_its_directories_stay_as_they_are() {
+fn in_place_a_file_is_restored_through_symlinks_and_its_directories_are_unchanged() {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir_all(source.join("srv/www")).unwrap();
@@ -163,7 +163,7 @@ fn in_place_latest_never_means_another_machine() {
 }
 
 #[test]
-fn powers_stay_away_where_the_key_that_signed_was_removed() {
+fn privilege_bits_are_not_restored_if_the_signing_key_was_removed() {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir(&source).unwrap();
@@ -197,7 +197,7 @@ fn powers_stay_away_where_the_key_that_signed_was_removed() {
 
 #[test]
 #[ignore = "system"]
-fn dates_that_the_target_cannot_hold_make_the_restore_partial_and_lost_fractions_do_not() {
+fn dates_that_the_target_cannot_store_make_the_restore_partial_and_lost_fractions_do_not() {
     let world = World::new();
     let script = "mkdir source later disk
         truncate -s 8M image; PATH=$PATH:/usr/sbin:/sbin mkfs.ext4 -q -I 128 image
@@ -220,7 +220,7 @@ fn dates_that_the_target_cannot_hold_make_the_restore_partial_and_lost_fractions
 
 #[test]
 #[ignore = "system"]
-fn a_whole_system_restored_below_another_directory_keeps_the_numbers_of_its_owners() {
+fn a_whole_system_restored_below_another_directory_keeps_its_numeric_owners() {
     let world = World::new();
     let script = "mkdir -p system/etc system/srv; echo data > system/srv/db; chown 5113:5113 system/srv/db
         echo lbtest:x:5113:5113::/:/bin/sh | cat /etc/passwd - > system/etc/passwd
@@ -239,7 +239,7 @@ fn a_whole_system_restored_below_another_directory_keeps_the_numbers_of_its_owne
 
 #[test]
 #[ignore = "system"]
-fn what_the_backup_could_not_read_is_named_by_the_restore_with_status_3() {
+fn files_that_the_backup_could_not_read_are_reported_by_the_restore_with_status_3() {
     let world = World::new();
     let script = "mkdir -p source/closed user; for f in a b closed/f; do echo $f > source/$f; done
         chmod 0 source/b source/closed; chmod a+r identity; chown -R 1234:1234 source user repo
@@ -304,7 +304,7 @@ fn separate_files_that_have_been_linked_since_get_their_own_modes_back() {
 }
 
 #[test]
-fn a_directory_in_the_way_stays_where_a_pattern_may_protect_what_is_in_it() {
+fn a_directory_in_the_way_is_kept_if_a_pattern_may_protect_its_contents() {
     let world = World::new();
     let place = world.path("source/x");
     fs::create_dir_all(world.path("source")).unwrap();
@@ -322,7 +322,7 @@ fn a_directory_in_the_way_stays_where_a_pattern_may_protect_what_is_in_it() {
 }
 
 #[test]
-fn an_exclude_protects_what_it_names_wherever_that_lies_and_a_mistyped_one_ends_a_deleting_restore() {
+fn an_exclude_protects_its_matches_anywhere_and_a_mistyped_one_aborts_a_deleting_restore() {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir_all(source.join("www/app/uploads")).unwrap();
@@ -351,7 +351,7 @@ fn an_exclude_protects_what_it_names_wherever_that_lies_and_a_mistyped_one_ends_
 }
 
 #[test]
-fn deleting_spares_what_the_backup_would_leave_out_though_it_was_made_since() {
+fn delete_keeps_new_files_that_the_backup_would_exclude() {
     let world = World::new();
     let put = |path: &str, text: &str| {
         let path = world.path("source").join(path);
@@ -393,7 +393,7 @@ fn deleting_spares_what_the_backup_would_leave_out_though_it_was_made_since() {
 }
 
 #[test]
-fn a_part_restored_in_place_stays_one_file_with_its_names_outside_of_it() {
+fn a_partial_in_place_restore_keeps_hard_links_to_files_outside_it() {
     let world = World::new();
     for dir in ["source/a", "source/b", "elsewhere"] {
         fs::create_dir_all(world.path(dir)).unwrap();
@@ -412,7 +412,7 @@ fn a_part_restored_in_place_stays_one_file_with_its_names_outside_of_it() {
     spoil_and_restore();
     assert_eq!(fs::read(&other).unwrap(), b"before");
     assert_eq!(fs::metadata(&one).unwrap().ino(), fs::metadata(&other).unwrap().ino());
-    // A name that the snapshot does not know keeps what it has.
+    // A hard link that is not in the snapshot keeps its contents.
     fs::hard_link(&one, &late).unwrap();
     let run = spoil_and_restore();
     assert_eq!(fs::read(&late).unwrap(), b"spoilt, and longer");
@@ -420,7 +420,7 @@ fn a_part_restored_in_place_stays_one_file_with_its_names_outside_of_it() {
 }
 
 #[test]
-fn a_change_that_kept_size_and_time_is_undone_and_what_is_right_is_not_fetched() {
+fn a_change_that_kept_size_and_time_is_undone_and_correct_data_is_not_downloaded() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     for name in ["file", "touched"] {
@@ -444,7 +444,7 @@ fn a_change_that_kept_size_and_time_is_undone_and_what_is_right_is_not_fetched()
 }
 
 #[test]
-fn a_source_that_the_backup_could_not_reach_is_named_by_the_restore() {
+fn a_source_that_the_backup_could_not_reach_is_reported_by_the_restore() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     fs::write(world.path("source/file"), "x").unwrap();
@@ -476,7 +476,7 @@ fn delete_with_the_directory_above_as_the_target_is_refused() {
 
 #[test]
 #[ignore = "system"]
-fn a_target_that_is_full_keeps_no_file_that_only_looks_whole() {
+fn a_full_target_keeps_no_file_that_only_looks_complete() {
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();
     for (name, seed) in [("a", 1), ("b", 2)] {
@@ -506,7 +506,7 @@ fn files(directory: &std::path::Path) -> Vec<(std::path::PathBuf, u64)> {
 }
 
 #[test]
-fn a_killed_restore_goes_on_with_the_snapshot_that_it_has_begun() {
+fn a_killed_restore_resumes_with_the_same_snapshot() {
     let world = World::new();
     let data = world.path("data");
     fs::create_dir(&data).unwrap();
@@ -529,7 +529,7 @@ fn a_killed_restore_goes_on_with_the_snapshot_that_it_has_begun() {
     assert_eq!(run.status, Some(0), "{run:?}");
     assert!(run.stderr.contains("continuing the restore of"), "{run:?}");
     assert_eq!(target.read_dir().unwrap().count(), 3000);
-    // That is over, and the newest snapshot is restored again.
+    // That restore has finished, so the next one uses the newest snapshot again.
     fs::remove_dir_all(&target).unwrap();
     assert_eq!(world.run(&words).status, Some(0));
     assert_eq!(target.read_dir().unwrap().count(), 1);

@@ -1,4 +1,4 @@
-//! Disks that take turns: the journey in `tests/year/disks`, and what that does not meet.
+//! Rotating backup disks: the scenario in `tests/year/disks`, and the cases that it does not cover.
 
 use std::fs;
 use std::process::Command;
@@ -9,7 +9,7 @@ use crate::skip::{are_there, has_loop_devices, has_root};
 use crate::sources::among_mounts;
 use crate::world::{World, files_below, noise};
 
-fn play(way: &str) {
+fn run_scenario(way: &str) {
     if has_root() && are_there(&["faketime", "ip"]) {
         let mut journey = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/year/disks"));
         journey.arg(way).env("LB", env!("CARGO_BIN_EXE_lifeboat"));
@@ -21,16 +21,16 @@ fn play(way: &str) {
 #[test]
 #[ignore = "system"]
 fn each_disk_of_a_repository_restores_alone() {
-    play("repository");
+    run_scenario("repository");
 }
 
 #[test]
 #[ignore = "system"]
 fn each_disk_of_a_mirror_restores_alone() {
-    play("mirror");
+    run_scenario("mirror");
 }
 
-/// A machine of `setup`, whose disks are directories that are renamed to `usb`.
+/// A machine configured by `setup`. Its disks are directories, connected by renaming them to `usb`.
 struct Office(Sandbox);
 
 impl Office {
@@ -100,7 +100,7 @@ fn a_clone_is_an_older_state_until_it_is_added() {
 }
 
 #[test]
-fn a_backup_that_is_killed_before_a_swap_leaves_no_session_to_hold_up_pruning() {
+fn a_backup_killed_before_a_swap_leaves_no_session_that_blocks_pruning() {
     let office = Office::with_two_disks();
     fs::write(office.0.path("data/new"), noise(200_000, 2)).unwrap();
     let (killer, packs) = (Killer::new(), || files_below(&office.0.path("usb/packs")).len());
@@ -118,7 +118,7 @@ fn a_backup_that_is_killed_before_a_swap_leaves_no_session_to_hold_up_pruning() 
 }
 
 #[test]
-fn a_store_from_before_a_rotation_of_the_keys_takes_no_backup() {
+fn a_store_from_before_a_key_rotation_accepts_no_backup() {
     let office = Office::new();
     office.clone_to("older");
     office.ends("key rotate", 0);
@@ -210,8 +210,8 @@ fn the_backups_on_a_lost_disk_no_longer_count() {
     assert!(!is_backed_up());
 }
 
-/// Runs `script` with a mirror on `usb`, for which `a` and `b` are filled disks of 12 MiB, and `b` is mounted. `alone` restores the
-/// snapshot that it is given from that disk.
+/// Runs `script` with a mirror on `usb`. `a` and `b` are filled 12 MiB disks for it, and `b` is mounted. The shell
+/// function `alone` restores a given snapshot from that disk.
 fn with_mirrors(setting: &str, script: &str) {
     let script = format!(
         "mkdir a b usb source; rm -r repo; unset LIFEBOAT_REPO LIFEBOAT_IDENTITY_FILE; export LIFEBOAT_CONFIG=$PWD/c.toml
@@ -231,7 +231,7 @@ fn with_mirrors(setting: &str, script: &str) {
 
 #[test]
 #[ignore = "system"]
-fn a_mirror_that_is_too_small_keeps_its_last_whole_snapshot() {
+fn a_mirror_that_is_too_small_keeps_its_last_complete_snapshot() {
     with_mirrors(
         "",
         "first=$(ls a/repo/snapshots/* | head -1); cp source/file first; grow 14000000; ends 6 backup files
@@ -247,7 +247,7 @@ fn a_mirror_that_is_too_small_keeps_its_last_whole_snapshot() {
 
 #[test]
 #[ignore = "system"]
-fn a_mirror_that_has_been_away_is_filled_before_it_is_pruned() {
+fn a_mirror_that_was_disconnected_is_filled_before_it_is_pruned() {
     with_mirrors(
         "",
         "grow 2000000; ends 0 backup files; umount usb; mount --bind a usb
@@ -257,7 +257,7 @@ fn a_mirror_that_has_been_away_is_filled_before_it_is_pruned() {
 
 #[test]
 #[ignore = "system"]
-fn a_mirror_may_stay_in_the_drawer_for_as_long_as_is_set() {
+fn a_mirror_may_stay_disconnected_for_the_configured_time() {
     with_mirrors(
         "swap_within = \"9d\"",
         "for round in 1 2; do
@@ -281,7 +281,7 @@ fn a_mirror_keeps_what_the_repository_has_lost() {
 
 #[test]
 #[ignore = "system"]
-fn the_damage_on_a_mirror_is_not_repaired_while_it_is_away() {
+fn the_damage_on_a_mirror_is_not_repaired_while_it_is_disconnected() {
     with_mirrors(
         "",
         "dd if=/dev/zero of=$(ls -S b/repo/packs/*/* | head -1) bs=4k seek=9 count=99 conv=notrunc
@@ -296,7 +296,7 @@ fn the_damage_on_a_mirror_is_not_repaired_while_it_is_away() {
 
 #[test]
 #[ignore = "system"]
-fn what_was_pruned_while_a_mirror_was_away_raises_no_alarm() {
+fn pruning_while_a_mirror_was_disconnected_raises_no_alarm() {
     with_mirrors(
         "",
         "sed -i 's/role=/weight=0, role=/' c.toml

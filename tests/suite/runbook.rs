@@ -1,4 +1,4 @@
-//! Runbooks through the command line: starters in sandboxes, people, links, the repository, and tampering.
+//! Runbooks through the CLI: starters in sandboxes, approvals, links, storage in the repository, and tampering.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -16,7 +16,7 @@ use serde_json::Value;
 use crate::program::{Run, finish};
 use crate::world::{World, make_sample};
 
-/// A world with runbooks, a command channel that writes messages down, and a snapshot of `source`.
+/// A world with runbooks, a command channel that logs its messages, and a snapshot of `source`.
 pub struct Site {
     pub world: World,
 }
@@ -45,7 +45,7 @@ impl Site {
         self.world.path(name)
     }
 
-    /// The program, with the configuration of the site and programs of its own before the system's.
+    /// The program with the site's configuration, and the site's own programs first in PATH.
     pub fn command(&self, words: &[&str]) -> Command {
         let mut command = self.world.command(words);
         command.env("LIFEBOAT_CONFIG", self.path("etc/lifeboat.toml"));
@@ -101,7 +101,7 @@ impl Site {
         Some(runs.read(&run).ok()?.state)
     }
 
-    /// Answers whatever the run asks, as a willing person would, until the process has ended.
+    /// Answers every prompt of the run positively, until the process exits.
     pub fn attend(&self, child: &mut Child) -> Option<i32> {
         loop {
             if let Some(status) = child.try_wait().unwrap() {
@@ -114,22 +114,22 @@ impl Site {
         }
     }
 
-    /// Leaves an answer to every open question; the same each time, so that it counts once.
+    /// Submits an answer to every open question. The answer is always the same, so that it counts once.
     pub fn answer(&self, state: &RunState) {
-        for (path, step) in state.waiting().filter(|(_, step)| step.progress == StepStatus::Waiting) {
-            let Some(asked) = &step.asked else { continue };
-            let deed = match asked.ask.kind {
+        for (path, step) in state.waiting_steps().filter(|(_, step)| step.progress == StepStatus::Waiting) {
+            let Some(asked) = &step.question_state else { continue };
+            let deed = match asked.question.kind {
                 QuestionKind::Approval => OperatorAction::Approve,
                 QuestionKind::Choice => OperatorAction::Choose,
                 QuestionKind::Manual | QuestionKind::Acknowledgement => OperatorAction::Ack,
             };
-            for person in 0..asked.ask.quorum as usize {
-                let by = asked.ask.who.get(person).cloned().unwrap_or(format!("person{person}"));
-                let mut answer = OperatorAnswer::new(path, deed, &by, "command", state.latest);
+            for person in 0..asked.question.quorum as usize {
+                let by = asked.question.who.get(person).cloned().unwrap_or(format!("person{person}"));
+                let mut answer = OperatorAnswer::new(path, deed, &by, "command", state.last_event_at);
                 answer.id = format!("{}-{person}", path.replace(['/', '@'], "-"));
-                answer.value = asked.ask.options.first().map(|(value, _)| value.clone());
+                answer.value = asked.question.options.first().map(|(value, _)| value.clone());
                 answer.note = Some("seen".into());
-                let inbox = self.runs().inbox(&state.header.run);
+                let inbox = self.runs().inbox_dir(&state.header.run);
                 recovery::runbook::answer::write_answer(&inbox, &answer).unwrap();
             }
         }
@@ -190,7 +190,7 @@ fn the_starters_lint_dry_run_and_run_in_a_sandbox() {
 }
 
 #[test]
-fn each_choice_has_its_command_and_lint_names_an_unknown_default_recipient() {
+fn each_choice_has_its_command_and_lint_reports_an_unknown_default_recipient() {
     let site = Site::new();
     site.write(
         "pick",
@@ -205,7 +205,7 @@ fn each_choice_has_its_command_and_lint_names_an_unknown_default_recipient() {
 }
 
 #[test]
-fn the_command_that_a_run_prints_answers_it_as_it_is() {
+fn the_answer_command_that_a_run_prints_works_verbatim() {
     let site = Site::new();
     site.write(
         "look",
@@ -257,7 +257,7 @@ fn a_run_that_waits_is_watched_approved_and_aborted_from_elsewhere() {
     let site = Site::new();
     site.write("two", TWO_STEPS);
     let mut child = site.spawn(&["runbook", "run", "two"]);
-    while site.state().is_none_or(|state| state.waiting().next().is_none()) {
+    while site.state().is_none_or(|state| state.waiting_steps().next().is_none()) {
         thread::sleep(Duration::from_millis(10));
     }
     let status = site.json(&["runbook", "status", "latest", "--json"]);
@@ -274,7 +274,7 @@ fn a_run_that_waits_is_watched_approved_and_aborted_from_elsewhere() {
     assert!(watched.stdout.contains("aborted by alice: false alarm"), "{watched:?}");
 }
 
-/// What a server answers to a request.
+/// Sends an HTTP request, and returns the response.
 pub fn ask(address: &str, method: &str, path: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
     let request = format!(
@@ -288,7 +288,7 @@ pub fn ask(address: &str, method: &str, path: &str, body: &str) -> String {
 }
 
 #[test]
-fn a_link_answers_once_by_its_button_and_not_by_being_looked_at() {
+fn a_link_answers_once_through_its_button_and_not_by_being_opened() {
     let site = Site::new();
     let question = "Approve <script>alert(1)</script>?";
     site.write(
@@ -306,7 +306,7 @@ fn a_link_answers_once_by_its_button_and_not_by_being_looked_at() {
     let served: Value = serde_json::from_str(&line).unwrap();
     let address = served["address"].as_str().unwrap().to_owned();
     assert_eq!(site.run(&["runbook", "run", "two", "--no-wait"]).status, Some(13));
-    // The message carries links of its recipient's own.
+    // The message contains links that are specific to its recipient.
     let told = site.told();
     assert!(told.contains("/a/") && told.contains("Approve: http://"), "{told}");
     let links = site.json(&["runbook", "link", "latest", "leave", "--for", "alice", "--json"]);
@@ -317,7 +317,7 @@ fn a_link_answers_once_by_its_button_and_not_by_being_looked_at() {
         assert!(page.starts_with("HTTP/1.1 200") && page.contains("&lt;script&gt;"), "{page}");
         assert!(page.contains("no-store") && page.contains("no-referrer"), "{page}");
     }
-    assert!(site.state().unwrap().steps["leave"].asked.as_ref().unwrap().answers.is_empty());
+    assert!(site.state().unwrap().steps["leave"].question_state.as_ref().unwrap().answers.is_empty());
     let forged = ask(&address, "POST", &path.replace("/a/", "/a/A"), "");
     assert!(forged.starts_with("HTTP/1.1 403"), "{forged}");
     assert!(ask(&address, "GET", "/", "").starts_with("HTTP/1.1 404"));
@@ -328,10 +328,10 @@ fn a_link_answers_once_by_its_button_and_not_by_being_looked_at() {
     let used = ask(&address, "POST", &path, "");
     assert!(used.starts_with("HTTP/1.1 409"), "{used}");
     let state = site.state().unwrap();
-    assert_eq!(state.steps["leave"].by.as_deref(), Some("alice"));
-    let note = state.steps["leave"].asked.as_ref().unwrap().answers[0].note.clone();
+    assert_eq!(state.steps["leave"].decided_by.as_deref(), Some("alice"));
+    let note = state.steps["leave"].question_state.as_ref().unwrap().answers[0].note.clone();
     assert_eq!(note.as_deref(), Some("not \"too\" late"));
-    // The page of an approval has the evidence of earlier steps, and can refuse, too.
+    // An approval page shows the evidence of earlier steps, and can also reject.
     let look = "[[step]]\nid = 'look'\nkind = 'manual'\ninstruction = 'Look'\ntimeout = '1h'\n";
     site.write("witness", &format!("{look}{TWO_STEPS}"));
     assert_eq!(site.run(&["runbook", "run", "witness", "--no-wait"]).status, Some(13));
@@ -351,11 +351,11 @@ fn a_link_answers_once_by_its_button_and_not_by_being_looked_at() {
 }
 
 #[test]
-fn a_journal_that_was_altered_is_found_out() {
+fn an_altered_journal_is_detected() {
     let site = Site::new();
     site.write("one", "[[step]]\nid = \"a\"\nkind = \"command\"\nrun = [\"echo\", \"hello\"]\n");
     site.ok(&["runbook", "run", "one"]);
-    let journal = site.runs().journal(&site.state().unwrap().header.run);
+    let journal = site.runs().journal_path(&site.state().unwrap().header.run);
     let whole = fs::read(&journal).unwrap();
     let lines: Vec<&[u8]> = whole.split_inclusive(|byte| *byte == b'\n').collect();
     let mut flipped = whole.clone();
@@ -371,7 +371,7 @@ fn a_journal_that_was_altered_is_found_out() {
         assert_eq!(run.status, Some(4), "{what}: {run:?}");
         assert!(run.stderr.contains("was altered or damaged: line"), "{what}: {run:?}");
     }
-    // Cut off at its end, and hashed anew, it still differs from what was signed.
+    // A truncated and rehashed journal still differs from the signed one.
     fs::write(&journal, lines[..lines.len() - 1].concat()).unwrap();
     let cut = site.run(&["runbook", "report", "latest", "--repository"]);
     assert_eq!(cut.status, Some(4), "{cut:?}");
@@ -382,7 +382,7 @@ fn a_journal_that_was_altered_is_found_out() {
 }
 
 #[test]
-fn a_runbook_survives_the_site_in_the_repository_and_only_a_restorers_is_taken() {
+fn a_runbook_survives_the_site_in_the_repository_and_only_a_restorers_is_accepted() {
     let site = Site::new();
     site.write("two", TWO_STEPS);
     site.ok(&["runbook", "publish", "two"]);
@@ -401,7 +401,7 @@ fn a_runbook_survives_the_site_in_the_repository_and_only_a_restorers_is_taken()
 }
 
 #[test]
-fn an_empty_machine_fetches_all_runbooks_and_resumes_the_only_unfinished_run_by_no_name() {
+fn an_empty_machine_fetches_all_runbooks_and_resumes_the_only_unfinished_run_by_default() {
     let site = Site::new();
     let none = site.run(&["runbook", "fetch"]);
     assert!(none.status == Some(2) && none.stderr.contains("has no runbooks"), "{none:?}");
@@ -414,7 +414,7 @@ fn an_empty_machine_fetches_all_runbooks_and_resumes_the_only_unfinished_run_by_
     for name in ["two.toml", "more.toml"] {
         assert!(fs::read_to_string(site.path("etc/runbooks").join(name)).unwrap().ends_with(TWO_STEPS));
     }
-    // One that was changed here stays, and keeps no other away.
+    // A locally modified runbook is kept, and does not block fetching the others.
     site.write("more", &format!("{TWO_STEPS}# own\n"));
     fs::remove_file(site.path("etc/runbooks/two.toml")).unwrap();
     let kept = site.run(&["runbook", "fetch"]);
@@ -453,7 +453,7 @@ fn another_host_sees_approves_and_takes_over_a_run_by_the_repository() {
     let report = other(&["runbook", "report", &run]);
     assert!(report.stdout.contains("was overridden: web1 is gone"), "{report:?}");
     assert_eq!(site.effects(), ["first", "second"]);
-    // The first host learns of it, and does nothing again.
+    // The first host sees the takeover, and repeats nothing.
     let late = site.run(&["runbook", "resume", &run, "--no-wait"]);
     assert!(late.status == Some(2) && late.stderr.contains("has ended: done"), "{late:?}");
     assert_eq!(site.effects(), ["first", "second"]);
@@ -478,7 +478,7 @@ fn a_run_that_a_machine_of_the_same_name_has_taken_over_is_resumed_only_by_takin
 }
 
 #[test]
-fn what_somebody_put_among_the_claims_keeps_nobody_from_running_and_is_told() {
+fn junk_among_the_claims_is_reported_and_blocks_no_run() {
     let site = Site::new();
     site.write("two", TWO_STEPS);
     let claims = site.path("repo/evidence/claims/two");
@@ -491,7 +491,7 @@ fn what_somebody_put_among_the_claims_keeps_nobody_from_running_and_is_told() {
     assert!(begun.stderr.contains("99999999 is ignored: its number does not follow 00000001"), "{begun:?}");
     assert!(begun.stderr.contains("00000001 is not valid evidence"), "{begun:?}");
     assert!(claims.join("00000002").exists());
-    // What counts keeps others off, and is passed over with a reason.
+    // A valid claim blocks other runs, and can be overridden with a reason.
     let other = |words: &[&str]| {
         let mut command = site.command(words);
         command.env("LIFEBOAT_STATE_DIR", site.path("other-state"));
@@ -503,7 +503,7 @@ fn what_somebody_put_among_the_claims_keeps_nobody_from_running_and_is_told() {
     assert_eq!(another.status, Some(13), "{another:?}");
     let report = other(&["runbook", "report", "latest"]);
     assert!(report.stdout.contains("was overridden: nobody runs it"), "{report:?}");
-    // So does one that only this machine knows of.
+    // The same applies to a claim that only this machine knows of.
     let words =
         ["runbook", "run", "two", "--no-wait", "--no-repository", "--another", "--reason", "a second"];
     assert_eq!(other(&words).status, Some(13));
@@ -512,7 +512,7 @@ fn what_somebody_put_among_the_claims_keeps_nobody_from_running_and_is_told() {
 }
 
 #[test]
-fn serving_beyond_this_machine_takes_a_proxy_and_says_so() {
+fn serving_beyond_this_machine_requires_a_proxy_and_says_so() {
     let site = Site::new();
     for words in [&["0.0.0.0:0"][..], &["[::]:0"], &["192.0.2.1:8390", "--public-url", "https://a.example"]] {
         let refused = site.run(&[&["runbook", "serve", "--listen"], words].concat());
@@ -567,7 +567,7 @@ fn a_maintainers_run_is_taken_over_only_where_its_runbook_is_known() {
 }
 
 #[test]
-fn lint_tells_every_mistake_with_its_line_and_run_refuses() {
+fn lint_reports_every_error_with_its_line_and_run_refuses() {
     let site = Site::new();
     site.write(
         "bad",
@@ -591,7 +591,7 @@ fn lint_tells_every_mistake_with_its_line_and_run_refuses() {
 }
 
 #[test]
-fn every_form_of_a_runbook_is_text_and_never_markup() {
+fn runbook_text_is_escaped_in_every_output_format() {
     let site = Site::new();
     site.write(
         "odd",
@@ -603,7 +603,7 @@ fn every_form_of_a_runbook_is_text_and_never_markup() {
     assert!(show("markdown").contains("\\<b\\>\\*x\\*"));
     assert!(show("mermaid").starts_with("flowchart TD") && !show("mermaid").contains("<b>"));
     assert!(show("tree").contains("a  manual"));
-    // On paper stands what nobody can look up any more.
+    // The printout includes information that cannot be looked up in a disaster.
     let text = fs::read_to_string(site.path("etc/lifeboat.toml")).unwrap();
     let more = "[contact.olga]\nfull_name = 'Olga <O>'\nphone = '+4917012345'\nchannels = 'book'\n\
         [group.night]\nmembers = ['olga', 'oncall']\non_call = true\n";
@@ -654,7 +654,7 @@ fn step_if(id: &str, condition: &str, more: &str) -> String {
 }
 
 #[test]
-fn a_blocked_recovery_step_is_no_recovery_but_a_branch_not_taken_is_harmless() {
+fn a_blocked_recovery_step_is_not_a_recovery_but_a_branch_not_taken_is_harmless() {
     for (why, is_recovered) in [("needs = ['find']", false), ("when = \"run.mode == 'drill'\"", true)] {
         let site = Site::new();
         let steps = step_if("find", "false", "phase = 'activation'\non_failure = 'continue'")

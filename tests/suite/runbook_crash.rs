@@ -1,7 +1,7 @@
-//! A run that is killed (SIGKILL) at any write of its journal does, in the end, just what an uninterrupted
-//! one does: the same effects, in the same order.
+//! A run that is killed (SIGKILL) at any journal write and then resumed has the same effects, in the same order, as an
+//! uninterrupted run.
 //!
-//! The process is killed before or after one of these writes. A campaign tries all of them.
+//! The process is killed before or after one of these writes. The soak test tries all of them.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -21,7 +21,7 @@ use crate::runbook::Site;
 use crate::runbook_plan::write_plan;
 use crate::world::wait_for;
 
-/// A server that writes down what it is asked, among the other effects.
+/// A server that logs its requests with the other effects.
 fn server(effects: PathBuf) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -126,8 +126,7 @@ fn write_runbook(site: &Site, port: u16, has_plan: bool) {
     site.write("inner", &(inner + &mark("i2", "")));
 }
 
-/// Effects in their order; what ran at once is put in the order of its names, and a step that may be repeated
-/// counts once.
+/// Normalizes the effects: concurrent effects are sorted by name, and a repeatable step counts once.
 fn canonical(effects: Vec<String>) -> Vec<String> {
     let mut effects = effects;
     effects.dedup_by(|next, first| next == first && next == "m4");
@@ -139,7 +138,7 @@ fn canonical(effects: Vec<String>) -> Vec<String> {
     effects
 }
 
-/// Answers as people do: nobody acknowledges a call that has not reached them.
+/// Answers prompts as people would: a notification is acknowledged only after it has arrived.
 fn attend(site: &Site, child: &mut Child) -> Option<i32> {
     wait_for("the call, and the end of the run", Duration::from_secs(180), || {
         if let Some(state) = site.state().filter(|_| site.told().contains("/called/")) {
@@ -150,8 +149,8 @@ fn attend(site: &Site, child: &mut Child) -> Option<i32> {
     child.wait().unwrap().code()
 }
 
-/// Runs it to its end, killed at that write of the journal; `None` where it has fewer. Answers the effects,
-/// how often a person was asked whether a step had been done, and what people were told.
+/// Runs the runbook to completion, with a kill at the given journal write, or returns `None` if there are fewer
+/// writes. Returns the effects, how often a person was asked whether a step had completed, and the notifications.
 fn run(
     killer: &Killer,
     crash: Option<(usize, bool)>,
@@ -178,7 +177,7 @@ fn run(
                 command.env("CRASH_AFTER", "1");
             }
         }
-        // A run of which not even the beginning was written is no run; what it left is in nobody's way.
+        // A run whose first record was never written does not exist, and its leftovers block nothing.
         command.stderr(fs::File::create(site.path("stderr")).unwrap());
         let mut child = command.spawn().unwrap();
         let status = attend(&site, &mut child);
@@ -187,12 +186,14 @@ fn run(
             None => continue,
             Some(13) => {
                 let state = site.state().unwrap();
-                for (path, _) in state.waiting().filter(|(_, step)| step.progress == StepStatus::InDoubt) {
+                for (path, _) in
+                    state.waiting_steps().filter(|(_, step)| step.progress == StepStatus::InDoubt)
+                {
                     asked += 1;
                     let name = path.rsplit('/').next().unwrap().split('@').next().unwrap();
                     let was_done = site.effects().iter().any(|effect| effect == name);
                     let flag = if was_done { "--done" } else { "--repeat" };
-                    // Of this one a later step needs the output, which nobody saw.
+                    // A later step needs this step's output, which was lost.
                     let known =
                         if name == "i1" && was_done { format!("{path}=all!") } else { path.to_owned() };
                     let mut child = site.spawn(&[
@@ -237,7 +238,7 @@ fn kill_at_each_write(has_plan: bool) {
     assert_eq!((expected.as_slice(), asked), (&names.map(str::to_owned)[..], 0));
     let messages = |told: &str| told.matches("\"subject\"").count();
     assert_eq!(messages(&told), 3, "{told}");
-    // The first writes surround the messages, where a kill could lose or double one.
+    // The first writes surround the messages, where a kill could lose or duplicate one.
     let cells = |writes: std::ops::Range<usize>| writes.flat_map(|at| [(at, false), (at, true)]);
     let (mut last, dense) = (0, if has_plan { 1..1 } else { 7..9 });
     for (at, after) in cells(dense).chain(campaign::sample(cells(1..1000), EVERY)) {

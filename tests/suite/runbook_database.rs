@@ -1,6 +1,6 @@
-//! The starter for a damaged database, on a real PostgreSQL: it is restored from a snapshot and compared,
-//! people are told by mail and by a web hook, nobody acknowledges, so somebody else is told; and then it
-//! takes the damaged one's place.
+//! The starter runbook for a damaged database, on a real PostgreSQL. The database is restored from a snapshot and
+//! compared. Contacts are notified by mail and webhook, and nobody acknowledges, so the notification escalates. The
+//! restored database then replaces the damaged one.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -16,14 +16,14 @@ use crate::runbook::Site;
 
 const NOBODY: u32 = 65_534;
 
-/// Where Debian, or somebody else, keeps PostgreSQL's servers.
+/// The directory of the PostgreSQL server programs, in Debian's location or another.
 fn binaries() -> Option<PathBuf> {
     let initdb =
         crate::skip::are_there(&["initdb", "postgres", "psql"]).then(|| crate::skip::find("initdb"))??;
     initdb.parent().map(Path::to_owned)
 }
 
-/// A server on a socket of its own; ended when dropped.
+/// A server on a private socket, stopped when dropped.
 struct Postgres {
     dir: PathBuf,
     child: Child,
@@ -84,7 +84,7 @@ impl Postgres {
     }
 }
 
-/// A mail server that takes everything; what it took is kept.
+/// A mail server that accepts and stores every message.
 fn mail_server() -> (u16, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -117,7 +117,7 @@ fn take_mail(mut stream: &TcpStream, kept: &Mutex<Vec<String>>) {
     }
 }
 
-/// A receiver of web hooks; the bodies of what came are kept.
+/// A webhook receiver that stores the request bodies.
 fn hook() -> (u16, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -180,7 +180,7 @@ fn the_approval_follows_finding_the_snapshot_and_says_if_the_damaged_state_was_n
 
 #[test]
 #[ignore = "system"]
-fn a_damaged_postgresql_is_restored_checked_and_put_in_place_and_people_are_told() {
+fn a_damaged_postgresql_is_restored_checked_and_swapped_in_and_people_are_notified() {
     let Some(bin) = binaries() else { return };
     let site = Site::new();
     let postgres = Postgres::start(&site, &bin);
@@ -202,7 +202,7 @@ fn a_damaged_postgresql_is_restored_checked_and_put_in_place_and_people_are_told
     );
     fs::write(site.path("etc/lifeboat.toml"), config).unwrap();
     site.ok(&["runbook", "init", "database-corruption"]);
-    // Minutes become seconds, so that nobody answers soon.
+    // Shorten the timeouts from minutes to seconds, so that they expire quickly.
     let runbook = site.path("etc/runbooks/database-corruption.toml");
     let text = fs::read_to_string(&runbook).unwrap().replace("timeout = \"10m\"", "timeout = \"1s\"");
     fs::write(&runbook, text).unwrap();
@@ -217,9 +217,9 @@ fn a_damaged_postgresql_is_restored_checked_and_put_in_place_and_people_are_told
         if let Some(status) = child.try_wait().unwrap() {
             break status;
         }
-        // Nobody acknowledges; all else is answered once it is asked for.
+        // Nobody acknowledges. All other prompts are answered when they appear.
         let is_asked = |path: &str| path == "agree" || path == "look";
-        let state = site.state().filter(|state| state.waiting().any(|(path, _)| is_asked(path)));
+        let state = site.state().filter(|state| state.waiting_steps().any(|(path, _)| is_asked(path)));
         state.iter().for_each(|state| site.answer(state));
         thread::sleep(Duration::from_millis(20));
     };
@@ -229,7 +229,7 @@ fn a_damaged_postgresql_is_restored_checked_and_put_in_place_and_people_are_told
     let kept = site.json(&["snapshots", "--tag", "damaged", "--json"]);
     assert_eq!(kept["snapshots"].as_array().unwrap().len(), 1, "the damaged state is kept: {kept}");
     let state = site.state().unwrap();
-    let asked = state.steps["tell"].asked.as_ref().unwrap();
+    let asked = state.steps["tell"].question_state.as_ref().unwrap();
     assert!(asked.escalated && asked.answers.is_empty(), "nobody acknowledged, so somebody else was told");
     let mails = mails.lock().unwrap();
     assert!(mails.iter().any(|mail| mail.contains("A database is damaged")), "{mails:?}");

@@ -1,5 +1,4 @@
-//! People answer a run by what a message carries: a button on a telephone, a link in a mail; and who is told
-//! of how it goes.
+//! Answering a run from a notification (a button on a phone, a link in a mail), and who is notified of its progress.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -13,17 +12,17 @@ use serde_json::Value;
 use crate::notify::{Hook, mail_python, mail_server, mails, ntfy};
 use crate::runbook::{Site, ask};
 
-/// How long anything may take to come about.
-const LIMIT: Duration = Duration::from_secs(60);
+/// The timeout for every wait.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What `found` finds, once it does.
+/// Polls `found` until it returns a value.
 fn await_some<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
     let begun = Instant::now();
     loop {
         if let Some(found) = found() {
             return found;
         }
-        assert!(begun.elapsed() < LIMIT, "{what} does not come about");
+        assert!(begun.elapsed() < TIMEOUT, "{what} does not come about");
         thread::sleep(Duration::from_millis(30));
     }
 }
@@ -40,7 +39,7 @@ fn site(channels: &str) -> Site {
     site
 }
 
-/// Ended when dropped.
+/// A server process that is killed when dropped.
 struct Serving(Child);
 
 impl Drop for Serving {
@@ -50,7 +49,7 @@ impl Drop for Serving {
     }
 }
 
-/// A server that takes answers by link.
+/// Starts the server that accepts answers by link.
 fn serve(site: &Site) -> Serving {
     let mut server = site.spawn(&["runbook", "serve", "--listen", "127.0.0.1:0", "--json"]);
     let mut line = String::new();
@@ -59,7 +58,7 @@ fn serve(site: &Site) -> Serving {
     Serving(server)
 }
 
-/// What a topic holds, as the app on a telephone polls it.
+/// The messages in a topic, polled as the phone app does.
 fn messages(port: u16, topic: &str) -> Vec<Value> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
     write!(stream, "GET /{topic}/json?poll=1 HTTP/1.0\r\n\r\n").unwrap();
@@ -69,7 +68,7 @@ fn messages(port: u16, topic: &str) -> Vec<Value> {
     lines.filter(|message| message["event"] == "message").collect()
 }
 
-/// Presses a button of kind `http`, as the app does: the request is the action, as it was published.
+/// Presses an `http` button as the app does, by sending the request in the published action.
 fn press(action: &Value) -> String {
     assert_eq!(action["action"], "http", "{action}");
     let url = action["url"].as_str().unwrap().strip_prefix("http://").unwrap();
@@ -87,7 +86,7 @@ fn press(action: &Value) -> String {
     answer
 }
 
-/// The button of that label of the newest message that has one.
+/// The button with this label in the newest message that has one.
 fn button(port: u16, label: &str) -> Value {
     await_some(label, || {
         let messages = messages(port, "alarms");
@@ -115,7 +114,7 @@ fn by_telephone(port: u16) -> String {
 
 #[test]
 #[ignore = "system"]
-fn buttons_on_a_telephone_approve_and_acknowledge_and_the_run_goes_on() {
+fn buttons_on_a_phone_approve_and_acknowledge_and_the_run_continues() {
     let world = crate::world::World::new();
     let Some((_server, port)) = ntfy(&world) else { return };
     let site = site(&by_telephone(port));
@@ -134,7 +133,7 @@ fn buttons_on_a_telephone_approve_and_acknowledge_and_the_run_goes_on() {
     assert!(press(&acknowledge).starts_with("HTTP/1.1 200"));
     await_some("the second effect", || (site.effects() == ["first", "second"]).then_some(()));
     assert!(press(&approve).starts_with("HTTP/1.1 409"), "a button is good for once");
-    // Where something is to be typed, the button opens the page.
+    // If the step needs typed input, the button opens the page.
     let done = button(port, "Done");
     assert_eq!((&done["action"], &done["body"]), (&"view".into(), &Value::Null));
     let (address, path) =
@@ -144,9 +143,9 @@ fn buttons_on_a_telephone_approve_and_acknowledge_and_the_run_goes_on() {
     );
     assert_eq!(child.wait().unwrap().code(), Some(0));
     let state = site.state().unwrap();
-    let by = |step: &str| state.steps[step].by.clone().unwrap();
+    let by = |step: &str| state.steps[step].decided_by.clone().unwrap();
     assert_eq!((by("leave"), by("come"), by("look")), ("oncall".into(), "oncall".into(), "oncall".into()));
-    assert_eq!(state.steps["leave"].asked.as_ref().unwrap().answers[0].via, "link");
+    assert_eq!(state.steps["leave"].question_state.as_ref().unwrap().answers[0].via, "link");
     let report = site.ok(&["runbook", "report", "latest"]).stdout;
     assert!(report.contains("all is well"), "{report}");
 }
@@ -164,12 +163,12 @@ fn a_button_acknowledges_without_any_server_of_ours() {
     let _ = press(&acknowledge);
     assert_eq!(child.wait().unwrap().code(), Some(0));
     let state = site.state().unwrap();
-    let answer = &state.steps["come"].asked.as_ref().unwrap().answers[0];
+    let answer = &state.steps["come"].question_state.as_ref().unwrap().answers[0];
     assert_eq!((answer.by.as_str(), answer.via.as_str()), ("Olga", "ntfy"));
     assert_eq!(site.effects(), ["second"]);
 }
 
-/// The text of a mail, as a program that shows it decodes it.
+/// The text of a mail, decoded as a mail client would.
 fn text_of(mail: &str) -> String {
     let (head, body) =
         mail.replace("\r\n", "\n").split_once("\n\n").map(|(a, b)| (a.to_owned(), b.to_owned())).unwrap();
@@ -196,7 +195,7 @@ fn text_of(mail: &str) -> String {
     String::from_utf8(bytes).unwrap()
 }
 
-/// The link of that label in the newest mail that has one: the address, and the path.
+/// The address and path of the link with this label in the newest mail that has one.
 fn link(site: &Site, label: &str) -> (String, String) {
     await_some(label, || {
         let line = |mail: &String| {
@@ -238,7 +237,7 @@ fn a_link_in_a_mail_approves_by_its_button_and_not_by_a_scanner_that_opens_it() 
     assert!(ask(&address, "GET", &refuse, "").contains("<button>Refuse</button>"));
     thread::sleep(Duration::from_millis(500));
     let state = site.state().unwrap();
-    assert!(state.steps["leave"].asked.as_ref().unwrap().answers.is_empty(), "looking is no answer");
+    assert!(state.steps["leave"].question_state.as_ref().unwrap().answers.is_empty(), "looking is no answer");
     assert!(site.effects().is_empty());
     assert!(ask(&address, "POST", &approve, "note=go").contains("Your answer was recorded"));
     let (_, acknowledge) = link(&site, "Acknowledge");
@@ -246,10 +245,10 @@ fn a_link_in_a_mail_approves_by_its_button_and_not_by_a_scanner_that_opens_it() 
     assert!(ask(&address, "POST", &acknowledge, "").contains("Your answer was recorded"));
     assert_eq!(child.wait().unwrap().code(), Some(0));
     assert_eq!(site.effects(), ["first", "second"]);
-    assert_eq!(site.state().unwrap().steps["leave"].by.as_deref(), Some("oncall"));
+    assert_eq!(site.state().unwrap().steps["leave"].decided_by.as_deref(), Some("oncall"));
 }
 
-/// What a terminal shows until three different times have stood behind `clock`.
+/// The terminal output until three different times have appeared after `clock`.
 fn on_a_terminal(site: &Site, words: &[&str], clock: &str) -> String {
     let plain = site.command(words);
     let program = plain.get_program().to_str().unwrap().to_owned();
@@ -267,8 +266,8 @@ fn on_a_terminal(site: &Site, words: &[&str], clock: &str) -> String {
     let mut child = command.stdout(out.try_clone().unwrap()).stderr(out).spawn().unwrap();
     let shown = || String::from_utf8_lossy(&fs::read(site.path("terminal")).unwrap()).into_owned();
     let begun = Instant::now();
-    while seconds_behind(&shown(), clock).len() < 3
-        && begun.elapsed() < LIMIT
+    while seconds_after(&shown(), clock).len() < 3
+        && begun.elapsed() < TIMEOUT
         && child.try_wait().unwrap().is_none()
     {
         thread::sleep(Duration::from_millis(50));
@@ -278,8 +277,8 @@ fn on_a_terminal(site: &Site, words: &[&str], clock: &str) -> String {
     shown()
 }
 
-/// Seconds that stand behind `what` on a terminal, in their order, each once.
-fn seconds_behind(text: &str, what: &str) -> Vec<u32> {
+/// The distinct numbers of seconds that follow `what` in the terminal output, in order.
+fn seconds_after(text: &str, what: &str) -> Vec<u32> {
     let number = |rest: &str| rest.split(' ').next()?.parse().ok();
     let mut seen: Vec<u32> = text.split(what).skip(1).filter_map(number).collect();
     seen.dedup();
@@ -288,7 +287,7 @@ fn seconds_behind(text: &str, what: &str) -> Vec<u32> {
 
 #[test]
 #[ignore = "system"]
-fn on_a_terminal_time_goes_on_while_nothing_happens_for_whoever_runs_it_and_whoever_watches() {
+fn the_terminal_clock_advances_while_idle_for_both_the_operator_and_watchers() {
     let site = Site::new();
     site.write("asks", ASKS);
     if !crate::skip::has_script() {
@@ -296,7 +295,7 @@ fn on_a_terminal_time_goes_on_while_nothing_happens_for_whoever_runs_it_and_whoe
     }
     let clock = "leave waiting for anybody, ";
     let own = on_a_terminal(&site, &["runbook", "run", "asks", "--no-repository"], clock);
-    let seen = seconds_behind(&own, clock);
+    let seen = seconds_after(&own, clock);
     assert!(seen.len() >= 3 && seen.is_sorted(), "{seen:?}: {own}");
     assert!(own.contains("answer: approve|refuse"), "{own}");
     let mut child = site.spawn(&["runbook", "resume", "latest", "--no-repository"]);
@@ -304,10 +303,10 @@ fn on_a_terminal_time_goes_on_while_nothing_happens_for_whoever_runs_it_and_whoe
         site.json(&["runbook", "status", "--json"])["runs"][0]["is_active"].as_bool().filter(|active| *active)
     });
     let watched = on_a_terminal(&site, &["runbook", "status", "latest", "--watch"], "0 steps ended, ");
-    let seen = seconds_behind(&watched, "0 steps ended, ");
+    let seen = seconds_after(&watched, "0 steps ended, ");
     assert!(seen.len() >= 3 && seen.is_sorted(), "{seen:?}: {watched}");
     assert!(watched.contains("lifeboat runbook approve"), "{watched}");
-    // Whoever reads the lines by a program gets nothing but them.
+    // Piped output contains only the plain lines.
     site.ok(&["runbook", "abort", "latest", "--reason", "seen"]);
     child.wait().unwrap();
     let plain = site.ok(&["runbook", "status", "latest", "--watch"]);
@@ -315,7 +314,7 @@ fn on_a_terminal_time_goes_on_while_nothing_happens_for_whoever_runs_it_and_whoe
 }
 
 #[test]
-fn an_incident_is_acknowledged_with_its_step_and_over_with_its_run() {
+fn an_incident_is_acknowledged_with_its_step_and_resolved_with_its_run() {
     let hook = Hook::start();
     let site = Site::new();
     let incidents = format!(
@@ -348,7 +347,7 @@ fn an_incident_is_acknowledged_with_its_step_and_over_with_its_run() {
     assert_eq!(left["events"].as_array().unwrap().len(), 0, "{left}");
 }
 
-/// A site whose incidents go to a service that is this `hook`, by a rule.
+/// A site with a rule that sends its incidents to `hook`.
 fn site_with_incidents(hook: &Hook) -> Site {
     let site = Site::new();
     let incidents = format!(
@@ -365,14 +364,14 @@ fn site_with_incidents(hook: &Hook) -> Site {
     site
 }
 
-/// What services that keep incidents were told of each matter: the last.
+/// The last action sent to the incident service for each incident.
 fn last_actions(hook: &Hook) -> std::collections::BTreeMap<String, String> {
     let text = |body: &Value, name: &str| body[name].as_str().unwrap().to_owned();
     hook.seen().iter().map(|body| (text(body, "dedup_key"), text(body, "event_action"))).collect()
 }
 
 #[test]
-fn a_step_in_doubt_is_over_with_its_run_that_is_aborted() {
+fn the_incident_of_a_step_in_doubt_is_resolved_when_its_run_is_aborted() {
     let hook = Hook::start();
     let site = site_with_incidents(&hook);
     site.write(
@@ -393,7 +392,7 @@ fn a_step_in_doubt_is_over_with_its_run_that_is_aborted() {
 }
 
 #[test]
-fn a_run_that_halted_and_was_taken_over_is_over_wherever_it_ends() {
+fn a_run_that_halted_and_was_taken_over_is_resolved_wherever_it_ends() {
     let hook = Hook::start();
     let site = site_with_incidents(&hook);
     site.write("halts", "[[step]]\nid = \"vital\"\nkind = \"command\"\nscript = 'test -e \"$EFFECTS\"'\n");
@@ -409,7 +408,7 @@ fn a_run_that_halted_and_was_taken_over_is_over_wherever_it_ends() {
     assert!(last.len() == 1 && last[&format!("runbook/{run}")] == "resolve", "{last:?}");
 }
 
-/// Subjects of what a channel of type `command` was given.
+/// The subjects of the messages sent to a channel of type `command`.
 fn subjects(site: &Site) -> Vec<String> {
     let told = site.told();
     let documents = told.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
@@ -417,7 +416,7 @@ fn subjects(site: &Site) -> Vec<String> {
 }
 
 #[test]
-fn rules_are_told_of_steps_that_fail_of_runs_that_halt_and_of_the_end_of_both() {
+fn rules_are_notified_of_failed_steps_halted_runs_and_the_resolution_of_both() {
     let site = Site::new();
     let text = fs::read_to_string(site.path("etc/lifeboat.toml")).unwrap();
     let rule = "[[notify.rule]]\nto = 'book'\nevents = ['runbook', 'runbook-step']\n";
@@ -440,7 +439,7 @@ fn rules_are_told_of_steps_that_fail_of_runs_that_halt_and_of_the_end_of_both() 
     site.run(&["runbook", "resume", "latest"]);
     let last = subjects(&site).pop().unwrap();
     assert!(last.starts_with("Resolved: ") && last.ends_with("is over: done, with failures"), "{last}");
-    // What is aborted while nobody carries it out is over as well.
+    // Aborting a run that no process is executing also resolves its incident.
     fs::remove_file(site.path("effects")).unwrap();
     site.run(&["runbook", "run", "fails"]);
     site.ok(&["runbook", "abort", "latest", "--reason", "false alarm"]);
@@ -463,7 +462,7 @@ fn a_run_without_a_terminal_says_at_once_how_to_answer_and_whom_it_did_not_reach
     let ask = "[[step]]\nid = \"leave\"\nkind = \"approval\"\nquestion = \"Go on?\"\n";
     site.write("asks", &format!("{tell}{ask}"));
     let mut child = site.spawn(&["runbook", "run", "asks", "--no-repository"]);
-    // It says so while it waits, or the answer never comes.
+    // The run must print this while it waits, or nobody would know to answer.
     let mut lines = BufReader::new(child.stderr.take().unwrap()).lines().map_while(Result::ok);
     let told = lines.find(|line| line.contains("  tell: only PARTLY done")).unwrap();
     assert!(told.contains("anna was not notified by dead"), "{told}");

@@ -1,5 +1,5 @@
-//! Steps that carry out a restore plan: a real one, of a real snapshot, in a sandbox; when it fails, when it
-//! is killed, and when it goes on without the run that began it.
+//! Runbook steps that apply a real restore plan in a sandbox: when the plan fails, when it is killed, and when it
+//! outlives the run that started it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,14 +13,14 @@ use crate::plan::can_confine;
 use crate::runbook::Site;
 use crate::world::assert_same;
 
-/// Builds a plan and carries it out, with a mark before and behind.
+/// Steps that build and apply a plan, with a marker before and after.
 pub const BUILD_AND_APPLY: &str = "[[step]]\nid = \"plan_it\"\nkind = \"plan\"\nverb = \"build\"\n\
      file = \"PLANFILE\"\nphase = \"recovery\"\n\
      [[step]]\nid = \"before\"\nkind = \"command\"\nscript = 'echo before >> \"$EFFECTS\"'\n\
      [[step]]\nid = \"rebuild\"\nkind = \"plan\"\nfile = \"{{ steps.plan_it.output.id }}\"\n\
      [[step]]\nid = \"after\"\nkind = \"command\"\nscript = 'echo after >> \"$EFFECTS\"'\n";
 
-/// Writes a plan file that restores the source into a sandbox that stays, and then does `components`.
+/// Writes a plan file that restores the source into a persistent sandbox, and then runs `components`.
 pub fn write_plan(site: &Site, components: &str) -> PathBuf {
     let (source, root) = (site.path("source"), site.path("sandbox"));
     let text = format!(
@@ -66,7 +66,7 @@ fn records(site: &Site) -> Vec<Value> {
     paths.iter().map(|path| serde_json::from_slice(&fs::read(path).unwrap()).unwrap()).collect()
 }
 
-/// The process of lifeboat that carries the plan out for the step.
+/// The lifeboat child process that applies the plan for the step.
 fn child_of_step(run: &str) -> u32 {
     let wanted = [format!("LIFEBOAT_RUN={run}"), "LIFEBOAT_STEP=rebuild".to_owned()];
     let is_it = |pid: &u32| {
@@ -84,14 +84,14 @@ fn kill(pid: u32) {
     let process = rustix::process::Pid::from_raw(pid.try_into().unwrap()).unwrap();
     rustix::process::kill_process(process, rustix::process::Signal::KILL).unwrap();
     let begun = Instant::now();
-    // Whoever reaps it may take a moment; it does nothing any more.
+    // The process may not be reaped immediately, but it has stopped running.
     while fs::read(format!("/proc/{pid}/environ")).is_ok_and(|environ| !environ.is_empty()) {
         assert!(begun.elapsed() < Duration::from_secs(20));
         thread::sleep(Duration::from_millis(10));
     }
 }
 
-/// Waits until `path` is there.
+/// Waits until `path` exists.
 fn wait_for(path: &Path) {
     let begun = Instant::now();
     while !path.exists() {
@@ -102,7 +102,7 @@ fn wait_for(path: &Path) {
 
 #[test]
 #[ignore = "system"]
-fn a_plan_is_built_and_carried_out_by_steps() {
+fn a_plan_is_built_and_applied_by_steps() {
     if !can_confine() {
         return;
     }
@@ -120,7 +120,7 @@ fn a_plan_is_built_and_carried_out_by_steps() {
 
 #[test]
 #[ignore = "system"]
-fn a_plan_that_fails_halts_the_run_says_why_and_is_gone_on_with() {
+fn a_failed_plan_halts_the_run_reports_why_and_is_resumed() {
     if !can_confine() {
         return;
     }
@@ -142,12 +142,12 @@ fn a_plan_that_fails_halts_the_run_says_why_and_is_gone_on_with() {
     fs::write(&flag, "").unwrap();
     site.ok(&["runbook", "resume", "latest"]);
     assert_eq!(site.effects(), ["before", "after"]);
-    // The plan went on where it had failed: what was done of it was not done again.
+    // The plan resumed where it had failed, and did not repeat completed steps.
     assert_eq!((lines(&site.path("sandbox/once")), lines(&app)), (1, 1));
     assert_eq!(site.state().unwrap().steps["rebuild"].output["sessions"], 2);
 }
 
-/// A site whose plan waits in its middle until `site/flag` is there.
+/// A site whose plan waits halfway until `site/flag` exists.
 fn waiting_site() -> (Site, PathBuf, PathBuf) {
     let site = site("");
     let (flag, slow) = (site.path("sandbox/flag"), site.path("sandbox/slow"));
@@ -164,7 +164,7 @@ fn waiting_site() -> (Site, PathBuf, PathBuf) {
 
 #[test]
 #[ignore = "system"]
-fn a_plan_that_is_killed_with_its_run_goes_on_by_its_own_journal() {
+fn a_plan_that_is_killed_with_its_run_resumes_from_its_own_journal() {
     if !can_confine() {
         return;
     }
@@ -199,7 +199,7 @@ fn a_plan_that_outlives_its_run_is_waited_for_and_not_done_twice() {
     child.kill().unwrap();
     child.wait().unwrap();
     let mut resumed = site.spawn(&["runbook", "resume", "latest"]);
-    // It does not begin beside the plan that still runs.
+    // The resumed step does not start while the plan is still running.
     thread::sleep(Duration::from_millis(700));
     assert!(resumed.try_wait().unwrap().is_none());
     assert_eq!(lines(&slow), 1);
@@ -214,7 +214,7 @@ fn a_plan_that_outlives_its_run_is_waited_for_and_not_done_twice() {
 
 #[test]
 #[ignore = "system"]
-fn a_plan_that_was_done_meanwhile_is_done_again_where_a_person_says_so_and_not_otherwise() {
+fn a_plan_that_completed_meanwhile_is_repeated_only_on_request() {
     if !can_confine() {
         return;
     }
@@ -236,7 +236,7 @@ fn a_plan_that_was_done_meanwhile_is_done_again_where_a_person_says_so_and_not_o
             assert_eq!((lines(&slow), records(&site).len()), (1, 1));
             continue;
         }
-        // What was done is wrong, says the operator.
+        // The operator declares the earlier result wrong.
         fs::remove_dir_all(site.path("sandbox")).unwrap();
         let resumed = site.spawn(&["runbook", "resume", "latest", "--repeat", "rebuild"]);
         wait_for(&slow);
@@ -250,7 +250,7 @@ fn a_plan_that_was_done_meanwhile_is_done_again_where_a_person_says_so_and_not_o
 
 #[test]
 #[ignore = "system"]
-fn a_plan_in_doubt_is_decided_by_hand_and_the_run_takes_that() {
+fn a_plan_in_doubt_is_decided_manually_and_the_run_accepts_the_decision() {
     if !can_confine() {
         return;
     }

@@ -1,4 +1,4 @@
-//! Repositories in buckets, through the program, on a real server; and what it says when there is none.
+//! Repositories in S3 buckets, through the CLI on a real server, and the errors when no server is reachable.
 
 use std::io::Read as _;
 use std::net::TcpListener;
@@ -53,7 +53,7 @@ fn assert_ok(run: &Run) {
 }
 
 /// Backs up, forgets, repacks, checks and restores in the bucket at `url`.
-pub fn live_through(url: String, credentials: (&str, &str)) {
+pub fn run_lifecycle(url: String, credentials: (&str, &str)) {
     let bucket = Bucket::new(url);
     let succeed = |line: &str| {
         let run = finish(bucket.command(&line.split(' ').collect::<Vec<_>>(), credentials));
@@ -78,9 +78,9 @@ pub fn live_through(url: String, credentials: (&str, &str)) {
 
 #[test]
 #[ignore = "system"]
-fn a_repository_lives_on_seaweedfs() {
+fn a_repository_works_on_seaweedfs() {
     let Some(weed) = weed() else { return };
-    live_through(weed.url(), OWNER);
+    run_lifecycle(weed.url(), OWNER);
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn the_contract_holds_on_seaweedfs() {
 
 #[test]
 #[ignore = "system"]
-fn a_repository_in_a_bucket_is_made_filled_checked_and_brought_back() {
+fn a_repository_in_a_bucket_is_created_filled_checked_and_restored() {
     let Some(weed) = weed() else { return };
     let bucket = Bucket::new(weed.url());
     let source = bucket.sandbox.path("source");
@@ -120,7 +120,7 @@ fn a_repository_in_a_bucket_is_made_filled_checked_and_brought_back() {
     let out = bucket.sandbox.path("out");
     let root = if out.join("dir").is_dir() { out } else { out.join(source.strip_prefix("/").unwrap()) };
     assert_same(&source, &root);
-    // The same bucket, named by the configuration instead of the URL.
+    // The same bucket, specified in the configuration instead of by URL.
     let (plain, options) = bucket.url.split_once('?').unwrap();
     let endpoint = options.strip_prefix("endpoint=").unwrap();
     let file = bucket.sandbox.path("lifeboat.toml");
@@ -140,7 +140,7 @@ fn a_repository_in_a_bucket_is_made_filled_checked_and_brought_back() {
 
 #[test]
 #[ignore = "system"]
-fn what_credentials_lack_is_said_at_once() {
+fn insufficient_credentials_are_reported_at_once() {
     let Some(weed) = weed() else { return };
     let bucket = Bucket::new(weed.url());
     assert_ok(&bucket.init());
@@ -165,7 +165,7 @@ fn what_credentials_lack_is_said_at_once() {
 
 #[test]
 #[ignore = "system"]
-fn a_bucket_that_is_missing_is_no_repository() {
+fn a_missing_bucket_is_reported_as_no_repository() {
     let Some(weed) = weed() else { return };
     let bucket = Bucket::new(format!("s3://missing?endpoint={}", weed.endpoint()));
     let run = bucket.run(&["snapshots"]);
@@ -175,7 +175,7 @@ fn a_bucket_that_is_missing_is_no_repository() {
 
 #[test]
 #[ignore = "system"]
-fn a_probe_tells_what_a_store_keeps_and_leaves_nothing_behind() {
+fn a_probe_reports_a_stores_guarantees_and_leaves_nothing_behind() {
     let Some(weed) = weed() else { return };
     let bucket = Bucket::new(weed.url());
     assert_ok(&bucket.init());
@@ -190,7 +190,7 @@ fn a_probe_tells_what_a_store_keeps_and_leaves_nothing_behind() {
 
 #[test]
 #[ignore = "system"]
-fn tls_is_used_and_a_certificate_nobody_vouches_for_is_refused_at_once() {
+fn tls_is_used_and_an_untrusted_certificate_is_refused_at_once() {
     let Some(weed) = weed() else { return };
     let Some((port, certificate)) = &weed.tls else {
         crate::skip::skip("openssl is missing");
@@ -228,7 +228,7 @@ fn a_directory_is_probed_as_well() {
 }
 
 #[test]
-fn a_server_that_is_not_there_or_never_answers_ends_in_time() {
+fn an_absent_or_unresponsive_server_times_out() {
     let closed = crate::ports::free_port();
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = silent.local_addr().unwrap().port();
@@ -236,7 +236,7 @@ fn a_server_that_is_not_there_or_never_answers_ends_in_time() {
         let mut held = Vec::new();
         for stream in silent.incoming() {
             let Ok(mut stream) = stream else { break };
-            // Hears everything and says nothing.
+            // This server accepts connections and never responds.
             let mut buffer = [0; 1024];
             let _ = stream.read(&mut buffer);
             held.push(stream);
@@ -260,13 +260,13 @@ fn a_server_that_is_not_there_or_never_answers_ends_in_time() {
 }
 
 #[test]
-fn where_nobody_listens_the_first_request_says_so_within_seconds() {
+fn a_refused_connection_is_reported_within_seconds() {
     let closed = crate::ports::free_port();
     let unknown = "s3://bucket?endpoint=http://no-such-host.invalid".to_owned();
     for url in [format!("s3://bucket?endpoint=http://127.0.0.1:{closed}"), unknown] {
         let begun = Instant::now();
         let run = Bucket::new(url).run(&["snapshots"]);
-        // Without a name server, the name is not refused: its look-up gets no answer.
+        // Without a name server, the lookup gets no response instead of failing.
         let said = ["cannot reach the store", "cannot reach the server"];
         assert!(run.status == Some(1) && said.iter().any(|text| run.stderr.contains(text)), "{run:?}");
         assert!(begun.elapsed() < Duration::from_secs(60), "{:?}: {run:?}", begun.elapsed());
@@ -274,7 +274,7 @@ fn where_nobody_listens_the_first_request_says_so_within_seconds() {
 }
 
 #[test]
-fn a_url_with_credentials_or_a_mistake_is_refused_before_anything_is_asked() {
+fn an_invalid_url_or_one_with_credentials_is_refused_before_any_request() {
     let sandbox = Sandbox::new();
     for (url, said) in [
         ("s3://id:secret@bucket", "credentials are not allowed"),

@@ -1,4 +1,4 @@
-//! What runs by itself: units of systemd, lines of cron, and the pipelines of CI systems.
+//! Scheduling: systemd units, cron entries, and CI pipelines.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, chown};
@@ -37,7 +37,7 @@ fn scheduled() -> World {
     world
 }
 
-/// The program with nothing but the configuration to go by.
+/// The program, configured only by its configuration file.
 fn command(world: &World, words: &[&str]) -> Command {
     let mut command = world.command(words);
     command.env_remove("LIFEBOAT_REPO").env_remove("LIFEBOAT_IDENTITY_FILE");
@@ -49,7 +49,7 @@ fn run(world: &World, words: &[&str]) -> Run {
     finish(command(world, words))
 }
 
-/// Writes the units into `units`; what was said.
+/// Writes the units into `units`, and returns the output.
 fn install(world: &World) -> String {
     let run = run(world, &["schedule", "install", "--dir", "units", "--with", "systemd"]);
     assert_eq!(run.status, Some(0), "{run:?}");
@@ -118,7 +118,7 @@ fn installing_follows_the_configuration_and_touches_nothing_that_others_wrote() 
 
 #[test]
 #[ignore = "system"]
-fn systemd_finds_no_fault_in_the_units_and_holds_them_for_confined() {
+fn systemd_accepts_the_units_and_rates_them_as_confined() {
     if !are_there(&["systemd-analyze"]) {
         return;
     }
@@ -135,7 +135,7 @@ fn systemd_finds_no_fault_in_the_units_and_holds_them_for_confined() {
     };
     let units = ["backup-home.service", "backup-home.timer", "drill-main.service", "check-main.timer"];
     assert_eq!(analyze(&["verify", "--man=no"], &units), "");
-    // Tenths of systemd's scale: 0 is confined, 100 is not at all; a unit without any of it has 96.
+    // systemd's exposure score times ten: 0 is fully confined, 100 is unconfined. A unit without hardening scores 96.
     analyze(&["security", "--offline=true", "--threshold=35"], &["backup-home.service"]);
     analyze(&["security", "--offline=true", "--threshold=87"], &["drill-main.service"]);
 }
@@ -148,7 +148,7 @@ fn values(unit: &str, key: &str) -> Vec<String> {
 
 #[test]
 #[ignore = "system"]
-fn a_backup_with_the_rights_of_each_unit_finds_the_same_files_as_one_without_limits() {
+fn a_backup_with_the_privileges_of_each_unit_finds_the_same_files_as_an_unrestricted_one() {
     if !can_confine() || !are_there(&["setpriv", "findmnt", "lsblk"]) {
         return;
     }
@@ -163,7 +163,7 @@ fn a_backup_with_the_rights_of_each_unit_finds_the_same_files_as_one_without_lim
         chown(world.path("source/dir"), Some(12_345), None).unwrap();
         install(&world);
         let unit = fs::read_to_string(world.path("units/lifeboat-backup-home.service")).unwrap();
-        // `CAP_A CAP_B` are all that is left, `~CAP_A CAP_B` are taken away.
+        // `CAP_A CAP_B` keeps only these capabilities, and `~CAP_A CAP_B` drops them.
         let capabilities = values(&unit, "CapabilityBoundingSet").join(" ").to_lowercase();
         let bounds = match capabilities.strip_prefix('~') {
             Some(taken) => taken.replace("cap_", "-").replace(' ', ","),
@@ -190,7 +190,7 @@ fn a_backup_with_the_rights_of_each_unit_finds_the_same_files_as_one_without_lim
         let is_state = |line: &str| line.starts_with("M  /.lifeboat/system/") && !rights.is_empty();
         assert!(files.status == Some(0) && files.stdout.lines().all(is_state), "{files:?}");
         if !rights.is_empty() {
-            // The captured outputs differ in free space and the like, which tells no machine from another.
+            // The captured outputs differ in free space and similar values, which are irrelevant here.
             let state = self::run(&world, &["system", "diff", "latest~1", "latest"]);
             assert!(state.stdout.contains("No difference."), "{state:?}");
         }
@@ -240,11 +240,11 @@ fn cron_has_nothing_to_mail_when_all_is_well_and_the_reason_when_it_is_not() {
     }
     let world = scheduled();
     let printed = run(&world, &["schedule", "print", "home", "--with", "cron"]).stdout;
-    // Only the system's table names a user.
+    // Only the system crontab has a user field.
     let start =
         if rustix::process::geteuid().is_root() { "17 2 * * * root sleep " } else { "17 2 * * * sleep " };
     let line = printed.lines().find(|line| line.starts_with(start)).unwrap();
-    // The wait is left out here.
+    // The delay is skipped here.
     let (_, script) = line.split_once("; ").unwrap();
     let cron = || {
         let mut command = Command::new("/bin/sh");
@@ -272,11 +272,12 @@ fn cron_has_nothing_to_mail_when_all_is_well_and_the_reason_when_it_is_not() {
 }
 
 #[test]
-fn a_server_that_cannot_be_reached_and_a_metered_network_put_a_run_off_until_it_is_overdue() {
+fn an_unreachable_server_and_a_metered_network_postpone_a_run_until_it_is_overdue() {
     let world = scheduled();
     let away = "'s3://bucket/x?endpoint=http://127.0.0.1:1&region=x'";
     let hook = Hook::start();
-    fs::write(world.path("lifeboat.toml"), telling(&world, &hook).replace("'repo'", away)).unwrap();
+    fs::write(world.path("lifeboat.toml"), config_with_webhook(&world, &hook).replace("'repo'", away))
+        .unwrap();
     let mut install = command(&world, &["schedule", "install", "--dir", "units"]);
     install.env("AWS_ACCESS_KEY_ID", "x");
     assert!(finish(install).stderr.contains("~/.aws/credentials"));
@@ -305,7 +306,7 @@ fn a_server_that_cannot_be_reached_and_a_metered_network_put_a_run_off_until_it_
 }
 
 /// The configuration, with a rule that sends every problem to `hook`.
-fn telling(world: &World, hook: &Hook) -> String {
+fn config_with_webhook(world: &World, hook: &Hook) -> String {
     fs::write(world.path("url"), hook.url()).unwrap();
     format!(
         "{CONFIGURATION}[[notify.rule]]\nto = ['hook']\n[channel.hook]\ntype = 'webhook'\nurl = 'file:url'\n"
@@ -313,10 +314,11 @@ fn telling(world: &World, hook: &Hook) -> String {
 }
 
 #[test]
-fn the_timer_of_a_job_that_is_gone_is_listed_and_reported() {
+fn the_timer_of_a_removed_job_is_listed_and_reported() {
     let (world, hook) = (scheduled(), Hook::start());
     install(&world);
-    fs::write(world.path("lifeboat.toml"), telling(&world, &hook).replace("schedule =", "# ")).unwrap();
+    fs::write(world.path("lifeboat.toml"), config_with_webhook(&world, &hook).replace("schedule =", "# "))
+        .unwrap();
     let listed = run(&world, &["schedule", "list", "--dir", "units"]);
     assert_eq!(listed.stdout.matches("orphaned").count(), 4, "{listed:?}");
     assert_eq!(run(&world, &["schedule", "run", "backup-home"]).status, Some(2));
@@ -385,7 +387,7 @@ fn a_schedule_counts_as_installed_only_if_something_will_start_it() {
 }
 
 #[test]
-fn a_drill_without_a_configuration_goes_by_the_published_objective() {
+fn a_drill_without_a_configuration_uses_the_published_objective() {
     let world = scheduled();
     fs::write(world.path("lifeboat.toml"), format!("{CONFIGURATION}rpo = '26h'\n")).unwrap();
     for words in [&["backup", "home", "--time", "2020-01-01T00:00"][..], &["config", "publish"]] {
@@ -429,7 +431,7 @@ fn root_installs_for_the_system_starts_the_timers_and_hands_over_systemds_creden
     assert_eq!(log, expected);
 }
 
-/// Prints the texts of a YAML file that run the program, in their order, as JSON.
+/// Prints the strings in a YAML file that run the program, in order, as JSON.
 const STEPS: &str = "\
 import json, sys
 from ruamel.yaml import YAML
@@ -492,7 +494,7 @@ fn steps(world: &Sandbox, system: &str, schema: &[&str], checker: &Path) -> Vec<
 
 #[test]
 #[ignore = "system"]
-fn each_ci_system_accepts_its_pipeline_whose_steps_restore_and_end_as_the_drill_does() {
+fn each_ci_system_accepts_its_pipeline_whose_steps_restore_and_exit_as_the_drill_does() {
     let Some(checker) = tool("LIFEBOAT_TEST_CHECK_JSONSCHEMA", "check-jsonschema") else { return };
     if !are_there(&["groovy"]) {
         return;
@@ -544,7 +546,7 @@ fn each_ci_system_accepts_its_pipeline_whose_steps_restore_and_end_as_the_drill_
             assert_eq!(run.status, Some(0), "{system}: {run:?}");
         }
         assert!(results().contains("<testcase") && !results().contains("<failure"), "{system}");
-        // Another repository is no proof, and the last results are not shown again.
+        // A drill of another repository does not count, and the previous results are not shown again.
         let other = shell(words, &steps[1], &"0".repeat(32));
         assert_eq!((other.status, results().as_str()), (Some(12), ""), "{system}: {other:?}");
         last.push((words, steps[1].clone()));
@@ -562,7 +564,7 @@ fn each_ci_system_accepts_its_pipeline_whose_steps_restore_and_end_as_the_drill_
     }
 }
 
-/// Runs a command line, which must end with `status`; returns all that it printed.
+/// Runs a command line, which must exit with `status`, and returns its output.
 fn said(world: &World, line: &str, status: i32) -> String {
     let run = run(world, &line.split(' ').collect::<Vec<_>>());
     assert_eq!(run.status, Some(status), "{line}: {run:?}");
@@ -570,7 +572,7 @@ fn said(world: &World, line: &str, status: i32) -> String {
 }
 
 #[test]
-fn retention_covers_other_hosts_only_if_the_configuration_names_them() {
+fn retention_covers_other_hosts_only_if_the_configuration_lists_them() {
     let world = scheduled();
     for line in ["backup home", "backup home --host other"].repeat(3) {
         said(&world, line, 0);
@@ -586,7 +588,7 @@ fn retention_covers_other_hosts_only_if_the_configuration_names_them() {
 #[test]
 fn a_maintainer_without_retention_hosts_raises_an_alarm() {
     let (world, hook) = (scheduled(), Hook::start());
-    let (file, text) = (world.path("lifeboat.toml"), telling(&world, &hook));
+    let (file, text) = (world.path("lifeboat.toml"), config_with_webhook(&world, &hook));
     fs::write(&file, &text).unwrap();
     fs::write(world.path("web1.pass"), "correct horse battery").unwrap();
     said(&world, "key add --role writer --host web1 --new-passphrase-file web1.pass", 0);
@@ -625,7 +627,7 @@ fn locks_are_renewed_whichever_store_has_them() {
 #[test]
 fn an_invalid_configuration_raises_an_alarm_that_ends_when_it_is_fixed() {
     let (world, hook) = (scheduled(), Hook::start());
-    let (file, text) = (world.path("lifeboat.toml"), telling(&world, &hook));
+    let (file, text) = (world.path("lifeboat.toml"), config_with_webhook(&world, &hook));
     fs::write(&file, &text).unwrap();
     install(&world);
     fs::write(&file, text.replace("sources", "pasword = 'hunter2'\nsources")).unwrap();
@@ -686,7 +688,7 @@ fn monitors_report_a_moved_program_and_a_disabled_timer() {
 }
 
 #[test]
-fn a_drill_says_how_to_leave_out_a_replaced_machine() {
+fn a_drill_says_how_to_exclude_a_replaced_machine() {
     let world = scheduled();
     fs::create_dir_all(world.path("state")).unwrap();
     fs::write(world.path("state/machine"), "the old machine").unwrap();

@@ -1,4 +1,5 @@
-//! `lifeboat serve`: the contract, hosts behind forced commands, and a thief who speaks the protocol by hand.
+//! `lifeboat serve`: the store contract, hosts behind forced commands, and an attacker who speaks the protocol
+//! directly.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -22,7 +23,7 @@ use crate::world::{files_below, make_sample, noise};
 
 #[test]
 #[ignore = "system"]
-fn it_keeps_the_contract() {
+fn serve_satisfies_the_store_contract() {
     let Some(sshd) = Sshd::start("") else { return };
     let count = AtomicUsize::new(0);
     check_contract(|| -> Arc<dyn Store> {
@@ -32,14 +33,14 @@ fn it_keeps_the_contract() {
     });
 }
 
-/// A client that owes nothing to Lifeboat's own.
-struct ByHand {
+/// A client that shares no code with Lifeboat's own.
+struct RawClient {
     child: Child,
     replies: BufReader<ChildStdout>,
 }
 
-impl ByHand {
-    /// Starts `command`, sends `hello`, and returns the answer too.
+impl RawClient {
+    /// Starts `command`, sends `hello`, and returns the client and the response.
     fn greet(mut command: Command, hello: Value) -> (Self, Value) {
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
@@ -79,7 +80,7 @@ impl ByHand {
         self.send(&[format!("{request}\n").as_bytes(), body].concat());
     }
 
-    /// The kind of the next reply's fault, or "ok".
+    /// The error kind of the next reply, or "ok".
     fn outcome(&mut self) -> String {
         self.reply().unwrap()["fault"]["kind"].as_str().unwrap_or("ok").to_owned()
     }
@@ -90,7 +91,7 @@ impl ByHand {
     }
 }
 
-impl Drop for ByHand {
+impl Drop for RawClient {
     fn drop(&mut self) {
         drop(self.child.stdin.take());
         self.child.wait().unwrap();
@@ -103,7 +104,7 @@ fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 
 #[test]
 #[ignore = "system"]
-fn a_host_backs_up_with_the_line_that_host_add_prints_and_its_thief_can_harm_nothing() {
+fn a_host_backs_up_with_the_line_that_host_add_prints_and_its_stolen_key_can_damage_nothing() {
     let Some(sshd) = Sshd::start("") else { return };
     let (admin, web1, repo) = (Machine::new(), Sandbox::new(), sshd.path("the repo"));
     let (url, as_web1) = (sshd.url("ssh", &repo, "admin"), sshd.url("ssh", &repo, "web1"));
@@ -133,10 +134,11 @@ fn a_host_backs_up_with_the_line_that_host_add_prints_and_its_thief_can_harm_not
     };
     for elsewhere in [repo.join("snapshots/db1"), repo.join(".."), sshd.path("new")] {
         let (_, welcome) =
-            ByHand::greet(login(), json!({"lifeboat": [1], "path": elsewhere, "create": true}));
+            RawClient::greet(login(), json!({"lifeboat": [1], "path": elsewhere, "create": true}));
         assert_eq!(welcome["fault"]["kind"], "invalid", "{elsewhere:?}");
     }
-    let (mut thief, welcome) = ByHand::greet(login(), json!({"lifeboat": [1], "path": repo, "roles": null}));
+    let (mut thief, welcome) =
+        RawClient::greet(login(), json!({"lifeboat": [1], "path": repo, "roles": null}));
     assert_eq!(welcome, json!({"lifeboat": 1, "roles": ["writer"]}));
     let keys = before.keys().map(|file| file.strip_prefix(&repo).unwrap().to_str().unwrap());
     for key in keys.filter(|key| !key.starts_with("tmp/")) {
@@ -171,7 +173,7 @@ fn a_host_backs_up_with_the_line_that_host_add_prints_and_its_thief_can_harm_not
 }
 
 #[test]
-fn links_lead_nowhere() {
+fn symlinks_are_not_followed() {
     let sandbox = Sandbox::new();
     fs::create_dir_all(sandbox.path("repo/index")).unwrap();
     fs::create_dir_all(sandbox.path("outside/ab")).unwrap();
@@ -179,7 +181,7 @@ fn links_lead_nowhere() {
     symlink("../outside", sandbox.path("repo/packs")).unwrap();
     symlink("../../outside/ab/secret", sandbox.path("repo/index/link")).unwrap();
     let before = contents(&sandbox.path("outside"));
-    let mut client = ByHand::local(&sandbox, "--role all");
+    let mut client = RawClient::local(&sandbox, "--role all");
     for (op, key) in
         [("get", "packs/ab/secret"), ("get", "index/link"), ("range", "index/link"), ("stat", "index/link")]
     {
@@ -193,10 +195,10 @@ fn links_lead_nowhere() {
 }
 
 #[test]
-fn every_message_is_bounded_and_half_an_object_is_none() {
+fn every_message_is_bounded_and_a_partial_upload_stores_nothing() {
     let sandbox = Sandbox::new();
     fs::create_dir(sandbox.path("repo")).unwrap();
-    let connect = || ByHand::local(&sandbox, "--role writer --host web1 --object-max 1K");
+    let connect = || RawClient::local(&sandbox, "--role writer --host web1 --object-max 1K");
     let mut client = connect();
     assert_eq!(client.ask("create", "index/large", &[0; 1025]), "invalid");
     assert_eq!(client.ask("create", "index/fits", &[0; 1024]), "ok", "a refused body is skipped");
@@ -212,15 +214,16 @@ fn every_message_is_bounded_and_half_an_object_is_none() {
     connect().send(b"{\"id\":1,\"op\":\"create\",\"key\":\"index/half\",\"bytes\":10}\n12345");
     assert_eq!(files_below(&sandbox.path("repo")), [sandbox.path("repo/index/fits")]);
     let serve = sandbox.command(&["serve", "--role", "all", "repo"]);
-    let (mut later, welcome) = ByHand::greet(serve, json!({"lifeboat": [2, 3], "path": "repo"}));
+    let (mut later, welcome) = RawClient::greet(serve, json!({"lifeboat": [2, 3], "path": "repo"}));
     assert_eq!((welcome["fault"]["kind"].as_str(), later.reply()), (Some("invalid"), None));
 }
 
 #[test]
-fn a_quota_holds_for_all_connections_of_a_host_and_pruning_frees_it() {
+fn a_quota_applies_to_all_connections_of_a_host_and_pruning_frees_it() {
     let sandbox = Sandbox::new();
     fs::create_dir(sandbox.path("repo")).unwrap();
-    let connect = |host: &str| ByHand::local(&sandbox, &format!("--role writer --host {host} --quota 80K"));
+    let connect =
+        |host: &str| RawClient::local(&sandbox, &format!("--role writer --host {host} --quota 80K"));
     let (mut racers, body) = ([(); 4].map(|()| connect("web1")), noise(8 << 10, 1));
     for number in 0..24 {
         racers[number % 4].begin("create", &format!("packs/00/{number}"), &body);
@@ -237,7 +240,7 @@ fn a_quota_holds_for_all_connections_of_a_host_and_pruning_frees_it() {
     let repeated = stored[0].strip_prefix(sandbox.path("repo")).unwrap().to_str().unwrap();
     assert_eq!(web1.ask("create", repeated, &body), "exists");
     assert_eq!(connect("db1").ask("create", "packs/01/a", &body), "ok");
-    assert_eq!(ByHand::local(&sandbox, "--role maintainer").ask("delete", repeated, b""), "ok");
+    assert_eq!(RawClient::local(&sandbox, "--role maintainer").ask("delete", repeated, b""), "ok");
     assert_eq!(
         [web1.ask("create", "packs/02/a", &body), web1.ask("create", "packs/02/b", &body)],
         ["ok", "over-quota"]

@@ -1,5 +1,5 @@
-//! Real database servers for tests: made in a directory of their own, run without privilege on sockets there,
-//! and gone with the test.
+//! Real database servers for tests. Each is created in its own directory, runs unprivileged on a socket there, and is
+//! removed when the test ends.
 
 use std::fs;
 use std::io::Write as _;
@@ -15,10 +15,10 @@ use rustix::process::{Pid, Signal, kill_process};
 
 pub use crate::skip::{are_there, find};
 
-/// The account that servers run as where we are the superuser: PostgreSQL refuses to run as that.
+/// The account for servers if the tests run as root, which PostgreSQL refuses to run as.
 const NOBODY: u32 = 65_534;
-/// How long a server may take to answer.
-const START_LIMIT: Duration = Duration::from_secs(60);
+/// How long a server may take to start responding.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 fn is_root() -> bool {
     fs::metadata("/proc/self").unwrap().uid() == 0
@@ -41,14 +41,14 @@ pub fn directory(path: &Path) -> PathBuf {
     if is_root() {
         std::os::unix::fs::chown(path, Some(NOBODY), Some(NOBODY)).unwrap();
     }
-    // What lies above is a test's own directory, which nobody but us could pass through.
+    // The parent directories belong to the test, and other users could not traverse them.
     for path in [path, path.parent().unwrap()] {
         fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
     }
     path.to_owned()
 }
 
-/// Runs `command` to its end, which must be a success; answers what it printed.
+/// Runs `command`, which must succeed, and returns its output.
 pub fn succeed(mut command: Command) -> String {
     let output = command.stdin(Stdio::null()).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -56,7 +56,7 @@ pub fn succeed(mut command: Command) -> String {
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
-/// A running server, ended when dropped.
+/// A running server, stopped when dropped.
 pub struct Server {
     /// Its directory.
     pub dir: PathBuf,
@@ -64,7 +64,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts `command`, and waits until `answers` does.
+    /// Starts `command`, and waits until the command from `answers` succeeds.
     pub fn start(dir: &Path, mut command: Command, answers: impl Fn() -> Command) -> Self {
         let log = fs::File::create(dir.join("server.log")).unwrap();
         command.current_dir(dir).stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);
@@ -77,7 +77,7 @@ impl Server {
             }
             let log = || fs::read_to_string(dir.join("server.log")).unwrap_or_default();
             assert!(server.child.try_wait().unwrap().is_none(), "{command:?} ended: {}", log());
-            assert!(begun.elapsed() < START_LIMIT, "{command:?} does not answer: {}", log());
+            assert!(begun.elapsed() < START_TIMEOUT, "{command:?} does not answer: {}", log());
             thread::sleep(Duration::from_millis(50));
         }
     }
@@ -85,7 +85,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // SIGQUIT: at once, with its children; PostgreSQL's would otherwise wait for clients.
+        // SIGQUIT stops the server and its children at once. PostgreSQL would otherwise wait for clients.
         let _ = kill_process(Pid::from_child(&self.child), Signal::QUIT);
         let begun = Instant::now();
         while begun.elapsed() < Duration::from_secs(5) {

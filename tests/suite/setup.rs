@@ -1,4 +1,4 @@
-//! A machine is set up by one command, which changes nothing unasked and continues where it failed.
+//! `setup` configures a machine with one command, changes nothing without consent, and resumes after a failure.
 
 use std::fs;
 
@@ -18,7 +18,7 @@ fn machine() -> Sandbox {
     machine
 }
 
-/// What a tool for setting up machines calls.
+/// Runs `setup` as a provisioning tool would.
 fn set_up(machine: &Sandbox, repo: &str) -> Run {
     let options = ["--notify", "nobody", "--schedule", "never", "--new-passphrase-file", "kit.pass", "--yes"];
     machine.run(&[&["setup", "data", "--repo", repo], &options[..]].concat())
@@ -34,7 +34,7 @@ fn options_alone_set_a_machine_up_and_the_next_run_changes_nothing() {
     let run = machine.run(&["kit", "test", "--passphrase-file", "kit.pass"]);
     assert_eq!(run.status, Some(0), "{run:?}");
 
-    // That it can be written to is tried.
+    // `setup` tests that the repository is writable.
     let own = |machine: &Sandbox| {
         let mut own = tree(machine.home.path());
         own.retain(|path, _| !std::path::Path::new(path).starts_with("repo"));
@@ -67,7 +67,7 @@ fn the_state_of_the_system_does_not_stand_in_for_sources_without_files() {
 }
 
 #[test]
-fn a_kit_that_was_deleted_and_a_repository_that_takes_nothing_are_missing() {
+fn a_deleted_kit_and_an_unwritable_repository_are_reported_as_missing() {
     let machine = machine();
     assert_eq!(set_up(&machine, "repo").status, Some(0));
     let kits = || fs::read_dir(machine.home.path()).unwrap().flatten().map(|entry| entry.path());
@@ -85,7 +85,7 @@ fn a_kit_that_was_deleted_and_a_repository_that_takes_nothing_are_missing() {
 }
 
 #[test]
-fn a_repository_that_is_there_is_opened_by_the_passphrase_file_that_was_given() {
+fn an_existing_repository_is_opened_with_the_given_passphrase_file() {
     let machine = machine();
     fs::write(machine.path("pass"), "of the repository").unwrap();
     let run = machine.run(&["init", "--repo", "repo", "--passphrase-file", "pass"]);
@@ -99,7 +99,7 @@ fn a_repository_that_is_there_is_opened_by_the_passphrase_file_that_was_given() 
 
 #[test]
 #[ignore = "system"]
-fn what_no_option_says_is_asked_once_and_nothing_is_written_without_consent() {
+fn missing_options_are_prompted_for_once_and_nothing_is_written_without_consent() {
     if !has_script() {
         return;
     }
@@ -131,7 +131,7 @@ fn a_failure_half_way_says_what_is_done_and_the_next_run_continues() {
 }
 
 #[test]
-fn a_configuration_that_somebody_wrote_gets_its_key_and_repository_and_stays_as_it_is() {
+fn a_handwritten_configuration_gets_its_key_and_repository_and_stays_unchanged() {
     let machine = machine();
     let text =
         "[repository.main]\nurl = '~/repo'\nidentity_file = '~/own.key'\n[job.data]\nsources = '~/data'\n";
@@ -146,14 +146,14 @@ fn a_configuration_that_somebody_wrote_gets_its_key_and_repository_and_stays_as_
         assert!(run.stderr.contains(step), "{step}: {run:?}");
     }
     assert_eq!(fs::read_to_string(machine.path(".config/lifeboat/lifeboat.toml")).unwrap(), text);
-    // A disk that is not mounted is no place for a new repository.
+    // A new repository must not be created on an unmounted disk's mount point.
     fs::rename(machine.path("repo"), machine.path("unmounted")).unwrap();
     let run = machine.run(&words);
     assert!(run.status != Some(0) && !machine.path("repo").exists(), "{run:?}");
 }
 
-/// Runs a command line, which must end with `status`; returns all that it printed.
-fn said(machine: &Sandbox, line: &str, status: i32) -> String {
+/// Runs a command line, which must exit with `status`, and returns its output.
+fn output_of(machine: &Sandbox, line: &str, status: i32) -> String {
     let run = machine.run(&line.split(' ').collect::<Vec<_>>());
     assert_eq!(run.status, Some(status), "{line}: {run:?}");
     run.stdout + &run.stderr
@@ -178,48 +178,48 @@ fn a_wrong_path_is_asked_for_again_and_paths_may_have_spaces_and_a_tilde() {
 fn an_interrupted_init_is_repeated_but_a_repository_that_lost_its_config_is_not_replaced() {
     let machine = machine();
     let line = "setup data --repo repo --schedule never --no-kit --yes";
-    said(&machine, line, 0);
+    output_of(&machine, line, 0);
     for file in ["repo/config", "repo/keys/config.spare", ".config/lifeboat/lifeboat.toml"] {
         fs::remove_file(machine.path(file)).unwrap();
     }
     fs::remove_dir_all(machine.path(".local")).unwrap();
-    said(&machine, line, 4);
+    output_of(&machine, line, 4);
     for entry in fs::read_dir(machine.path("repo")).unwrap().flatten().filter(|one| one.file_name() != "keys")
     {
         fs::remove_dir_all(entry.path()).unwrap();
     }
-    said(&machine, line, 0);
-    said(&machine, "check", 0);
+    output_of(&machine, line, 0);
+    output_of(&machine, "check", 0);
 }
 
 #[test]
-fn the_operator_gets_a_test_message_and_hears_of_checks_and_prunes() {
+fn the_operator_gets_a_test_message_and_is_notified_of_checks_and_prunes() {
     let (machine, hook) = (machine(), Hook::start());
     let line = format!("setup data --repo repo --notify {} --schedule never --no-kit --yes", hook.url());
     hook.say(404);
-    assert!(said(&machine, &line, 1).contains("cannot send a test message"));
+    assert!(output_of(&machine, &line, 1).contains("cannot send a test message"));
     hook.say(200);
-    said(&machine, &line, 0);
-    said(&machine, &line, 0);
+    output_of(&machine, &line, 0);
+    output_of(&machine, &line, 0);
     assert_eq!(hook.seen().len(), 1);
     files_below(&machine.path("repo/packs")).iter().for_each(|pack| fs::remove_file(pack).unwrap());
-    said(&machine, "check", 4);
-    assert!(said(&machine, "status", 4).contains("Damage was found."));
+    output_of(&machine, "check", 4);
+    assert!(output_of(&machine, "status", 4).contains("Damage was found."));
     fs::remove_dir_all(machine.path("repo")).unwrap();
-    said(&machine, "forget --prune files", 10);
+    output_of(&machine, "forget --prune files", 10);
     let subjects = hook.subjects().join("\n");
     assert!(subjects.contains("damage") && subjects.contains("prune of main failed"), "{subjects}");
 }
 
 #[test]
-fn the_kit_is_made_again_if_its_key_is_gone_or_another_is_asked_for() {
+fn the_kit_is_recreated_if_its_key_is_missing_or_another_is_requested() {
     let machine = machine();
-    said(&machine, "setup data --repo repo --schedule never --kit a.tar --key-inside --yes", 0);
-    said(&machine, "key remove kit", 0);
-    assert!(said(&machine, "setup --key-inside --yes", 0).contains("create the kit"));
-    assert!(said(&machine, "setup --shares 2/3 --yes", 0).contains("lifeboat key remove restorer-kit-"));
-    assert!(said(&machine, "setup --shares 2/3 --yes", 0).contains("nothing is missing"));
-    said(&machine, "setup --shares 2/3 --kit b.tar --yes", 0);
+    output_of(&machine, "setup data --repo repo --schedule never --kit a.tar --key-inside --yes", 0);
+    output_of(&machine, "key remove kit", 0);
+    assert!(output_of(&machine, "setup --key-inside --yes", 0).contains("create the kit"));
+    assert!(output_of(&machine, "setup --shares 2/3 --yes", 0).contains("lifeboat key remove restorer-kit-"));
+    assert!(output_of(&machine, "setup --shares 2/3 --yes", 0).contains("nothing is missing"));
+    output_of(&machine, "setup --shares 2/3 --kit b.tar --yes", 0);
     assert!(machine.path("b.tar").exists());
 }
 
@@ -228,20 +228,26 @@ fn a_recovered_machine_gets_a_key_of_its_own() {
     for key in crate::campaign::sample(["--passphrase-file", "--new-passphrase-file"], 2) {
         let machine = machine();
         fs::copy(machine.path("kit.pass"), machine.path("own")).unwrap();
-        said(&machine, &format!("setup data --repo repo --schedule never --kit kit.tar {key} own --yes"), 0);
+        output_of(
+            &machine,
+            &format!("setup data --repo repo --schedule never --kit kit.tar {key} own --yes"),
+            0,
+        );
         let lose = || {
             let _ = fs::remove_file(machine.path("own"));
             [".config", ".local"].iter().for_each(|dir| fs::remove_dir_all(machine.path(dir)).unwrap());
         };
         lose();
-        assert!(said(&machine, "bootstrap repo --passphrase-file kit.pass", 0).contains("lifeboat setup"));
-        said(&machine, "setup --yes --no-kit --passphrase-file kit.pass", 0);
+        assert!(
+            output_of(&machine, "bootstrap repo --passphrase-file kit.pass", 0).contains("lifeboat setup")
+        );
+        output_of(&machine, "setup --yes --no-kit --passphrase-file kit.pass", 0);
         lose();
         tar::Archive::new(fs::File::open(machine.path("kit.tar")).unwrap()).unpack(machine.path("")).unwrap();
-        said(&machine, "kit open --passphrase-file kit.pass", 0);
-        said(&machine, "setup --yes --no-kit", 0);
+        output_of(&machine, "kit open --passphrase-file kit.pass", 0);
+        output_of(&machine, "setup --yes --no-kit", 0);
         fs::remove_dir_all(machine.path("lifeboat-kit")).unwrap();
-        said(&machine, "backup files", 0);
+        output_of(&machine, "backup files", 0);
     }
 }
 
@@ -251,7 +257,7 @@ fn a_mail_address_gives_a_valid_configuration_whose_server_is_tried() {
     let tell = "--notify anna@example.com --mail-server 127.0.0.1:1";
     let line = format!("setup data --repo repo {tell} --schedule never --no-kit --yes");
     for _ in 0..2 {
-        assert!(said(&machine, &line, 1).contains("cannot send a test message"));
+        assert!(output_of(&machine, &line, 1).contains("cannot send a test message"));
     }
 }
 
@@ -260,31 +266,31 @@ fn a_replacement_machine_needs_its_data_and_its_webhook() {
     let (machine, hook) = (machine(), Hook::start());
     let tell = format!("--notify {} --yes", hook.url());
     let line = format!("setup data --repo repo --schedule never --kit kit.tar --key-inside {tell}");
-    assert!(said(&machine, &line, 0).contains("on the same disk"));
+    assert!(output_of(&machine, &line, 0).contains("on the same disk"));
     [".config", ".local"].iter().for_each(|dir| fs::remove_dir_all(machine.path(dir)).unwrap());
     fs::rename(machine.path("data"), machine.path("lost")).unwrap();
     fs::create_dir(machine.path("data")).unwrap();
     tar::Archive::new(fs::File::open(machine.path("kit.tar")).unwrap()).unpack(machine.path("")).unwrap();
-    assert!(said(&machine, "kit open", 0).contains("setup --notify URL"));
+    assert!(output_of(&machine, "kit open", 0).contains("setup --notify URL"));
     for _ in 0..2 {
-        assert!(said(&machine, "setup --yes --no-kit", 1).contains("lifeboat rescue"));
+        assert!(output_of(&machine, "setup --yes --no-kit", 1).contains("lifeboat rescue"));
     }
     assert_eq!(files_below(&machine.path("repo/snapshots")).len(), 1);
     fs::rename(machine.path("lost"), machine.path("data")).unwrap();
-    assert!(said(&machine, "setup --yes --no-kit", 1).contains("setup --notify URL"));
+    assert!(output_of(&machine, "setup --yes --no-kit", 1).contains("setup --notify URL"));
     assert!(machine.run(&["status"]).stdout.contains("setup --notify URL"));
-    said(&machine, &format!("setup --no-kit {tell}"), 0);
+    output_of(&machine, &format!("setup --no-kit {tell}"), 0);
 }
 
 #[test]
-fn a_kit_test_names_new_jobs_and_a_renewal_keeps_the_shares() {
+fn a_kit_test_lists_new_jobs_and_a_renewal_keeps_the_shares() {
     let machine = machine();
-    said(&machine, "setup data --repo repo --schedule never --kit kit.tar --key-inside --yes", 0);
+    output_of(&machine, "setup data --repo repo --schedule never --kit kit.tar --key-inside --yes", 0);
     let file = machine.path(".config/lifeboat/lifeboat.toml");
     fs::write(&file, fs::read_to_string(&file).unwrap() + "[job.new]\nsources = '/srv'\n").unwrap();
-    assert!(said(&machine, "kit test", 3).contains("lifeboat backup new"));
-    said(&machine, "kit create --output kit.tar --shares 2/3", 0);
-    assert!(said(&machine, "kit create --output kit.tar --print", 2).contains("copy of the shares"));
+    assert!(output_of(&machine, "kit test", 3).contains("lifeboat backup new"));
+    output_of(&machine, "kit create --output kit.tar --shares 2/3", 0);
+    assert!(output_of(&machine, "kit create --output kit.tar --print", 2).contains("copy of the shares"));
 }
 
 #[test]
@@ -317,21 +323,21 @@ fn a_recovered_machine_backs_up_to_where_its_repository_is_now_and_never_to_a_ne
     assert_eq!(set_up(&machine, "repo").status, Some(0));
     [".config", ".local"].iter().for_each(|dir| fs::remove_dir_all(machine.path(dir)).unwrap());
     fs::rename(machine.path("repo"), machine.path("usb")).unwrap();
-    assert!(said(&machine, "bootstrap usb --passphrase-file kit.pass", 0).contains("backups now go to"));
+    assert!(output_of(&machine, "bootstrap usb --passphrase-file kit.pass", 0).contains("backups now go to"));
     let words = ["setup", "--yes", "--no-kit", "--passphrase-file", "kit.pass"];
     fs::rename(machine.path("usb"), machine.path("unmounted")).unwrap();
     let run = machine.run(&words);
     assert!(run.status != Some(0) && run.stderr.contains("mount its disk"), "{run:?}");
     fs::rename(machine.path("unmounted"), machine.path("usb")).unwrap();
-    said(&machine, &words.join(" "), 0);
+    output_of(&machine, &words.join(" "), 0);
     assert_eq!(files_below(&machine.path("usb/snapshots")).len(), 2);
     assert!(!machine.path("repo").exists());
 }
 
 #[test]
-fn the_key_in_the_environment_opens_a_repository_that_is_there() {
+fn the_key_in_the_environment_opens_an_existing_repository() {
     let machine = machine();
-    said(&machine, "init --repo repo --passphrase-file kit.pass", 0);
+    output_of(&machine, "init --repo repo --passphrase-file kit.pass", 0);
     let mut command = machine.command(&["setup", "data", "--repo", "repo", "--schedule", "never", "--yes"]);
     command.env("LIFEBOAT_PASSPHRASE_FILE", "kit.pass");
     let run = crate::program::finish(command);
@@ -339,9 +345,9 @@ fn the_key_in_the_environment_opens_a_repository_that_is_there() {
 }
 
 #[test]
-fn one_job_that_fails_keeps_no_other_from_its_first_backup() {
+fn one_failed_job_does_not_block_the_first_backup_of_the_others() {
     let machine = machine();
-    said(&machine, "init --repo repo --passphrase-file kit.pass", 0);
+    output_of(&machine, "init --repo repo --passphrase-file kit.pass", 0);
     let text = "[repository.main]\nurl = 'repo'\npassphrase_file = 'kit.pass'\n\
                 [job.bad]\nsources = 'gone'\n[job.good]\nsources = 'data'\n";
     fs::write(machine.path("lifeboat.toml"), text).unwrap();
@@ -351,20 +357,20 @@ fn one_job_that_fails_keeps_no_other_from_its_first_backup() {
 }
 
 #[test]
-fn a_rescue_that_brings_the_old_configuration_back_keeps_the_new_address() {
+fn a_rescue_that_restores_the_old_configuration_keeps_the_new_address() {
     let machine = machine();
     fs::create_dir_all(machine.path(".config")).unwrap();
-    said(
+    output_of(
         &machine,
         "setup .config data --repo repo --schedule never --no-kit --yes --passphrase-file kit.pass",
         0,
     );
-    said(&machine, "config publish", 0);
+    output_of(&machine, "config publish", 0);
     [".config", ".local"].iter().for_each(|dir| fs::remove_dir_all(machine.path(dir)).unwrap());
     fs::rename(machine.path("repo"), machine.path("usb")).unwrap();
-    said(&machine, "bootstrap usb --passphrase-file kit.pass", 0);
-    said(&machine, &format!("rescue --target / --confirm {}", crate::world::this_machine()), 0);
-    said(&machine, "backup files", 0);
+    output_of(&machine, "bootstrap usb --passphrase-file kit.pass", 0);
+    output_of(&machine, &format!("rescue --target / --confirm {}", crate::world::this_machine()), 0);
+    output_of(&machine, "backup files", 0);
     assert_eq!(files_below(&machine.path("usb/snapshots")).len(), 2);
 }
 
@@ -381,7 +387,7 @@ fn a_source_of_only_large_files_is_set_up() {
 }
 
 #[test]
-fn a_link_in_the_job_does_not_pass_for_the_directory_that_it_leads_to() {
+fn a_symlink_in_the_job_does_not_count_as_its_target_directory() {
     let machine = Sandbox::new();
     for name in ["data", "photos"] {
         fs::create_dir(machine.path(name)).unwrap();
@@ -424,7 +430,7 @@ fn the_key_of_setup_follows_its_repository_to_a_new_disk_and_to_a_new_address() 
 
 #[test]
 #[ignore = "system"]
-fn init_does_not_send_the_jobs_below_the_mount_point_of_a_disk_that_is_away() {
+fn init_does_not_point_the_jobs_below_the_mount_point_of_a_disconnected_disk() {
     if !can_confine() {
         return;
     }

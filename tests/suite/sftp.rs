@@ -1,4 +1,4 @@
-//! Repositories on real SFTP servers: the contract, every kind of command, bad lines, and kits.
+//! Repositories on real SFTP servers: the store contract, every kind of command, unreliable connections, and kits.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -35,18 +35,18 @@ pub fn expect_contract(url: impl Fn(usize) -> String) {
 
 #[test]
 #[ignore = "system"]
-fn openssh_keeps_the_contract() {
+fn openssh_satisfies_the_contract() {
     let Some(sshd) = Sshd::start("ForceCommand /usr/lib/openssh/sftp-server") else { return };
     expect_contract(|number| sshd.url("sftp", sshd.path(&format!("new/{number}")), "admin"));
 }
 
 #[test]
 #[ignore = "system"]
-fn internal_sftp_in_a_chroot_keeps_the_contract() {
+fn internal_sftp_in_a_chroot_satisfies_the_contract() {
     if !skip::has_root() {
         return;
     }
-    // sshd wants every directory above a chroot to be root's alone.
+    // sshd requires every directory above a chroot to be owned and writable only by root.
     let jail = tempfile::tempdir_in("/run").unwrap();
     let settings = format!("ChrootDirectory {}\nForceCommand internal-sftp -d /home", jail.path().display());
     fs::create_dir(jail.path().join("home")).unwrap();
@@ -66,7 +66,7 @@ impl Drop for Rclone {
 
 #[test]
 #[ignore = "system"]
-fn rclone_keeps_the_contract_as_a_lax_server_and_init_says_what_it_cannot_promise() {
+fn rclone_satisfies_the_contract_as_a_lax_server_and_init_reports_the_missing_guarantees() {
     let Some(sshd) = Sshd::start("").filter(|_| skip::are_there(&["rclone"])) else { return };
     let machine = Machine::new();
     fs::create_dir(machine.path("served")).unwrap();
@@ -93,7 +93,7 @@ fn rclone_keeps_the_contract_as_a_lax_server_and_init_says_what_it_cannot_promis
 
 #[test]
 #[ignore = "system"]
-fn a_repository_lives_there_in_both_spellings_and_is_an_ordinary_directory() {
+fn a_repository_works_with_both_address_forms_and_is_an_ordinary_directory() {
     let Some(sshd) = Sshd::start("") else { return };
     let (machine, repo) = (Machine::new(), sshd.path("backups/repo"));
     let url = sshd.url("sftp", &repo, "admin");
@@ -153,7 +153,7 @@ fn replicas_may_be_on_servers() {
 
 #[test]
 #[ignore = "system"]
-fn transfers_go_on_although_no_connection_lasts() {
+fn transfers_complete_although_every_connection_is_cut() {
     let Some(sshd) = Sshd::start("") else { return };
     for scheme in ["sftp", "ssh"] {
         let url = sshd.url(scheme, sshd.path(scheme), "admin");
@@ -178,11 +178,11 @@ fn transfers_go_on_although_no_connection_lasts() {
 
 #[test]
 #[ignore = "system"]
-fn large_transfers_use_several_connections_and_do_with_one_where_no_more_are_allowed() {
+fn large_transfers_use_several_connections_and_fall_back_to_one() {
     for open_max in [0, 1] {
         let Some(sshd) = Sshd::start("") else { return };
         sshd.line.open_max.store(open_max, Ordering::Relaxed);
-        let tuning = StoreOptions { attempts: 1, ..StoreOptions::default() };
+        let tuning = StoreOptions { attempts_max: 1, ..StoreOptions::default() };
         let store = store::open(&sshd.url("sftp", sshd.path("repo"), "admin"), true, &tuning).unwrap();
         let (client, body) = (Client::new(store).unwrap(), Bytes::from(vec![7; 16 << 20]));
         sshd.line.is_distant.store(true, Ordering::Relaxed);
@@ -200,7 +200,7 @@ fn large_transfers_use_several_connections_and_do_with_one_where_no_more_are_all
 
 #[test]
 #[ignore = "system"]
-fn a_failed_login_is_tried_once_and_told_in_the_words_of_ssh() {
+fn a_failed_login_is_tried_once_and_reported_with_the_message_from_ssh() {
     let Some(sshd) = Sshd::start("ForceCommand internal-sftp -R") else { return };
     let machine = Machine::new();
     let said = |url: String| {

@@ -1,4 +1,5 @@
-//! SFTP servers other than OpenSSH's keep the contract and a repository, and the address decides which key logs in.
+//! SFTP servers other than OpenSSH satisfy the store contract and can host a repository. The address selects the login
+//! key.
 
 use std::fs;
 use std::net::TcpListener;
@@ -28,7 +29,7 @@ fn shell(directory: &Path, script: &str) -> Command {
     command
 }
 
-/// Runs `script` for each connection, as inetd would, beside the keys of `sshd`; returns the port.
+/// Runs `script` for each connection, as inetd would, in the directory with the keys of `sshd`. Returns the port.
 fn listen(sshd: &Sshd, script: &str) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let (port, directory, script) = (listener.local_addr().unwrap().port(), sshd.path(""), script.to_owned());
@@ -99,7 +100,7 @@ fn proftpd_has_statuses_of_later_versions() {
 
 #[test]
 #[ignore = "system"]
-fn asyncssh_opens_folders_that_are_not_there() {
+fn asyncssh_opens_folders_that_do_not_exist() {
     let python = std::env::var("LIFEBOAT_TEST_ASYNCSSH").unwrap_or_else(|_| "python3".into());
     if !Command::new(&python).args(["-c", "import asyncssh"]).output().is_ok_and(|run| run.status.success()) {
         return skip::skip("there is no Python with asyncssh; LIFEBOAT_TEST_ASYNCSSH names one");
@@ -127,7 +128,7 @@ fn dropbear_has_a_small_window() {
 
 #[test]
 #[ignore = "system"]
-fn a_server_that_talks_nonsense_is_not_asked_again() {
+fn a_server_that_sends_garbage_is_not_retried() {
     // A greeting and then a packet of no known type; a login script that prints.
     let garbled = r"printf '\0\0\0\5\2\0\0\0\3\0\0\0\5\77\0\0\0\1'; cat > /dev/null";
     for (server, said) in
@@ -142,7 +143,7 @@ fn a_server_that_talks_nonsense_is_not_asked_again() {
 
 #[test]
 #[ignore = "system"]
-fn the_named_key_logs_in_despite_an_agent_and_a_shared_connection() {
+fn the_specified_key_logs_in_despite_an_agent_and_a_shared_connection() {
     let Some(sshd) = Sshd::start("") else { return };
     sshd.authorize(&format!("command=\"false\" {}", sshd.make_key("other")));
     let script = format!(

@@ -1,4 +1,4 @@
-//! Ctrl-C, the end of a session and the end of the machine: whatever a command waits for, it ends in time.
+//! Ctrl-C, hangup and shutdown: a command exits promptly, whatever it is waiting for.
 
 use std::fs;
 use std::io::Write as _;
@@ -11,24 +11,24 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::program::Run;
 use crate::world::{World, wait_for};
 
-/// How long a command may take to end: less than anything that it waits for, and ample on a busy machine.
-const LIMIT: Duration = Duration::from_secs(25);
+/// How long a command may take to exit: shorter than its own timeouts, but ample on a busy machine.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(25);
 
 fn start(mut command: Command) -> Child {
     command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
-/// Asks for the end, which must come in time.
+/// Sends `signal`, and asserts that the process exits in time.
 fn end(child: Child, signal: Signal, what: &str) -> Run {
     let begun = Instant::now();
     kill_process(Pid::from_child(&child), signal).unwrap();
     let output = child.wait_with_output().unwrap();
-    assert!(begun.elapsed() < LIMIT, "{what}: it took {:?}", begun.elapsed());
+    assert!(begun.elapsed() < EXIT_TIMEOUT, "{what}: it took {:?}", begun.elapsed());
     let text = |bytes| String::from_utf8(bytes).unwrap();
     Run { status: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
 }
 
-/// True if programs started from here ignore `signal`, as they do SIGHUP below `nohup`.
+/// True if child processes ignore `signal`, as they do SIGHUP under `nohup`.
 fn is_ignored(signal: Signal) -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).unwrap();
@@ -36,7 +36,7 @@ fn is_ignored(signal: Signal) -> bool {
 }
 
 #[test]
-fn a_silent_program_pipe_or_hook_keeps_no_command_from_ending() {
+fn a_hung_program_pipe_or_hook_does_not_prevent_exit() {
     let world = World::new();
     let hooks = "before = 'echo $$ > pid; sleep 1000'\nafter = 'echo after >> log'\n\
         on_failure = 'echo failed >> log'";
@@ -74,9 +74,9 @@ fn a_silent_program_pipe_or_hook_keeps_no_command_from_ending() {
 }
 
 #[test]
-fn a_server_that_never_answers_keeps_no_command_from_ending() {
+fn an_unresponsive_server_does_not_prevent_exit() {
     let world = World::new();
-    // The system accepts connections for it, and nobody ever reads from them.
+    // The kernel accepts connections for this listener, and nothing ever reads from them.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("s3://bucket/x?endpoint=http://{}", silent.local_addr().unwrap());
     silent.set_nonblocking(true).unwrap();
@@ -86,7 +86,7 @@ fn a_server_that_never_answers_keeps_no_command_from_ending() {
         &["check"],
         &["restore", "latest", "--target", "t"],
     ] {
-        // Below `nohup` and in the background of a script some signals are ignored, and are to stay so.
+        // Under `nohup` and in a script's background jobs some signals are ignored, and must stay ignored.
         for signal in [Signal::TERM, Signal::INT].into_iter().filter(|signal| !is_ignored(*signal)) {
             let mut command = world.command(words);
             command
@@ -100,9 +100,10 @@ fn a_server_that_never_answers_keeps_no_command_from_ending() {
                 connection.is_some()
             });
             let run = end(child, signal, words[0]);
-            // Its other connections must not be taken for those of the next command.
+            // This command's other connections must not be mistaken for those of the next command.
             while silent.accept().is_ok() {}
-            // What has nothing to clear up leaves it to the system, which a shell reports as 130 for SIGINT.
+            // A command with nothing to clean up keeps the default signal action, which a shell reports as 130 for
+            // SIGINT.
             assert!(
                 run.status == Some(130) || signal == Signal::INT && run.status.is_none(),
                 "{words:?} {run:?}"
@@ -112,7 +113,7 @@ fn a_server_that_never_answers_keeps_no_command_from_ending() {
 }
 
 #[test]
-fn a_silent_passphrase_command_keeps_no_backup_from_ending() {
+fn a_hung_passphrase_command_does_not_prevent_a_backup_from_exiting() {
     let world = World::new();
     let mut command =
         world.command(&["backup", "/etc/hostname", "--passphrase-command", "touch asked; exec sleep 1000"]);
@@ -123,9 +124,9 @@ fn a_silent_passphrase_command_keeps_no_backup_from_ending() {
 }
 
 #[test]
-fn a_command_that_watches_for_no_signals_ends_with_the_status_of_all_others() {
+fn a_command_without_signal_handlers_exits_with_the_same_status_as_all_others() {
     let world = World::new();
-    // Nobody reads, so it waits once the pipe is full.
+    // Nothing reads the output, so the command blocks once the pipe is full.
     let mut child = start(world.command(&["completions", "bash"]));
     let mut first = [0];
     std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut first).unwrap();

@@ -1,4 +1,4 @@
-//! A backup of `/` has what the machine says it has, or names what it lacks; and a rebuild does the same.
+//! A backup of `/` contains everything on the machine or reports what is missing, and so does a rebuild.
 
 use crate::skip::{are_there, has_loop_devices};
 use crate::sources::among_mounts;
@@ -39,7 +39,7 @@ fn a_file_system_that_is_neither_saved_nor_excluded_makes_backup_and_rebuild_par
 
 #[test]
 #[ignore = "system"]
-fn logical_partitions_a_swap_file_and_a_database_come_back() {
+fn logical_partitions_a_swap_file_and_a_database_are_restored() {
     on_machine(
         r#"machine 'label: dos\nsize=120MiB, type=83\ntype=5\nsize=20MiB, type=82\nsize=30MiB, type=83'
         mkswap -q ${disk}p5; swap=$(uuid ${disk}p5); add 6 /srv
@@ -59,7 +59,7 @@ fn logical_partitions_a_swap_file_and_a_database_come_back() {
     );
 }
 
-/// The small machine has no boot loader, so a rescue of it ends with 3 at best.
+/// The small machine has no boot loader, so its rescue exits with status 3 at best.
 #[test]
 #[ignore = "system"]
 fn one_command_rebuilds_every_job_and_overwrites_nothing_unasked() {
@@ -92,7 +92,7 @@ fn one_command_rebuilds_every_job_and_overwrites_nothing_unasked() {
 
 #[test]
 #[ignore = "system"]
-fn a_table_that_names_a_device_which_is_not_there_fails_the_last_step() {
+fn a_table_that_refers_to_a_missing_device_fails_the_last_step() {
     on_machine(
         r"machine 'label: dos\ntype=83'; echo 'UUID=0123-4567 /data ext4 defaults 0 0' >> root/etc/fstab
         inside backup / --system --one-file-system; lose
@@ -102,7 +102,7 @@ fn a_table_that_names_a_device_which_is_not_there_fails_the_last_step() {
 
 #[test]
 #[ignore = "system"]
-fn database_servers_come_back_loaded_with_their_logins_and_tablespaces() {
+fn database_servers_are_restored_with_their_data_logins_and_tablespaces() {
     if !are_there(&["pg_ctlcluster", "mariadbd"]) {
         return;
     }
@@ -159,7 +159,7 @@ fn a_saved_disk_has_booted_only_if_it_comes_up() {
 
 #[test]
 #[ignore = "system"]
-fn a_file_system_of_the_kernel_is_saved_only_if_it_is_named() {
+fn a_kernel_file_system_is_saved_only_if_it_is_specified() {
     let script = "mkdir -p source/terminals; mount -t devpts none source/terminals
         $LB backup source; $LB ls --recursive latest > listed
         grep -q terminals listed; test $(grep -c ptmx listed) = 0

@@ -1,4 +1,4 @@
-//! Sources as machines have them: inside each other, behind links and mounts, without a true length, or gone.
+//! Real-world sources: nested, behind symlinks and mounts, with a wrong reported size, or missing.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use crate::program::{Run, finish};
 use crate::world::{World, noise};
 
-/// Runs `script` in a mount namespace of its own, with the program as `$LB`; none where that is forbidden.
+/// Runs `script` in a private mount namespace, with the program as `$LB`. Returns `None` if that is not permitted.
 pub fn among_mounts(world: &World, script: &str) -> Option<Run> {
     if !crate::skip::can_mount() {
         return None;
@@ -47,7 +47,7 @@ fn a_full_disk_is_freed_by_forgetting_and_pruning() {
 }
 
 #[test]
-fn a_named_source_is_taken_whatever_is_left_out_of_another() {
+fn an_explicit_source_is_backed_up_even_if_another_source_excludes_it() {
     let world = World::new();
     fs::create_dir_all(world.path("a/out/b/c")).unwrap();
     fs::write(world.path("a/out/b/c/kept"), "kept").unwrap();
@@ -65,7 +65,7 @@ fn a_named_source_is_taken_whatever_is_left_out_of_another() {
 
 #[test]
 #[ignore = "system"]
-fn one_file_system_ends_at_other_disks_but_neither_at_sources_nor_at_the_same_disk() {
+fn one_file_system_stops_at_other_disks_but_not_at_sources_or_the_same_disk() {
     let world = World::new();
     let script = "mkdir -p root/home root/other root/again disk; echo d > disk/d
         mount -t tmpfs none root/home; echo precious > root/home/thesis
@@ -80,7 +80,7 @@ fn one_file_system_ends_at_other_disks_but_neither_at_sources_nor_at_the_same_di
 
 #[test]
 #[ignore = "system"]
-fn linked_files_are_never_taken_for_those_of_a_file_system_that_came_later() {
+fn hard_linked_files_are_never_confused_with_those_of_a_later_file_system() {
     let world = World::new();
     let script = "mkdir -p src/a src/b; mount -t tmpfs none src/b; echo b > src/b/one; ln src/b/one src/b/two
         sleep 0.2; $LB backup src
@@ -113,7 +113,7 @@ fn what_was_stored_before_the_disk_was_full_is_used_by_the_next_run() {
 }
 
 #[test]
-fn a_source_that_is_not_there_costs_status_3_and_not_the_others() {
+fn a_missing_source_gives_status_3_and_the_others_are_backed_up() {
     let world = World::new();
     fs::write(world.path("there"), "there").unwrap();
     let run = world.run(&["backup", "there", "missing"]);
@@ -123,7 +123,7 @@ fn a_source_that_is_not_there_costs_status_3_and_not_the_others() {
 }
 
 #[test]
-fn a_source_that_is_only_a_link_is_said_to_be_one() {
+fn a_source_that_is_only_a_symlink_is_reported() {
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     fs::write(world.path("data/file"), "contents").unwrap();
@@ -136,7 +136,7 @@ fn a_source_that_is_only_a_link_is_said_to_be_one() {
 }
 
 #[test]
-fn a_source_named_through_a_link_is_found_under_that_name_on_a_new_machine() {
+fn a_source_specified_through_a_symlink_is_found_under_that_name_on_a_new_machine() {
     let world = World::new();
     fs::create_dir_all(world.path("var/home/anna")).unwrap();
     fs::write(world.path("var/home/anna/letter"), "letter").unwrap();
@@ -161,7 +161,7 @@ fn a_source_named_through_a_link_is_found_under_that_name_on_a_new_machine() {
 }
 
 #[test]
-fn patterns_work_through_links_and_those_that_match_nothing_are_named_once() {
+fn patterns_work_through_links_and_those_that_match_nothing_are_reported_once() {
     let world = World::new();
     fs::create_dir_all(world.path("var/home/anna/.cache")).unwrap();
     fs::write(world.path("var/home/anna/.cache/junk"), "junk").unwrap();
@@ -189,7 +189,7 @@ fn a_file_is_read_to_its_end_whatever_length_it_claims() {
 }
 
 #[test]
-fn the_repository_is_no_part_of_what_it_holds() {
+fn the_repository_is_excluded_from_its_own_backups() {
     let world = World::new();
     fs::write(world.path("file"), "x").unwrap();
     for _ in 0..2 {
@@ -223,7 +223,7 @@ fn with_few_descriptors_every_file_is_read_nevertheless() {
 
 #[test]
 #[ignore = "system"]
-fn a_directory_deeper_than_readers_go_is_named_and_the_snapshot_stays_readable() {
+fn a_directory_beyond_the_depth_limit_is_reported_and_the_snapshot_stays_readable() {
     let world = World::new();
     let script = "import os; os.mkdir('source'); os.chdir('source')
 for _ in range(4200): os.mkdir('d'); os.chdir('d')";
@@ -266,7 +266,7 @@ fn a_file_that_is_mounted_from_another_disk_is_taken_with_one_file_system() {
 }
 
 #[test]
-fn a_source_that_is_suddenly_empty_is_reported_every_time_and_spares_what_comes_back() {
+fn a_suddenly_empty_source_is_reported_every_time_and_files_that_return_are_kept() {
     let world = World::new();
     fs::create_dir(world.path("disk")).unwrap();
     fs::write(world.path("disk/thesis"), "precious").unwrap();
@@ -316,7 +316,7 @@ fn a_disk_that_is_not_mounted_for_many_nights_keeps_its_last_snapshot() {
 
 #[test]
 #[ignore = "system"]
-fn a_disk_that_is_missing_below_a_source_is_told_of_every_night_and_never_emptied() {
+fn a_disk_missing_below_a_source_is_reported_every_night_and_never_emptied() {
     let world = World::new();
     let script = "mkdir -p s/data s/empty; echo own > s/own
         mount -t tmpfs none s/data; echo precious > s/data/thesis; mount -t tmpfs none s/empty
@@ -336,7 +336,7 @@ fn a_disk_that_is_missing_below_a_source_is_told_of_every_night_and_never_emptie
 }
 
 #[test]
-fn a_source_without_contents_of_its_own_is_said_to_be_one() {
+fn a_source_without_contents_of_its_own_is_reported() {
     let world = World::new();
     let _socket = std::os::unix::net::UnixListener::bind(world.path("socket")).unwrap();
     let run = world.run(&["backup", "socket"]);
@@ -419,7 +419,7 @@ fn a_rescue_and_a_drill_need_no_sysfs() {
 
 #[test]
 #[ignore = "system"]
-fn a_rescue_onto_a_system_names_what_it_leaves_out_and_how_to_get_it() {
+fn a_rescue_onto_a_system_reports_what_it_skips_and_how_to_get_it() {
     let world = World::new();
     let script = "mkdir -p new/etc; touch new/etc/os-release; mkdir old; cd old
         mkdir -p library usr/local usr/share/html etc/groupware host proc dev

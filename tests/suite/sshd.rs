@@ -1,4 +1,4 @@
-//! A real sshd on loopback, with its own configuration and keys, behind a line that can be cut.
+//! A real sshd on loopback, with its own configuration and keys, behind a relay that can cut connections.
 //!
 //! Each connection gets an `sshd -i`, as from inetd, so no port has to be guessed and nothing outlives a test.
 
@@ -20,14 +20,14 @@ use crate::skip;
 
 pub const PROGRAM: &str = env!("CARGO_BIN_EXE_lifeboat");
 
-/// What the line does, and has seen.
+/// The relay's fault settings and counters.
 #[derive(Default)]
 pub struct Line {
     /// A connection is cut when it has carried this many bytes in one direction; 0 for never.
     pub cut_after_bytes: AtomicU64,
-    /// Connections beyond this many at once are turned away; 0 for none.
+    /// The maximum number of concurrent connections, or 0 for no limit.
     pub open_max: AtomicU64,
-    /// While set, everything takes 10 ms.
+    /// While set, every transfer is delayed by 10 ms.
     pub is_distant: AtomicBool,
     pub cuts: AtomicU64,
     pub connections: AtomicU64,
@@ -43,7 +43,7 @@ pub struct Sshd {
 }
 
 impl Sshd {
-    /// A server with these further `settings`, at which the key `admin` may do everything.
+    /// Starts a server with these extra `settings`. The key `admin` has full access.
     pub fn start(settings: &str) -> Option<Self> {
         let program = PathBuf::from("/usr/sbin/sshd");
         if !program.exists() {
@@ -53,13 +53,13 @@ impl Sshd {
         if !skip::are_there(&["ssh", "ssh-keygen"]) {
             return None;
         }
-        // Root's sshd insists on it; nobody else's needs it.
+        // sshd requires this only when it runs as root.
         let _ = fs::create_dir_all("/run/sshd");
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut id = Command::new("id");
         id.arg("-un");
         let (port, user) = (listener.local_addr().unwrap().port(), succeed(id).trim().to_owned());
-        // The stores sync every object, which costs nothing in memory.
+        // The stores sync every object, which is free on an in-memory file system.
         let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
         let sshd = Self { dir, port, user, line: Arc::default() };
         let dir = sshd.dir.path().display();
@@ -92,7 +92,7 @@ impl Sshd {
         self.dir.path().join(name)
     }
 
-    /// Makes a key of this name, and returns its public half.
+    /// Generates a key with this name, and returns its public key.
     pub fn make_key(&self, name: &str) -> String {
         let mut keygen = Command::new("ssh-keygen");
         keygen.args(["-q", "-t", "ed25519", "-N", "", "-C", name, "-f"]).arg(self.path(name));
@@ -172,7 +172,7 @@ impl Line {
     }
 }
 
-/// A machine with a key that has all rights in the repositories that it makes.
+/// A machine whose key has full permissions in the repositories that it creates.
 pub struct Machine {
     pub sandbox: Sandbox,
     recipient: String,

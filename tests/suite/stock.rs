@@ -1,5 +1,5 @@
-//! A site is lost and comes back on an empty machine, with Debian's own database servers as they are
-//! installed. Both machines are containers (`nights`).
+//! A site is lost and restored on an empty machine, with Debian's database servers in their default configuration.
+//! Both machines are containers (see `systemd_lifecycle`).
 
 use std::fs;
 use std::time::Instant;
@@ -60,7 +60,7 @@ lifeboat backup --all
 lifeboat config publish
 touch /run/enough; for writer in $writers; do wait $writer; done"#;
 
-/// Asks as the applications do, with their passwords, for values that every transaction preserves.
+/// Queries as the applications do, with their passwords, for values that every transaction preserves.
 const ASK: &str = "
 psql -At postgres://app:secret@127.0.0.1/shop \
   -c 'SELECT sum(balance), (SELECT moves FROM counted) - (SELECT count(*) FROM moved) FROM account'
@@ -71,7 +71,7 @@ const LIFEBOAT: &str = "LIFEBOAT_REPO=/shared/repo LIFEBOAT_IDENTITY_FILE=/share
 
 #[test]
 #[ignore = "system"]
-fn a_lost_site_comes_back_into_the_stock_servers_of_an_empty_machine() {
+fn a_lost_site_is_restored_into_the_stock_servers_of_an_empty_machine() {
     let programs = ["systemd-nspawn", "nsenter", "pg_ctlcluster", "mariadbd", "sqlite3"];
     if !crate::skip::has_root() || !are_there(&programs) {
         return;
@@ -118,7 +118,7 @@ fn only_empty_servers_are_started(machine: &Machine) {
     assert_eq!(machine.succeed(ASK), ANSWER);
 }
 
-/// Sets a machine up, and then adds archiving as its guide says. The units stem from before the directory was shared.
+/// Sets a machine up, and then adds archiving as the guide describes. The units predate the sharing of the directory.
 const ARCHIVING: &str = r#"
 set -ex; cd /root; cp /shared/lifeboat /usr/local/bin/; systemctl start postgresql; mkdir /backup; echo text > /srv/file
 timers=/etc/systemd/system/lifeboat-.timer.d; mkdir $timers

@@ -1,4 +1,4 @@
-//! The state of a machine: captured beside a backup or alone, shown and compared, through the command line.
+//! System state: captured with a backup or alone, shown and compared, through the CLI.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -10,7 +10,7 @@ use crate::program::Sandbox;
 use crate::program::{finish, finish_undisturbed};
 use crate::world::{World, files_below};
 
-/// Secrets of the directory that `make_root` makes.
+/// The secrets in the directory that `make_root` creates.
 const SECRETS: [&str; 2] = ["$y$j9T$hushhush", "wifi-hush"];
 
 /// A small system in a directory.
@@ -61,7 +61,7 @@ fn a_backup_with_system_carries_a_state_that_is_shown_without_secrets() {
     assert_eq!(state["schema"], "lifeboat.system/1");
     let users = state["accounts"]["users"].as_array().unwrap();
     assert!(users.iter().any(|user| user["name"] == "root"));
-    // Shown it is redacted; in the snapshot it is whole.
+    // The displayed state is redacted, but the snapshot has all of it.
     assert!(
         users.iter().all(|user| user["password_hash"].is_null() || user["password_hash"] == "(redacted)")
     );
@@ -71,7 +71,7 @@ fn a_backup_with_system_carries_a_state_that_is_shown_without_secrets() {
     assert!(text.stdout.contains("Users") && text.stdout.contains("/root"), "{text:?}");
     let one = world.json(&["system", "show", "latest", "--section", "host", "--json"]);
     assert!(one["host"].is_object() && one["accounts"].is_null());
-    // A restore of everything brings the state with it, and in place it does not.
+    // A full restore includes the state, but an in-place restore does not.
     let restored = world.restore(Path::new("/"), "out", &[]);
     assert_eq!(restored.status, Some(0), "{restored:?}");
     assert!(world.path("out/.lifeboat/system/system.json").exists());
@@ -95,7 +95,7 @@ fn the_system_alone_is_a_backup() {
     fs::set_permissions(&config, fs::Permissions::from_mode(0o600)).unwrap();
     let run = finish_undisturbed(&world.command(&["backup", "state", "--config", config.to_str().unwrap()]));
     assert_eq!(run.status, Some(0), "{run:?}");
-    // What changes by itself between the two is no more than a remark.
+    // Values that change by themselves between two captures are only informational.
     let record = world.json(&["snapshots", "--json"]);
     let first = record["snapshots"][0]["id"].as_str().unwrap();
     let found = world.json(&["system", "diff", first, "latest", "--severity", "critical", "--json"]);
@@ -108,7 +108,7 @@ fn the_system_alone_is_a_backup() {
 
 #[test]
 #[ignore = "system"]
-fn a_job_captures_the_system_where_it_says_so() {
+fn a_job_captures_the_system_if_configured_to() {
     if !crate::skip::can_confine() || !crate::skip::are_there(&["lsblk"]) {
         return;
     }
@@ -210,7 +210,7 @@ fn differences_come_with_severity_meaning_and_an_exit_status() {
 }
 
 #[test]
-fn what_is_no_state_is_refused_by_name() {
+fn a_file_that_is_not_a_state_is_refused_by_name() {
     let sandbox = Sandbox::new();
     let path = sandbox.path("x.json");
     let name = path.to_str().unwrap().to_owned();

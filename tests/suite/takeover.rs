@@ -1,4 +1,4 @@
-//! `setup` takes over from restic and from `init`, and believes in its schedule only once that has run.
+//! `setup` migrates from restic and from `init`, and trusts its schedule only after it has run.
 
 use std::fs;
 
@@ -10,8 +10,8 @@ use crate::skip;
 use crate::sshd::Sshd;
 use crate::world::make_sample;
 
-/// Runs `script` on a machine with `data` and a stand-in for cron. `ends N COMMAND` leaves the output in `said`.
-fn play(script: &str) {
+/// Runs `script` on a machine with `data` and a stub cron. `ends N COMMAND` leaves the output in `said`.
+fn run_script(script: &str) {
     if !can_confine() {
         return;
     }
@@ -27,7 +27,7 @@ fn after_restic(script: &str) {
     let Ok(restic) = std::env::var("LIFEBOAT_TEST_RESTIC") else {
         return skip::skip("LIFEBOAT_TEST_RESTIC does not name restic");
     };
-    play(&format!(
+    run_script(&format!(
         "restic() {{ '{restic}' -q -r old -p pass \"$@\"; }}; echo secret > pass; restic init
         setup='lifeboat setup --restic-password-file pass --no-kit --yes'\n{script}"
     ));
@@ -55,7 +55,7 @@ fn one_command_takes_over_snapshots_sources_and_excludes() {
 
 #[test]
 #[ignore = "system"]
-fn a_dump_that_is_not_taken_over_and_an_import_that_failed_are_not_called_done() {
+fn a_dump_that_is_not_migrated_and_a_failed_import_are_not_reported_as_done() {
     after_restic(
         "restic backup $PWD/data; echo rows | restic backup --stdin --stdin-filename app.sql
         ends 12 env RESTIC_PASSWORD=wrong lifeboat setup --from-restic old --yes; test ! -e $config
@@ -74,7 +74,7 @@ fn a_login_that_only_the_agent_has_fails_until_cron_has_one_too() {
     let Some(sshd) = Sshd::start("") else { return };
     let (key, config) = (sshd.path("admin"), sshd.path("ssh_config"));
     let (key, config, repo) = (key.display(), config.display(), sshd.path("repo"));
-    play(&format!(
+    run_script(&format!(
         "sed -i /IdentityAgent/d {config}; eval $(ssh-agent); mv {key} key; ssh-add key
         printf 'Host *\\nControlMaster auto\\nControlPersist 300\\nControlPath /run/shared\\n' >> {config}
         ssh -F {config} nas true; test -S /run/shared
@@ -91,7 +91,7 @@ fn a_user_gets_a_crontab_and_keeps_the_rest_of_it() {
     if !skip::are_there(&["crontab"]) {
         return;
     }
-    play(
+    run_script(
         "mkdir -m 777 spool; mount --bind spool /var/spool/cron/crontabs; chown -R 12345 data; chown 12345 .
         echo \"anna:x:12345:12345::$PWD:/bin/sh\" >> /etc/passwd; echo 'anna:*:20000::::::' >> /etc/shadow
         user='setpriv --reuid 12345 --regid 12345 --clear-groups'
@@ -112,7 +112,7 @@ fn a_user_gets_a_crontab_and_keeps_the_rest_of_it() {
 #[test]
 #[ignore = "system"]
 fn a_repository_with_a_passphrase_is_joined_and_the_kit_stays_out_of_the_backups() {
-    play(
+    run_script(
         "LIFEBOAT_PASSPHRASE=secret lifeboat init --repo repo
         setup='lifeboat setup . --repo repo -e etc -e bin -e said --schedule never --key-inside --yes'
         ends 2 $setup; grep -e --passphrase-file said; ends 12 env LIFEBOAT_PASSPHRASE=wrong $setup
@@ -123,9 +123,9 @@ fn a_repository_with_a_passphrase_is_joined_and_the_kit_stays_out_of_the_backups
 
 #[test]
 #[ignore = "system"]
-fn a_kit_carries_the_program_of_another_processor_through_renewals() {
+fn a_kit_keeps_the_binary_for_another_architecture_through_renewals() {
     let (name, number) = if cfg!(target_arch = "x86_64") { ("aarch64", 183) } else { ("x86_64", 62) };
-    play(&format!(
+    run_script(&format!(
         "lifeboat setup data --repo repo --schedule never --kit kit.tar --key-inside --yes
         cp $0 other; printf '\\{number:o}' | dd of=other bs=1 seek=18 conv=notrunc
         for wrong in $0 $config; do ends 2 lifeboat kit create -o kit.tar --program $wrong; done
@@ -135,7 +135,7 @@ fn a_kit_carries_the_program_of_another_processor_through_renewals() {
 }
 
 #[test]
-fn a_guessed_kind_of_channel_is_told() {
+fn a_guessed_channel_type_is_reported() {
     let (hook, id) = (Hook::start(), "5f1c0d2e-7a55-4c1b-9d0e-3b8a6c4e2f10");
     for (path, kind) in
         [("ping/ID", "healthchecks"), ("hc/ping/key/web1?create=1", "healthchecks"), ("hook/ID", "webhook")]
@@ -154,8 +154,8 @@ fn a_guessed_kind_of_channel_is_told() {
 
 #[test]
 #[ignore = "system"]
-fn an_ordinary_user_is_told_the_truth_about_closed_and_excluded_files() {
-    play(
+fn an_ordinary_user_gets_an_accurate_report_of_unreadable_and_excluded_files() {
+    run_script(
         "export LIFEBOAT_REPO=repo LIFEBOAT_PASSPHRASE=secret; mkdir -p own/d; echo 1 | tee own/f own/d/g
         chown -R 12345 own; chown 12345 .; user='setpriv --reuid 12345 --regid 12345 --clear-groups lifeboat'
         $user init; $user backup own; chmod 0 own/f own/d; ends 3 $user backup own; tar cf closed.tar own
@@ -171,7 +171,7 @@ fn an_ordinary_user_is_told_the_truth_about_closed_and_excluded_files() {
 
 #[test]
 #[ignore = "system"]
-fn patterns_leave_out_what_restic_leaves_out() {
+fn patterns_exclude_what_restic_excludes() {
     after_restic(
         r#"for dir in t t/dumps t/dumps/deep t/m/keep/z t/m/other t/sub t/x/y; do
             mkdir -p $dir; for name in a.gz b build '$BIN' a1 c1 '!1' '~'; do echo 1 > "$dir/$name"; done
@@ -192,7 +192,7 @@ fn patterns_leave_out_what_restic_leaves_out() {
 
 #[test]
 #[ignore = "system"]
-fn paths_under_another_name_or_from_a_wildcard_or_added_later_are_not_dropped_in_silence() {
+fn paths_under_another_name_or_from_a_wildcard_or_added_later_are_not_silently_dropped() {
     after_restic(
         "mkdir -p apps/a apps/b new; touch apps/a/1 apps/b/2 new/3; setup=\"$setup --from-restic old --schedule never\"
         restic backup $PWD/data --time '2020-01-01 00:00:00'; restic backup $PWD/apps/* --host renamed
@@ -253,7 +253,7 @@ fn a_check_stays_down_while_anything_fails_that_was_reported_to_it() {
 
 #[test]
 #[ignore = "system"]
-fn a_disk_that_is_not_mounted_is_not_called_taken_over() {
+fn an_unmounted_disk_is_not_reported_as_migrated() {
     after_restic(
         "mkdir usb; touch usb/marker; mount -t tmpfs none usb; touch usb/a usb/b; restic backup $PWD/data $PWD/usb
         umount usb; ends 3 $setup --from-restic old --schedule never; grep 'usb is missing now' said",

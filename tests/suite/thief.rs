@@ -1,5 +1,5 @@
-//! A thief with a writer's key: whatever he writes, nothing of what other hosts have or will have can be
-//! read, forged, hidden or spoiled, and once his key is removed nothing new of his counts.
+//! An attacker with a stolen writer key cannot read, forge, hide or corrupt other hosts' current or future data. Once
+//! the key is removed, anything new that it writes is ignored.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,15 +28,15 @@ use engine::store::options::StoreOptions;
 use crate::keys::{add, as_holder, identity};
 use crate::world::{World, assert_same, noise};
 
-/// What web1 will store after the thief has been there.
+/// Data that web1 will store after the attack.
 const FUTURE: &[u8] = b"a contract that will be signed tomorrow";
 
-struct Thief {
+struct Attacker {
     repository: Repository,
 }
 
-impl Thief {
-    /// Opens the repository with the stolen key, by the library's own functions.
+impl Attacker {
+    /// Opens the repository with the stolen key, through the library API.
     fn new(world: &World) -> Self {
         let store =
             engine::store::open(world.path("repo").to_str().unwrap(), false, &StoreOptions::default());
@@ -46,7 +46,7 @@ impl Thief {
         let key = fs::read(world.path("db1")).unwrap();
         let identities = IdentitySet::parse(&key, "stolen", &prompts).unwrap();
         let at = |name: &str| world.path(format!("thief-{name}"));
-        let paths = LocalPaths { cache: at("cache"), state: at("state"), listener: SharedMonitor::default() };
+        let paths = LocalPaths { cache: at("cache"), state: at("state"), monitor: SharedMonitor::default() };
         let repository = Repository::open(client, config, &identities, Role::Writer, None, paths).unwrap();
         Self { repository }
     }
@@ -63,7 +63,7 @@ impl Thief {
         Timestamp { seconds: 1_900_000_000, nanos: 0 }
     }
 
-    /// Tries every private half that he has on every object of others.
+    /// Tries each of the attacker's private keys on every object of other hosts.
     fn read_everything(&self) {
         let keyring = self.repository.keyring();
         assert!(keyring.meta_identities("x").is_err() && keyring.data_identities("x").is_err());
@@ -75,9 +75,9 @@ impl Thief {
         }
     }
 
-    /// Says of every chunk that he knows of, and of one that is still to come, that it lies in a pack of his,
-    /// and of every pack of others that it is shorter, of another kind, or holds something else.
-    fn lie(&self) {
+    /// Writes false index entries: every known chunk, and one future chunk, is in one of the attacker's packs, and
+    /// every other host's pack is shorter, of another kind, or has other contents.
+    fn forge_index(&self) {
         let session = self.repository.clone().begin_session("db1", Self::now()).unwrap();
         let mut places: BTreeMap<ChunkId, ChunkLocation> = BTreeMap::new();
         session.1.index().for_each(|id, place| {
@@ -137,15 +137,16 @@ impl Thief {
         self.put(&format!("snapshots/{folder}/{id}"), object);
     }
 
-    /// Gives snapshots of his own the ids of others', so that whoever forgets the one forgets the other.
-    fn usurp(&self, ids: &[&String]) {
+    /// Gives the attacker's snapshots the ids of other hosts' snapshots, so that forgetting one would forget the
+    /// other.
+    fn reuse_snapshot_ids(&self, ids: &[&String]) {
         for (id, seconds) in ids.iter().zip(1_600_000_000..) {
             let id = SnapshotId::parse(id).unwrap();
             self.forge_dated("db1", "db1", id, 0, Timestamp { seconds, nanos: 0 });
         }
     }
 
-    fn store_nonsense(&self) {
+    fn store_junk(&self) {
         let id = |number: u8| id_of("db1", number);
         self.put(&format!("snapshots/db1/{}", id(200)), vec![b'x'; 70 << 20]);
         self.put(&format!("snapshots/db1/{}", id(201)), Vec::new());
@@ -160,7 +161,7 @@ fn id_of(host: &str, number: u8) -> SnapshotId {
 }
 
 #[test]
-fn a_thief_with_a_writers_key_harms_nobody_else_and_nothing_new_of_his_counts_once_it_is_removed() {
+fn a_stolen_writer_key_damages_no_other_host_and_its_new_writes_are_ignored_once_it_is_removed() {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir_all(source.join("dir")).unwrap();
@@ -181,19 +182,19 @@ fn a_thief_with_a_writers_key_harms_nobody_else_and_nothing_new_of_his_counts_on
     let copied = std::process::Command::new("cp").arg("-a").arg(&source).arg(state.path()).status();
     assert!(copied.unwrap().success());
 
-    let thief = Thief::new(&world);
+    let thief = Attacker::new(&world);
     thief.read_everything();
-    thief.lie();
+    thief.forge_index();
     thief.forge("web1", "web1", id_of("web1", 1));
     thief.forge("db1", "web1", id_of("web1", 2));
-    thief.store_nonsense();
+    thief.store_junk();
     (10..90).for_each(|number| thief.forge("db1", "db1", id_of("db1", number)));
 
-    // What web1 stores from now on is there, though the thief has said that it was there before.
+    // web1's new data is really stored, although the attacker claimed that it already existed.
     fs::write(source.join("contract"), FUTURE).unwrap();
     fs::remove_dir_all(world.path("state-web1")).unwrap();
     let after = back_up();
-    thief.usurp(&[&before, &after]);
+    thief.reuse_snapshot_ids(&[&before, &after]);
     let assert_unharmed = |when: &str| {
         for (id, tree) in [(&before, state.path().join("source")), (&after, source.clone())] {
             let target = world.path(format!("{when}-{}", &id[..8]));
@@ -219,11 +220,11 @@ fn a_thief_with_a_writers_key_harms_nobody_else_and_nothing_new_of_his_counts_on
         removed.status == Some(0) && removed.stdout.contains("80 snapshots already signed"),
         "{removed:?}"
     );
-    let refused = thief.repository.clone().begin_session("db1", Thief::now()).err().unwrap();
+    let refused = thief.repository.clone().begin_session("db1", Attacker::now()).err().unwrap();
     let expected = SessionError::Revoked.to_string();
     assert_eq!(refused.to_string(), expected);
     (100..105).for_each(|number| thief.forge("db1", "db1", id_of("db1", number)));
-    // A clock that is set back, and the oldest epoch, help him as little.
+    // Backdating and using the oldest epoch do not help the attacker either.
     let earlier = Timestamp { seconds: 1_500_000_000, nanos: 0 };
     (105..110).for_each(|number| thief.forge_dated("db1", "db1", id_of("db1", number), 0, earlier));
     let listed = world.run(&["snapshots", "--host", "db1"]);
@@ -232,7 +233,7 @@ fn a_thief_with_a_writers_key_harms_nobody_else_and_nothing_new_of_his_counts_on
     assert!(checked.contains("10 snapshots of db1 not listed"), "{checked}");
     assert!(!listed.stdout.contains("64646464") && !listed.stdout.contains("69696969"), "{listed:?}");
 
-    // The owner clears up, and loses nothing by that either.
+    // The owner cleans up, which loses nothing either.
     let repaired = world.run(&["repair"]);
     assert!(matches!(repaired.status, Some(0 | 4)), "{repaired:?}");
     for (host, number) in [("web1", 1), ("web1", 2), ("db1", 200), ("db1", 201)] {

@@ -1,7 +1,7 @@
-//! The house rules, enforced: layers, import cycles, and what the library never does.
+//! Enforces the project's conventions: layers, import cycles, and what the library must never do.
 //!
-//! Source is looked at with strings and comments blanked out, by a small scanner that knows just
-//! enough of Rust's lexis (strings, raw strings, characters, nested comments) to do that.
+//! Sources are checked with strings and comments blanked out, by a small scanner that knows just enough of Rust's
+//! lexical syntax (strings, raw strings, characters, nested comments).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -11,8 +11,8 @@ use std::sync::LazyLock;
 use clap::CommandFactory as _;
 use engine::store::kind::ObjectKind;
 
-/// The layers inside the crates that have several subjects, from the lowest. Modules of one layer do not import
-/// each other. Between the crates, Cargo keeps the order.
+/// The layers inside the crates that cover several subjects, lowest first. Modules of one layer do not import each
+/// other. Cargo enforces the order between crates.
 const LAYERS: &[(&str, &[&[&str]])] = &[
     (
         "engine",
@@ -52,7 +52,8 @@ const STORES: &[(&str, &str)] = &[
     ("ServedStore", "tests/suite/serve.rs"),
     ("SftpStore", "tests/suite/sftp.rs"),
 ];
-/// It takes no writes, and so cannot run a contract of writes; its own tests compare it with what it shows.
+/// These stores are read-only, so they cannot run the write contract. Their own tests compare them with what they
+/// show.
 const READ_ONLY_STORES: &[&str] = &["AsOfStore"];
 
 /// One source file.
@@ -61,7 +62,7 @@ struct Source {
     /// Its path below the project, such as `src/text/table.rs`.
     name: String,
     text: String,
-    /// The same, of the same length in lines, without comments and what strings hold.
+    /// The text with comments and string contents blanked out. Line numbers are preserved.
     code: String,
     /// The line where its tests begin, counted from 0.
     tests_from: usize,
@@ -75,7 +76,7 @@ impl Source {
         let whole = tests.iter().any(|end| name.ends_with(end))
             || name.starts_with("tests/")
             || name.contains("/tests/");
-        // Shipped code may follow a single item for tests, but not a module of tests.
+        // Production code may follow a single test-only item, but not a test module.
         let lines: Vec<&str> = code.lines().collect();
         let opens_module = |line: &str| line.split(' ').any(|word| word == "mod") && line.ends_with('{');
         let marked = lines.windows(2).position(|pair| pair[0] == "#[cfg(test)]" && opens_module(pair[1]));
@@ -130,7 +131,7 @@ fn read(below: &str) -> Vec<Source> {
     found
 }
 
-/// Fails with every complaint at once.
+/// Fails with all violations at once.
 fn expect_none(complaints: Vec<String>) {
     assert!(complaints.is_empty(), "\n{}", complaints.join("\n"));
 }
@@ -176,10 +177,9 @@ fn upward_imports(source: &Source) -> Vec<String> {
     complaints
 }
 
-/// The files and folders of `folder` that import each other in a circle, and so can only be understood all
-/// at once. A folder counts as one, with the file of its name.
-fn circle(folder: &str, sources: &[Source]) -> Vec<String> {
-    // Of these folders, only `cli` is no crate of its own.
+/// The files and folders of `folder` that form an import cycle. A folder and the file with its name count as one unit.
+fn import_cycle(folder: &str, sources: &[Source]) -> Vec<String> {
+    // Of these folders, only `cli` is not a crate of its own.
     let prefix = folder.split('/').skip(if folder.starts_with("src/cli") { 1 } else { 2 });
     let prefix = prefix.fold("crate::".to_owned(), |path, name| path + name + "::");
     let mut imports: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
@@ -200,7 +200,7 @@ fn circle(folder: &str, sources: &[Source]) -> Vec<String> {
             imports.entry(own).or_default().extend(names.filter(|name| *name != own));
         }
     }
-    // Whatever imports nothing that is left is in no circle.
+    // A unit that imports none of the remaining units is not in a cycle.
     loop {
         let left: BTreeSet<&str> = imports.keys().copied().collect();
         imports.retain(|_, names| names.iter().any(|name| left.contains(name)));
@@ -215,7 +215,7 @@ fn is_word(c: char) -> bool {
 }
 
 #[test]
-fn the_parts_of_the_large_folders_import_each_other_in_no_circle() {
+fn the_parts_of_the_large_folders_have_no_import_cycle() {
     let sources = sources("src");
     for folder in [
         "src/context",
@@ -226,7 +226,7 @@ fn the_parts_of_the_large_folders_import_each_other_in_no_circle() {
         "src/cli/commands/runbook",
         "src/cli/commands/database",
     ] {
-        assert_eq!(circle(folder, &sources), [""; 0], "{folder}");
+        assert_eq!(import_cycle(folder, &sources), [""; 0], "{folder}");
     }
     let source = |name: &str, text: &str| Source::new(name.into(), text.into());
     let round = [
@@ -234,7 +234,7 @@ fn the_parts_of_the_large_folders_import_each_other_in_no_circle() {
         source("src/cli/b/c.rs", "use crate::cli::a::A;"),
         source("src/cli/d.rs", "use crate::cli::e;"),
     ];
-    assert_eq!(circle("src/cli", &round), ["a", "b"]);
+    assert_eq!(import_cycle("src/cli", &round), ["a", "b"]);
 }
 
 /// The path of `source`, from the name of its crate on.
@@ -258,7 +258,7 @@ fn paths_in(code: &str) -> Vec<String> {
 
 /// The modules that import themselves by way of others, tests aside. A module and those inside it are one
 /// unit, so imports between them do not count.
-fn modules_in_circles(sources: &[Source]) -> Vec<String> {
+fn modules_in_cycles(sources: &[Source]) -> Vec<String> {
     let shipped = |source: &Source| source.shipped().map(|(_, line)| line).collect::<Vec<_>>().join("\n");
     let code: BTreeMap<String, String> = sources.iter().map(|one| (module_of(one), shipped(one))).collect();
     let is_in = |inner: &str, outer: &str| format!("{inner}::").starts_with(&format!("{outer}::"));
@@ -283,9 +283,9 @@ fn modules_in_circles(sources: &[Source]) -> Vec<String> {
 }
 
 #[test]
-fn no_modules_import_each_other_in_a_circle() {
+fn modules_have_no_import_cycle() {
     let advice = "move what they share into a file that imports none of them, or pass it in";
-    assert_eq!(modules_in_circles(&sources("src")), [""; 0], "{advice}");
+    assert_eq!(modules_in_cycles(&sources("src")), [""; 0], "{advice}");
     let source = |name: &str, text: &str| Source::new(name.into(), text.into());
     let sources = [
         source("src/engine/x/mod.rs", "use crate::x::d::D;"),
@@ -294,12 +294,12 @@ fn no_modules_import_each_other_in_a_circle() {
         source("src/engine/x/c.rs", "use crate::x::a::{self, A};\nuse crate::x::d::D;"),
         source("src/engine/x/d.rs", "use crate::x::X;\n#[cfg(test)]\nmod tests {\n    use crate::x::a;\n}"),
     ];
-    assert_eq!(modules_in_circles(&sources), ["engine::x::a", "engine::x::b", "engine::x::c"]);
+    assert_eq!(modules_in_cycles(&sources), ["engine::x::a", "engine::x::b", "engine::x::c"]);
 }
 
 /// The compiler demands the permit, but cannot forbid a second holder or a call to the bare store.
 #[test]
-fn nothing_goes_round_the_permit_to_delete() {
+fn nothing_bypasses_the_delete_permit() {
     let mut complaints = Vec::new();
     for source in sources("src").iter().filter(|source| source.folder_and_module() != ("engine", "store")) {
         let may_permit = source.name == "src/engine/repo/objects/delete.rs";
@@ -311,9 +311,9 @@ fn nothing_goes_round_the_permit_to_delete() {
     expect_none(complaints);
 }
 
-/// Exempt are the keys that the first release reads, the slots below `aside/`, and the folders of restic.
+/// Exceptions: the keys that the first release reads, the slots below `aside/`, and restic's folders.
 #[test]
-fn one_file_spells_the_prefixes_of_a_repository() {
+fn repository_prefixes_are_defined_in_one_file() {
     let exempt = ["store/kind.rs", "repo/legacy.rs", "repo/keys/permissions.rs", "import/restic/"];
     let folders = ObjectKind::ALL.iter().map(|kind| kind.prefix()).filter(|prefix| prefix.ends_with('/'));
     let literals: Vec<String> = folders.map(|prefix| format!("\"{prefix}")).collect();
@@ -326,9 +326,10 @@ fn one_file_spells_the_prefixes_of_a_repository() {
     expect_none(complaints);
 }
 
-/// Others ask `database::engines` or `store::location`, so that a new engine or store needs no change there.
+/// Other files go through `database::engines` or `store::location`, so that a new engine or store needs no change
+/// there.
 #[test]
-fn few_files_name_an_engine_or_a_scheme() {
+fn few_files_mention_an_engine_or_a_scheme() {
     let naming = |words: &[&str], homes: &[&str]| -> Vec<String> {
         let names = |one: &Source| {
             one.text.lines().take(one.tests_from).any(|line| words.iter().any(|word| line.contains(word)))
@@ -418,7 +419,7 @@ fn what_may_panic_and_what_is_unsafe_is_explained() {
     expect_none(complaints);
 }
 
-/// `source` with comments, and what strings and characters hold, replaced by spaces.
+/// `source` with comments and the contents of string and character literals replaced by spaces.
 fn blank(source: &str) -> String {
     let chars: Vec<char> = source.chars().collect();
     let mut code = String::with_capacity(source.len());
@@ -439,7 +440,7 @@ fn blank(source: &str) -> String {
     code
 }
 
-/// Where the comment, string or character that begins at `at` ends; `None` where none begins.
+/// The end of the comment, string or character literal that begins at `at`, or `None` if none begins there.
 fn token_end(chars: &[char], at: usize) -> Option<usize> {
     let next = chars.get(at + 1).copied();
     let word_before = at > 0 && (chars[at - 1].is_alphanumeric() || chars[at - 1] == '_');
@@ -493,7 +494,7 @@ fn raw_string_end(chars: &[char], from: usize) -> Option<usize> {
 }
 
 #[test]
-fn the_scanner_tells_code_from_what_only_looks_like_it() {
+fn the_scanner_distinguishes_code_from_strings_and_comments() {
     let source = "a(\"} \\\" {\"); // b\nr#\"c\"d\"#; '{'; '\\''; &'e f; /* g /* h */ i */ j b\"k\"";
     let code = blank(source);
     assert_eq!(code.split_whitespace().collect::<Vec<_>>().join(" "), "a( ); ; ; ; &'e f; j b");
@@ -528,7 +529,7 @@ fn unknown_commands(text: &str, root: &clap::Command) -> Vec<String> {
 }
 
 #[test]
-fn every_command_that_is_named_exists() {
+fn every_command_that_is_mentioned_exists() {
     let root = lifeboat::cli::args::Cli::command();
     let directory = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files: Vec<(String, String)> =
@@ -556,7 +557,7 @@ fn every_command_that_is_named_exists() {
 }
 
 #[test]
-fn the_rules_find_what_they_are_for() {
+fn the_rules_detect_violations() {
     let source = |name: &str, text: &str| Source::new(name.into(), text.into());
     for (name, text, complaints) in [
         ("src/engine/text/a.rs", "use crate::base::ids;", 0),

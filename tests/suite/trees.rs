@@ -1,5 +1,5 @@
-//! Trees of files for tests: contents, and everything about them that a restore must bring back. The tests
-//! inside of `src/` use them too.
+//! File trees for tests: generated contents, and a description of everything that a restore must preserve. The unit
+//! tests in `src/` use them too.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -7,7 +7,7 @@ use std::fs;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-/// Everything about the entries below `root` that a restore must bring back, by relative path.
+/// Everything about the entries below `root` that a restore must preserve, by relative path.
 pub fn tree(root: &Path) -> BTreeMap<OsString, String> {
     let mut found = BTreeMap::new();
     let mut names: BTreeMap<(u64, u64), OsString> = BTreeMap::new();

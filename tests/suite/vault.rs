@@ -1,4 +1,4 @@
-//! Locked objects and looking back, through the program, on a real server: SeaweedFS.
+//! Object Lock and reading a bucket as of an earlier time, through the CLI on a real server (SeaweedFS).
 
 use std::path::Path;
 use std::process::Command;
@@ -22,7 +22,7 @@ use crate::world::{assert_same, make_sample};
 
 const LOCK: &str = "lock=governance&lock-for=20d";
 
-/// A home with an identity, and a place in a bucket that locks.
+/// A home directory with an identity, and a prefix in a bucket with Object Lock.
 struct Vault {
     sandbox: Sandbox,
     url: String,
@@ -80,7 +80,7 @@ impl Vault {
     }
 }
 
-/// Makes the bucket `locked`, once: the server refuses one of two that do it at the same time.
+/// Creates the bucket `locked` once. The server rejects one of two concurrent attempts.
 pub fn make_locked_bucket(weed: &Weed) {
     static MADE: std::sync::Once = std::sync::Once::new();
     MADE.call_once(|| {
@@ -90,7 +90,7 @@ pub fn make_locked_bucket(weed: &Weed) {
     });
 }
 
-/// Subjects of events in a file that a channel of type `command` fills.
+/// The subjects of the events that a channel of type `command` has written to a file.
 fn subjects(path: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let of =
@@ -107,7 +107,7 @@ pub fn store(url: &str, (key, secret): (&str, &str), create: bool) -> Arc<dyn St
     Arc::new(S3Store::new(options, create).with_access_key(key, secret))
 }
 
-/// Now, by this machine's clock, which is the server's too; and then waits until the next second.
+/// Returns the current time, which is the server's too, and then waits until the next second.
 pub fn now() -> String {
     thread::sleep(Duration::from_millis(1100));
     let time = chrono::Utc::now().to_rfc3339_opts(chrono::SecondsFormat::Millis, true);
@@ -115,8 +115,8 @@ pub fn now() -> String {
     time
 }
 
-/// Somebody with a writer's credentials who overwrites each other object and deletes most of them; what is
-/// locked cannot be destroyed.
+/// Simulates an attacker with writer credentials, who overwrites every second object and deletes most of them. Locked
+/// versions cannot be destroyed.
 fn attack(url: &str, is_locked: bool) {
     let url = url.split("&lock=").next().unwrap();
     let client = Client::new(store(url, WRITER, false)).unwrap();
@@ -131,7 +131,7 @@ fn attack(url: &str, is_locked: bool) {
             client.block_on(client.store().delete(&meta.key)).unwrap();
         }
         let versions = client.block_on(vault.versions(meta.key.as_str())).unwrap();
-        let is_own = |version: &&ObjectVersion| !version.is_marker && version.size == meta.size;
+        let is_own = |version: &&ObjectVersion| !version.is_delete_marker && version.size == meta.size;
         for version in
             versions.iter().filter(is_own).filter(|_| is_locked && !meta.key.as_str().starts_with("parity/"))
         {
@@ -151,7 +151,7 @@ fn the_contract_holds_on_seaweedfs_with_versions_and_locks() {
 
 #[test]
 #[ignore = "system"]
-fn an_attack_with_a_writers_credentials_is_looked_past_and_undone() {
+fn an_attack_with_writer_credentials_is_bypassed_and_undone() {
     let Some(weed) = weed() else { return };
     let vault = Vault::new(weed, LOCK);
     vault.fill();
@@ -159,26 +159,26 @@ fn an_attack_with_a_writers_credentials_is_looked_past_and_undone() {
     let then = now();
     attack(&vault.url, true);
     assert_ne!(vault.run(&["snapshots"]).status, Some(0), "the attack took something away");
-    // Everything reads as it was.
+    // Everything is readable as it was before the attack.
     assert_eq!(vault.ok(&["snapshots", "--as-of", &then]).stdout, snapshots);
     let check = vault.ok(&["check", "--read-data", "--as-of", &then]);
     assert!(check.stdout.contains("no damage found"), "{check:?}");
     vault.assert_restores(&["--as-of", &then], "out");
-    // Nothing is written to the past.
+    // The historical view is read-only.
     let refused = vault.run(&["backup", "source", "--as-of", &then]);
     assert_eq!(refused.status, Some(2), "{refused:?}");
-    // What happened is told, and changes nothing.
+    // The attack is reported, without any changes.
     let (status, told) = vault.json(&["recover", "--as-of", &then]);
     let row = &told["stores"][0];
     assert_eq!((status, &told["schema"]), (Some(0), &"lifeboat.recover/1".into()));
     assert_eq!(row["snapshots_then"], 2, "{row}");
     assert!(row["deleted"].as_u64() > Some(0) && row["overwritten"].as_u64() > Some(0), "{row}");
     assert!(row["applied"].is_null(), "{row}");
-    // It is copied elsewhere, and that is a repository.
+    // The earlier state is copied elsewhere, and the copy is a valid repository.
     vault.ok(&["recover", "--as-of", &then, "--to", "rescue"]);
     let rescued = vault.run(&["check", "--repo", "rescue", "--state-dir", "other", "--cache-dir", "other"]);
     assert_eq!(rescued.status, Some(0), "{rescued:?}");
-    // It is brought back in place, and nothing is left to bring back.
+    // The earlier state is restored in place, and nothing is left to restore.
     let (status, applied) = vault.json(&["recover", "--as-of", &then, "--apply"]);
     assert_eq!(status, Some(0), "{applied}");
     assert_eq!(vault.ok(&["snapshots"]).stdout, snapshots);
@@ -204,16 +204,16 @@ fn locks_are_set_audited_and_renewed() {
         row["object_lock"] == true && row["uncovered"] == 0 && row["objects"].as_u64() > Some(5),
         "{row}"
     );
-    // All of it is renewed within a month.
+    // Every lock is due for renewal within a month.
     let (status, audit) = vault.json(&["lock", "audit", "--within", "30d"]);
     assert_eq!(status, Some(5), "{audit}");
     assert_eq!(audit["stores"][0]["snapshots"][0]["cover"], "losing");
-    // More is asked than a lock lasts, and to renew would help nobody.
+    // The required period is longer than a lock lasts, so renewing would not help.
     let people = vault.run(&["lock", "audit", "--within", "30d"]);
     let said = people.stdout.contains("lock-for") && !people.stdout.contains("lifeboat lock extend");
     assert!(people.status == Some(5) && said, "{people:?}");
     assert_eq!(vault.run(&["lock", "audit"]).status, Some(0), "what is asked by default is met");
-    // Nothing needs renewal yet, and a longer lease is brought to all that is there.
+    // Nothing needs renewal yet, and a longer lock period is applied to all existing objects.
     let (_, plan) = vault.json(&["lock", "extend", "--dry-run"]);
     assert_eq!(plan["stores"][0]["renew"].as_array().unwrap().len(), 0, "{plan}");
     let longer = vault.url.replace("lock-for=20d", "lock-for=60d");
@@ -243,7 +243,7 @@ fn locks_are_set_audited_and_renewed() {
 
 #[test]
 #[ignore = "system"]
-fn people_are_told_of_lost_cover_and_of_locks_that_were_not_renewed_and_of_the_end_of_both() {
+fn lost_lock_coverage_missed_renewals_and_the_resolution_of_both_are_notified() {
     let Some(weed) = weed() else { return };
     let vault = Vault::new(weed, LOCK);
     vault.fill();
@@ -306,7 +306,7 @@ fn a_sweep_removes_ended_sessions_and_nothing_that_is_needed() {
 
 #[test]
 #[ignore = "system"]
-fn what_a_bucket_cannot_do_is_said_before_anything_rests_on_it() {
+fn missing_bucket_capabilities_are_reported_before_anything_depends_on_them() {
     let Some(weed) = weed() else { return };
     let vault = Vault::new(weed, "");
     // A bucket without Object Lock.
@@ -314,11 +314,11 @@ fn what_a_bucket_cannot_do_is_said_before_anything_rests_on_it() {
     let run = vault.run(&["init", "--recipient", &vault.recipient, "--repo", &plain]);
     assert_eq!(run.status, Some(2), "{run:?}");
     assert!(run.stderr.contains("enable Object Lock for it"), "{run:?}");
-    // A probe that really tries.
+    // A probe that tests the lock for real.
     let (status, probe) = vault.json(&["store", "probe"]);
     assert_eq!(status, Some(0), "{probe}");
     assert!(probe["object_lock"] == true && probe["retention"]["honoured"] == true, "{probe}");
-    // No lock, nothing to renew, and an audit that is missed.
+    // Without a lock there is nothing to renew, and the audit fails.
     make_sample(&vault.sandbox.path("source"));
     vault.ok(&["init", "--recipient", &vault.recipient]);
     vault.ok(&["backup", "source"]);
@@ -332,7 +332,7 @@ fn what_a_bucket_cannot_do_is_said_before_anything_rests_on_it() {
     assert!(!early.stderr.contains("lifeboat init"), "{early:?}");
     let run = vault.run(&["recover"]);
     assert!(run.status == Some(0) && run.stdout.contains("was deleted or overwritten"), "{run:?}");
-    // A reader cannot bring anything back, and is told so.
+    // A reader cannot restore objects, and gets an error that says so.
     let then = now();
     attack(&vault.url, false);
     let run = finish(vault.command(&["recover", "--as-of", &then, "--apply"], READER));
@@ -340,7 +340,7 @@ fn what_a_bucket_cannot_do_is_said_before_anything_rests_on_it() {
 }
 
 #[test]
-fn a_directory_has_no_past() {
+fn a_directory_store_has_no_earlier_versions() {
     let sandbox = Sandbox::new();
     std::fs::create_dir(sandbox.path("repo")).unwrap();
     let run = sandbox.run(&["snapshots", "--repo", "repo", "--as-of", "2026-01-01"]);
@@ -359,7 +359,7 @@ fn a_directory_has_no_past() {
 
 #[test]
 #[ignore = "system"]
-fn of_several_stores_each_is_audited_and_looked_back_at_by_itself() {
+fn each_of_several_stores_is_audited_and_read_as_of_a_time_separately() {
     let Some(weed) = weed() else { return };
     let vault = Vault::new(weed, LOCK);
     let sandbox = &vault.sandbox;
@@ -393,16 +393,16 @@ fn of_several_stores_each_is_audited_and_looked_back_at_by_itself() {
         .map(|row| (row["name"].as_str().unwrap(), row["is_locking"].as_bool().unwrap()))
         .collect();
     assert_eq!(rows, [("vault", true), ("disk", false), ("second", true)]);
-    // One store lacks a pack already then.
+    // One store already lacked a pack at that time.
     let one = Client::new(store(vault.url.split("&lock=").next().unwrap(), OWNER, false)).unwrap();
     one.block_on(one.store().delete(&one.list("packs/").unwrap()[0].key)).unwrap();
     let then = now();
     attack(&vault.url, true);
-    // A copy holds what any store held.
+    // A copy contains everything that any store had.
     ok(&["recover", "--as-of", &then, "--to", "rescue"]);
     let rescued = vault.run(&["check", "--repo", "rescue", "--state-dir", "other", "--cache-dir", "other"]);
     assert_eq!(rescued.status, Some(0), "{rescued:?}");
-    // Two of three stores can look back; what the third has today is not believed.
+    // Two of the three stores keep earlier versions. The third store's current contents are not trusted.
     let restored = run(&["restore", "latest", "--target", "out", "--as-of", &then]);
     assert_eq!(restored.status, Some(0), "{restored:?}");
     ok(&["recover", "--as-of", &then, "--apply", "--replica", "vault"]);

@@ -1,4 +1,4 @@
-//! What the format computes is what fixtures/vectors.json says, which was made by other code after FORMAT.md.
+//! The format's computations match fixtures/vectors.json, which independent code generated from FORMAT.md.
 
 use engine::base::hex;
 use engine::base::ids::{ChunkId, ChunkKind, PackName};
@@ -39,7 +39,7 @@ fn bytes<const N: usize>(value: &Value) -> [u8; N] {
 }
 
 /// Hexadecimal of any length.
-fn spelled(bytes: &[u8]) -> String {
+fn to_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
@@ -89,7 +89,7 @@ fn cuts() {
         let len = number(&case["bytes"]) as usize;
         let data = if case["zeros"] == true { vec![0; len] } else { stream[..len].to_vec() };
         let (mut rest, mut lengths) = (&data[..], Vec::new());
-        while let Some(len) = one.first_len(rest, true) {
+        while let Some(len) = one.first_chunk_len(rest, true) {
             assert!(len > 0);
             lengths.push(len as u64);
             rest = &rest[len..];
@@ -121,7 +121,7 @@ fn packs() {
     let identity = Identity::generate();
     let pack = writer.finish(&identity.to_recipient()).unwrap();
     let plain = sealed::open(&[identity], &pack.body).unwrap();
-    assert_eq!(spelled(&plain), text(&vectors["pack"]["plaintext"]));
+    assert_eq!(to_hex(&plain), text(&vectors["pack"]["plaintext"]));
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn rows_of_segments() {
     let kind = ChunkKind::from_number(number(&pack["kind"]).try_into().unwrap()).unwrap();
     let sealed_len = pack["sealed_len"].as_u64().unwrap();
     PackRow { name: PackName(bytes(&pack["name"])), kind, sealed_len }.encode(&mut row);
-    assert_eq!(spelled(&row), text(&pack["row"]));
+    assert_eq!(to_hex(&row), text(&pack["row"]));
     row.clear();
     let block = &rows["block"];
     BlockRow {
@@ -143,7 +143,7 @@ fn rows_of_segments() {
         raw_len: number(&block["raw_len"]),
     }
     .encode(&mut row);
-    assert_eq!(spelled(&row), text(&block["row"]));
+    assert_eq!(to_hex(&row), text(&block["row"]));
     row.clear();
     let chunk = &rows["chunk"];
     ChunkRow {
@@ -153,7 +153,7 @@ fn rows_of_segments() {
         len: number(&chunk["len"]),
     }
     .encode(&mut row);
-    assert_eq!(spelled(&row), text(&chunk["row"]));
+    assert_eq!(to_hex(&row), text(&chunk["row"]));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! A check that did not run has not passed, and a selection that came out empty says why.
+//! A check that did not run is not reported as passed, and an empty selection is explained.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -27,7 +27,7 @@ pub fn expect(run: &Run, status: i32, words: &str) {
 }
 
 #[test]
-fn a_small_percentage_finds_damage_in_the_only_pack_of_contents() {
+fn a_small_percentage_finds_damage_in_the_only_data_pack() {
     let world = with_files(&[b"one", b"two"]);
     let packs = world.objects("packs");
     let pack = packs.iter().max_by_key(|pack| pack.metadata().unwrap().len()).unwrap();
@@ -39,7 +39,7 @@ fn a_small_percentage_finds_damage_in_the_only_pack_of_contents() {
 }
 
 #[test]
-fn a_check_that_is_rightly_without_packs_passes_and_says_so() {
+fn a_check_with_legitimately_no_packs_to_read_passes_and_says_so() {
     let world = with_files(&[b"one"]);
     let all = world.json(&["check", "--read-data", "--json"]);
     assert_eq!((&all["checks"][0]["result"], &all["unchecked"]), (&"passed".into(), &serde_json::json!([])));
@@ -67,7 +67,7 @@ fn a_first_snapshot_without_files_and_an_exception_without_effect_are_warned_of(
 }
 
 #[test]
-fn an_empty_selection_names_the_filter_that_emptied_it() {
+fn an_empty_selection_reports_the_filter_that_emptied_it() {
     let world = with_files(&[b"one"]);
     for (line, status, words) in [
         (

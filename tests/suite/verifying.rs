@@ -1,10 +1,10 @@
-//! Checks that share the reading of packs: over time, and between machines.
+//! Splitting the reading of packs among checks: over time, and between machines.
 
 use std::fs;
 
 use serde_json::Value;
 
-use crate::program::NoSideFiles;
+use crate::program::NoSidecars;
 use crate::world::{World, make_sample, noise};
 
 fn world() -> World {
@@ -22,7 +22,7 @@ fn read(document: &Value) -> u64 {
 }
 
 #[test]
-fn a_check_reads_only_what_nobody_has_read_lately() {
+fn a_check_reads_only_packs_that_were_not_read_recently() {
     let world = world();
     let nothing = world.run(&["check", "--max-time", "0s", "--json"]);
     assert_eq!(nothing.status, Some(3), "{nothing:?}");
@@ -31,7 +31,7 @@ fn a_check_reads_only_what_nobody_has_read_lately() {
     assert!(read(&nothing) == 0 && packs > 6 && nothing["coverage"]["never_read"] == packs, "{nothing}");
     let part = world.json(&["check", "--read-data-subset", "1/2", "--json"]);
     assert!(read(&part) > 0 && read(&part) < packs, "{part}");
-    // Another machine, which remembers nothing itself.
+    // Another machine, without any local state.
     fs::remove_dir_all(world.path("state")).unwrap();
     fs::remove_dir_all(world.path("cache")).unwrap();
     let rest = world.json(&["check", "--max-age", "30d", "--json"]);
@@ -68,8 +68,8 @@ fn shards_read_everything_once_and_a_merge_says_whether_all_have() {
 }
 
 #[test]
-fn damage_that_a_shard_finds_is_in_the_verdict_of_the_merge_and_not_vouched_for() {
-    let _bare = NoSideFiles::begin();
+fn damage_that_a_shard_finds_is_in_the_merged_verdict_and_not_recorded_as_verified() {
+    let _bare = NoSidecars::begin();
     let world = world();
     let packs = world.objects("packs");
     let damaged = &packs[packs.len() - 1];

@@ -1,5 +1,5 @@
-//! A second real S3 server: Versity's gateway over a directory. Where two servers agree, it is S3 that
-//! the store speaks, and not one server's dialect.
+//! A second real S3 server: Versity's gateway over a directory. Passing on two servers shows that the store implements
+//! S3, and not one server's dialect.
 //!
 //! `versitygw` is looked for in LIFEBOAT_TEST_VERSITYGW, then in PATH; `go install` builds it.
 
@@ -24,7 +24,7 @@ use engine::sys::clock::SystemClock;
 
 const OWNER: (&str, &str) = ("owner-key", "owner-secret");
 
-/// A gateway that lives as long as this.
+/// A gateway that is stopped when dropped.
 struct Gateway {
     port: u16,
     child: Child,
@@ -66,7 +66,7 @@ fn start(program: &Path) -> Gateway {
     panic!("versitygw does not start: {}", fs::read_to_string(dir.path().join("log")).unwrap_or_default());
 }
 
-/// A store in the gateway, below a prefix that nobody else uses.
+/// A store in the gateway, below a unique prefix.
 fn store(gateway: &Gateway, more: &str) -> S3Store {
     static PREFIXES: AtomicU32 = AtomicU32::new(0);
     let prefix = PREFIXES.fetch_add(1, Ordering::Relaxed);
@@ -92,7 +92,7 @@ fn the_contract_holds_on_a_gateway() {
 
 #[test]
 #[ignore = "system"]
-fn a_gateway_shows_the_retention_and_the_past_of_a_deleted_object() {
+fn a_gateway_shows_the_retention_and_earlier_versions_of_a_deleted_object() {
     // The contract test reports a missing gateway.
     let Some(program) = crate::skip::tool("LIFEBOAT_TEST_VERSITYGW", "versitygw") else { return };
     let gateway = start(&program);
@@ -101,7 +101,7 @@ fn a_gateway_shows_the_retention_and_the_past_of_a_deleted_object() {
     client.create(&key, "data".into()).unwrap();
     assert!(client.block_on(vault.retention(&key, None)).unwrap().is_some());
     let then = SystemClock.now();
-    // Listings have whole seconds.
+    // Timestamps in listings have a resolution of one second.
     thread::sleep(Duration::from_millis(1100));
     client.block_on(client.store().delete(&key)).unwrap();
     let versions = client.block_on(vault.versions("packs/")).unwrap();
@@ -110,10 +110,10 @@ fn a_gateway_shows_the_retention_and_the_past_of_a_deleted_object() {
 
 #[test]
 #[ignore = "system"]
-fn a_repository_lives_on_a_gateway() {
+fn a_repository_works_on_a_gateway() {
     // The contract test reports a missing gateway.
     let Some(program) = crate::skip::tool("LIFEBOAT_TEST_VERSITYGW", "versitygw") else { return };
     let gateway = start(&program);
     let url = format!("s3://tests/life?endpoint=http://127.0.0.1:{}&region=us-east-1", gateway.port);
-    crate::s3::live_through(url, OWNER);
+    crate::s3::run_lifecycle(url, OWNER);
 }

@@ -1,4 +1,4 @@
-//! A repository of its own with an identity, and trees to compare.
+//! The common test fixture: a private repository with an identity, and helpers that compare trees.
 
 use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
@@ -45,7 +45,7 @@ impl World {
         finish(self.command(words))
     }
 
-    /// Runs it, which must succeed, and reads its JSON document.
+    /// Runs the program, which must succeed, and parses its JSON document.
     pub fn json(&self, words: &[&str]) -> serde_json::Value {
         let run = self.run(words);
         assert_eq!(run.status, Some(0), "{words:?} {run:?}");
@@ -67,12 +67,12 @@ impl World {
     }
 }
 
-/// The name by which a command is told that this machine may be changed.
+/// The host name that confirms to a command that it may change this machine.
 pub fn this_machine() -> String {
     fs::read_to_string("/proc/sys/kernel/hostname").unwrap().trim().to_owned()
 }
 
-/// Waits until `is_so`, for a program that is under way.
+/// Polls until `is_so` returns true, while a program is running.
 pub fn wait_for(what: &str, limit: Duration, mut is_so: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !is_so() {
@@ -104,7 +104,7 @@ pub fn assert_same(one: &Path, other: &Path) {
     }
 }
 
-/// A small tree with something of everything that needs no privilege.
+/// Creates a small tree with every kind of entry that needs no privileges.
 pub fn make_sample(root: &Path) {
     fs::create_dir_all(root.join("dir/empty")).unwrap();
     fs::write(root.join("dir/text"), "some text\n".repeat(1000)).unwrap();

@@ -1,11 +1,11 @@
-//! Plays some weeks of the year in `tests/year`; `benches/campaigns.sh year` plays all of it, with each channel.
+//! Runs a few weeks of the simulated year in `tests/year`. `benches/soak.sh year` runs all of it, with each channel.
 
 use std::process::Command;
 
 use crate::program::finish;
 use crate::skip::{are_there, has_root, tool};
 
-fn play(words: &str, events: &[&str]) {
+fn run_scenario(words: &str, events: &[&str]) {
     if !has_root()
         || !are_there(&["faketime", "script", "ip"])
         || tool("LIFEBOAT_TEST_DEBIAN", "a stock Debian").is_none()
@@ -20,9 +20,9 @@ fn play(words: &str, events: &[&str]) {
 
 #[test]
 #[ignore = "system"]
-fn a_servers_check_goes_down_for_harm_and_for_nothing_else() {
+fn a_servers_health_check_goes_down_only_for_real_faults() {
     let harmless = "mistyped-copy,journal-being-written,host-renamed";
-    play(
+    run_scenario(
         "server healthchecks",
         &[harmless, "attack-behind-old-kit,bad-sector,beyond-parity,keeps-restarting"],
     );
@@ -30,10 +30,10 @@ fn a_servers_check_goes_down_for_harm_and_for_nothing_else() {
 
 #[test]
 #[ignore = "system"]
-fn a_laptop_catches_up_in_silence() {
-    play(
+fn a_laptop_catches_up_without_notifications() {
+    run_scenario(
         "laptop webhook",
         &["week-off,reboot-during-backup,shutdown-during-backup,on-battery,mistyped-check-on-terminal"],
     );
-    play("laptop mail --cron", &["week-off"]);
+    run_scenario("laptop mail --cron", &["week-off"]);
 }

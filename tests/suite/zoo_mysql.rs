@@ -1,5 +1,5 @@
-//! A zoo of small databases in MariaDB and MySQL with their defaults. Each is dumped, dropped and loaded, and
-//! must then have the bytes and the catalogue that it had, as the server itself reports them.
+//! A corpus of small databases in MariaDB and MySQL with default settings. Each is dumped, dropped and loaded, and
+//! must then have its original bytes and catalogue, as the server itself reports them.
 
 mod interrupted;
 mod neighbours;
@@ -17,7 +17,7 @@ use crate::world::World;
 
 const DATABASES: &str = "('plain', 'later', 'exact')";
 
-struct Zoo {
+struct MysqlCorpus {
     server: Server,
     world: World,
     /// The client.
@@ -25,7 +25,7 @@ struct Zoo {
     keys: String,
 }
 
-impl Zoo {
+impl MysqlCorpus {
     fn mariadb() -> Self {
         let world = World::new();
         let server = mariadb_with(&mariadb_install(&world.path("one")), &[]);
@@ -107,7 +107,7 @@ impl Zoo {
             SELECT event_schema, event_name, status, starts FROM information_schema.events;
             SHOW GRANTS FOR clerk@localhost"
         );
-        // MySQL prints a column's character set only if its collation was named, as a dump does.
+        // MySQL prints a column's character set only if its collation was specified, as it is in a dump.
         let all = self.ask(&(queries + &catalogue)).replace(" CHARACTER SET utf8mb4 COLLATE", " COLLATE");
         let mut lines: Vec<String> = all.lines().map(str::to_owned).collect();
         lines.sort();
@@ -140,8 +140,8 @@ impl Zoo {
         done.stderr
     }
 
-    /// Once through the dump program, and once with the columns that it would change.
-    fn comes_back_the_same(&self) {
+    /// Round-trips once through the dump program, and once with the columns that it would alter.
+    fn is_restored_unchanged(&self) {
         self.ask(
             "CREATE TABLE later.large(b LONGBLOB, t LONGTEXT CHARACTER SET latin1);
             INSERT INTO later.large VALUES (REPEAT(0x00, 9000000), NULL), ('small', 'é'),
@@ -173,7 +173,7 @@ impl Zoo {
             SELECT * FROM copy.names; SELECT * FROM copy.log; SELECT COUNT(*) FROM plain.log; \
             SELECT status FROM information_schema.events WHERE event_schema = 'copy'";
         assert_eq!(self.ask(used), "copy\n9\n0\nDISABLED");
-        // The catalogue takes this name for that of the original.
+        // The catalogue treats this name as equal to the original's.
         self.restore(&["--only", "later", "--as", "Later", "--replace"], 0);
         self.ask("DROP DATABASE copy; DROP DATABASE Later");
         self.assert_state(&before);
@@ -220,7 +220,7 @@ impl Zoo {
         }
     }
 
-    fn a_view_over_what_is_lost_holds_back_nothing(&self) {
+    fn a_view_over_a_lost_object_blocks_nothing(&self) {
         let made = self.back_up("databases = ['plain']", 0);
         assert!(made.stderr.contains("plain.names (later)"), "{made:?}");
         self.ask("CREATE VIEW plain.others AS SELECT 7");
@@ -234,52 +234,52 @@ impl Zoo {
 
 #[test]
 #[ignore = "system"]
-fn the_zoo_of_mariadb_comes_back() {
+fn the_mariadb_corpus_is_restored() {
     if !are_there(MARIADB_PROGRAMS) {
         return;
     }
-    let zoo = Zoo::mariadb();
-    zoo.comes_back_the_same();
+    let zoo = MysqlCorpus::mariadb();
+    zoo.is_restored_unchanged();
     assert!(
         zoo.restore(&["--dry-run"], 0).contains("only their current rows are dumped: exact.by_transaction")
     );
     zoo.an_account_of_one_database_dumps_it();
     zoo.an_account_without_temporary_databases_loads_it();
-    zoo.a_replacement_that_cannot_be_whole_changes_nothing();
+    zoo.a_replacement_that_cannot_be_complete_changes_nothing();
     zoo.copies_and_single_tables_leave_the_rest_alone();
     zoo.one_altered_value_is_found();
     zoo.a_drill_passes();
-    zoo.a_view_over_what_is_lost_holds_back_nothing();
+    zoo.a_view_over_a_lost_object_blocks_nothing();
     zoo.giving_up_behind_a_transaction_changes_nothing();
     zoo.a_table_that_could_not_be_dumped_is_not_dropped();
-    zoo.the_rights_on_other_databases_stay_as_they_are();
-    zoo.a_view_is_not_taken_for_a_table_in_another_case();
+    zoo.the_privileges_on_other_databases_are_unchanged();
+    zoo.a_view_is_not_mistaken_for_a_table_that_differs_in_letter_case();
 }
 
 #[test]
 #[ignore = "system"]
-fn the_zoo_of_mysql_comes_back() {
-    mysql_comes_back("LIFEBOAT_TEST_MYSQL");
+fn the_mysql_corpus_is_restored() {
+    assert_mysql_corpus_is_restored("LIFEBOAT_TEST_MYSQL");
 }
 
 #[test]
 #[ignore = "system"]
-fn the_zoo_of_mysql_8_0_comes_back() {
-    mysql_comes_back("LIFEBOAT_TEST_MYSQL_8");
+fn the_mysql_8_0_corpus_is_restored() {
+    assert_mysql_corpus_is_restored("LIFEBOAT_TEST_MYSQL_8");
 }
 
-fn mysql_comes_back(variable: &str) {
+fn assert_mysql_corpus_is_restored(variable: &str) {
     let Some(bin) = std::env::var_os(variable).map(PathBuf::from) else {
         return crate::skip::skip(format!("{variable} does not say where MySQL's programs are"));
     };
-    let zoo = Zoo::mysql(&bin);
+    let zoo = MysqlCorpus::mysql(&bin);
     zoo.ask("ALTER DATABASE later READ ONLY = 1");
     assert!(zoo.back_up("", 0).stderr.contains("restored as writable: later"));
     zoo.ask("ALTER DATABASE later READ ONLY = 0");
-    zoo.comes_back_the_same();
+    zoo.is_restored_unchanged();
     zoo.an_account_of_one_database_dumps_it();
     zoo.an_account_without_temporary_databases_loads_it();
-    zoo.a_replacement_that_cannot_be_whole_changes_nothing();
+    zoo.a_replacement_that_cannot_be_complete_changes_nothing();
     zoo.ask("SET GLOBAL enforce_gtid_consistency = ON");
     if zoo.ask("SELECT @@gtid_mode") == "OFF" {
         zoo.ask(
@@ -303,20 +303,20 @@ fn mysql_comes_back(variable: &str) {
     zoo.copies_and_single_tables_leave_the_rest_alone();
     zoo.one_altered_value_is_found();
     zoo.a_drill_passes();
-    zoo.a_view_over_what_is_lost_holds_back_nothing();
+    zoo.a_view_over_a_lost_object_blocks_nothing();
     zoo.giving_up_behind_a_transaction_changes_nothing();
     zoo.a_table_that_could_not_be_dumped_is_not_dropped();
-    zoo.the_rights_on_other_databases_stay_as_they_are();
-    zoo.a_view_is_not_taken_for_a_table_in_another_case();
+    zoo.the_privileges_on_other_databases_are_unchanged();
+    zoo.a_view_is_not_mistaken_for_a_table_that_differs_in_letter_case();
 }
 
 #[test]
 #[ignore = "system"]
-fn what_mariadb_cannot_dump_or_load_is_named_and_holds_back_nothing() {
+fn objects_that_mariadb_cannot_dump_or_load_are_reported_and_block_nothing() {
     if !are_there(MARIADB_PROGRAMS) {
         return;
     }
-    let zoo = Zoo::mariadb();
+    let zoo = MysqlCorpus::mariadb();
     let made = zoo.back_up("options = ['--where=TRUE']", 0);
     assert!(made.stderr.contains("exact.floats (f)") && made.stderr.contains("exact.texts (jp)"), "{made:?}");
 

@@ -1,5 +1,5 @@
-//! Redis and Valkey with their defaults: every kind of value comes back with the digest that the server
-//! computes itself, a running server is never overwritten, and a cluster is saved whole.
+//! Redis and Valkey with default settings: every value type is restored with the same server-computed digest, a
+//! running server is never overwritten, and a cluster is backed up completely.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -49,7 +49,7 @@ impl Family {
     }
 
     /// `more` are commands for values that only this family has.
-    fn comes_back(&self, more: &[&[&str]]) {
+    fn assert_round_trip(&self, more: &[&[&str]]) {
         let world = World::new();
         let dir = world.path("one");
         let mut server = self.start(&dir, &[]);
@@ -116,21 +116,21 @@ impl Family {
 
 #[test]
 #[ignore = "system"]
-fn the_zoo_of_redis_comes_back() {
+fn the_redis_corpus_is_restored() {
     if are_there(&["redis-server", "redis-cli"]) {
         let redis = Family { bin: "/usr/bin".into(), name: "redis" };
-        redis.comes_back(&[]);
+        redis.assert_round_trip(&[]);
         redis.saves_a_cluster_whole();
     }
 }
 
 #[test]
 #[ignore = "system"]
-fn the_zoo_of_valkey_comes_back() {
+fn the_valkey_corpus_is_restored() {
     let Some(bin) = std::env::var_os("LIFEBOAT_TEST_VALKEY") else {
         return crate::skip::skip("LIFEBOAT_TEST_VALKEY does not say where Valkey's programs are");
     };
     let valkey = Family { bin: bin.into(), name: "valkey" };
-    valkey.comes_back(&[&["HEXPIREAT", "hash", "4102444800", "FIELDS", "1", "a"]]);
+    valkey.assert_round_trip(&[&["HEXPIREAT", "hash", "4102444800", "FIELDS", "1", "a"]]);
     valkey.saves_a_cluster_whole();
 }

@@ -1,4 +1,4 @@
-//! SQLite as applications use it: with their own tokenizers, busy during the backup, and needed table by table.
+//! SQLite as applications use it: with custom tokenizers, busy during the backup, and restored table by table.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use crate::databases::{configure, run, text};
 use crate::servers::{Writer, are_there, succeed};
 use crate::world::{World, this_machine};
 
-const ZOO: &str = r#"
+const CORPUS: &str = r#"
     PRAGMA encoding = 'UTF-16le';
     CREATE TABLE "it's"(id INTEGER PRIMARY KEY AUTOINCREMENT, a CHECK (a <> 7), twice AS (id * 2));
     CREATE TABLE loose(a, b); CREATE TABLE keyed(k TEXT PRIMARY KEY, v) WITHOUT ROWID; CREATE TABLE log(a);
@@ -34,13 +34,13 @@ fn ask(file: &Path, sql: &str) -> String {
 
 #[test]
 #[ignore = "system"]
-fn the_zoo_of_sqlite_comes_back_whole_beside_itself_and_table_by_table() {
+fn the_sqlite_corpus_is_restored_whole_as_a_copy_and_table_by_table() {
     if !are_there(&["sqlite3"]) {
         return;
     }
     let world = World::new();
     let file = world.path("app.db");
-    ask(&file, ZOO);
+    ask(&file, CORPUS);
     let before = ask(&file, STATE);
     configure(&world, &format!("engine = 'sqlite'\npath = {file:?}"));
     let made = run(&world, &["backup", "db"]);
@@ -66,7 +66,7 @@ fn the_zoo_of_sqlite_comes_back_whole_beside_itself_and_table_by_table() {
 
 #[test]
 #[ignore = "system"]
-fn a_missing_tokenizer_is_no_damage_for_a_new_sqlite() {
+fn a_missing_tokenizer_is_not_damage_with_a_recent_sqlite() {
     let Ok(bin) = std::env::var("LIFEBOAT_TEST_SQLITE") else {
         return crate::skip::skip("LIFEBOAT_TEST_SQLITE does not say where sqlite3 3.53 is");
     };
@@ -75,7 +75,7 @@ fn a_missing_tokenizer_is_no_damage_for_a_new_sqlite() {
     }
     let world = World::new();
     let file = world.path("app.db");
-    ask(&file, ZOO);
+    ask(&file, CORPUS);
     configure(&world, &format!("engine = 'sqlite'\npath = {file:?}\nbin_dir = {bin:?}"));
     for words in [&["backup", "db"][..], &["database", "restore", "main", "--as=copy.db", "--bin-dir", &bin]]
     {

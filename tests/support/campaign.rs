@@ -1,11 +1,11 @@
-//! Long campaigns play a seeded sample, unless `benches/campaigns.sh` runs them.
+//! Soak tests run only a seeded sample of their cases, unless `benches/soak.sh` runs them.
 
-/// The value of `variable`, or else `usual`.
+/// The value of the environment variable `variable`, or `usual` if it is unset.
 pub fn number(variable: &str, usual: u64) -> u64 {
     std::env::var(variable).map_or(usual, |text| text.parse().expect(variable))
 }
 
-/// Chooses the samples, and the cases of property tests.
+/// The seed that selects the samples and the cases of property tests.
 pub fn seed() -> u64 {
     number("LIFEBOAT_TEST_SEED", 1)
 }
@@ -19,7 +19,8 @@ pub fn stride(every: usize) -> usize {
     if is_whole() { 1 } else { every }
 }
 
-/// One in `every` cells of a table. It should share no factor with the table's width, so that all columns get a turn.
+/// Takes one in `every` cells of a table. `every` should be coprime with the table's width, so that all columns are
+/// covered.
 pub fn sample<T>(cells: impl IntoIterator<Item = T>, every: usize) -> impl Iterator<Item = T> {
     cells.into_iter().skip(seed() as usize % stride(every)).step_by(stride(every))
 }

@@ -1,12 +1,12 @@
-//! The conditions under which tests run, set before the harness starts. A variable that is set already stays.
+//! Sets up the test environment before the harness starts. Variables that are already set are left unchanged.
 
 use std::env;
 
 use rustix::fs::{StatVfsMountFlags, XattrFlags, fsetxattr, statvfs};
 
-/// Lifeboat makes every object durable, which takes most of a test's time on a disk.
+/// An in-memory directory for temporary files. Lifeboat syncs every object, which dominates a test's time on a disk.
 const MEMORY: &str = "/dev/shm";
-const ROOM_BYTES: u64 = 3 << 30;
+const MIN_FREE_BYTES: u64 = 3 << 30;
 
 #[used]
 #[unsafe(link_section = ".init_array")]
@@ -19,7 +19,7 @@ extern "C" fn prepare() {
     set("PROPTEST_RNG_SEED", &crate::campaign::seed().to_string());
     set("AWS_EC2_METADATA_DISABLED", "true");
     // The sandboxes and containers of system tests have another /dev.
-    if !env::args_os().any(|word| word == "--ignored" || word == "--include-ignored") && is_memory_fit() {
+    if !env::args_os().any(|word| word == "--ignored" || word == "--include-ignored") && is_shm_usable() {
         set("TMPDIR", MEMORY);
     }
 }
@@ -31,10 +31,10 @@ fn set(name: &str, value: &str) {
     }
 }
 
-/// In a container it is small and runs no programs; before Linux 6.6 it has no extended attributes.
-fn is_memory_fit() -> bool {
+/// In a container, /dev/shm is small and mounted noexec. Before Linux 6.6 it has no extended attributes.
+fn is_shm_usable() -> bool {
     let has_attributes = |file| fsetxattr(file, "user.test", b"", XattrFlags::empty()).is_ok();
     statvfs(MEMORY).is_ok_and(|it| {
-        it.f_bavail * it.f_frsize >= ROOM_BYTES && !it.f_flag.contains(StatVfsMountFlags::NOEXEC)
+        it.f_bavail * it.f_frsize >= MIN_FREE_BYTES && !it.f_flag.contains(StatVfsMountFlags::NOEXEC)
     }) && tempfile::tempfile_in(MEMORY).is_ok_and(has_attributes)
 }

@@ -1,4 +1,4 @@
-//! What the tests of all crates share. Linking this crate sets their `conditions`.
+//! Utilities shared by the tests of all crates. Linking this crate sets up the test environment (see `conditions`).
 
 pub mod campaign;
 mod conditions;

@@ -2,9 +2,9 @@
 //!
 //! Rust's test harness cannot skip at run time: such a test counts as passed, and what it prints is hidden.
 //! The summary therefore goes straight to standard error, when the process ends.
-//! A test may take for granted only a C compiler and what every Linux has: a shell, bash,
-//! coreutils, findutils, diffutils, grep, sed and tar. For anything else it asks a probe here, which notes
-//! the skip and returns false, and it is marked `#[ignore = "system"]`. CI allows no skip in either tier.
+//! A test may assume only a C compiler and what every Linux has: a shell, bash, coreutils, findutils, diffutils, grep,
+//! sed and tar. For anything else it calls a probe here, which records the skip and returns false, and the test is
+//! marked `#[ignore = "system"]`. CI allows no skip in either tier.
 
 use std::collections::BTreeMap;
 use std::ffi::c_int;
@@ -26,7 +26,7 @@ fn is_all_required() -> bool {
     std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_some_and(|value| value != "0" && !value.is_empty())
 }
 
-/// Notes that the running test, or a part of it, is skipped because of `why`; the caller returns.
+/// Records that the running test, or a part of it, is skipped because of `why`. The caller must then return.
 #[track_caller]
 pub fn skip(why: impl Display) {
     assert!(!is_all_required(), "{why}, and LIFEBOAT_TEST_REQUIRE_ALL is set");
@@ -47,7 +47,7 @@ fn need(holds: bool, why: impl Display) -> bool {
     holds
 }
 
-/// Where `program` is: in the usual places, and where Debian keeps PostgreSQL's servers.
+/// Finds `program` in the usual directories, or in Debian's directory for PostgreSQL's servers.
 pub fn find(program: &str) -> Option<PathBuf> {
     let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let mut places: Vec<PathBuf> = versions.map(|entry| entry.path().join("bin")).collect();
@@ -63,7 +63,7 @@ pub fn are_there(programs: &[&str]) -> bool {
     need(missing.is_empty(), format!("not installed: {}", missing.join(", ")))
 }
 
-/// The program that `variable` names, or else the one called `name` in PATH.
+/// The program that `variable` points to, or else the one called `name` in PATH.
 #[track_caller]
 pub fn tool(variable: &str, name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
@@ -93,7 +93,7 @@ pub fn can_mount() -> bool {
         && works("unshare", &["--mount", "true"], "mount namespaces are not allowed here")
 }
 
-/// Whether commands can be kept in a sandbox.
+/// Whether commands can be confined to a sandbox.
 #[track_caller]
 pub fn can_confine() -> bool {
     can_mount() && works("unshare", &["--net", "--pid", "--fork", "true"], "namespaces are not allowed here")

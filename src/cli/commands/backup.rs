@@ -188,12 +188,12 @@ pub struct StreamArgs {
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let request = args.request();
-    let chosen = selected_jobs(&request, context)?;
+    let jobs = selected_jobs(&request, context)?;
     context.lint_settings();
-    let several = chosen.len() > 1;
-    let mut worst: Option<CommandOutcome> = None;
+    let has_multiple_jobs = jobs.len() > 1;
+    let mut worst_outcome: Option<CommandOutcome> = None;
     let mut failures: Vec<Failure> = Vec::new();
-    for job in chosen {
+    for job in jobs {
         let result = if args.reading.dry_run {
             let previewed = JobRun::new(&request, context, job).and_then(|run| run.preview());
             previewed.and_then(|(options, resolved)| dry_run(context, job, &options, resolved))
@@ -202,18 +202,18 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
                 report::print_result(context, job, &done.report, done.replicas.as_ref())
             })
         };
-        if several {
+        if has_multiple_jobs {
             // Send this job's notifications now, without waiting for the other jobs.
             notify::finish(context, ErrorKind::Interrupted.exit_status());
         }
         match result {
             Ok(CommandOutcome::Done) => {}
             // A partial backup takes precedence over lagging replicas.
-            Ok(outcome) if worst != Some(CommandOutcome::Reported(ErrorKind::Partial)) => {
-                worst = Some(outcome)
+            Ok(outcome) if worst_outcome != Some(CommandOutcome::Reported(ErrorKind::Partial)) => {
+                worst_outcome = Some(outcome)
             }
             Ok(_) => {}
-            Err(failure) if several && failure.kind() != ErrorKind::Interrupted => {
+            Err(failure) if has_multiple_jobs && failure.kind() != ErrorKind::Interrupted => {
                 // The other jobs still run.
                 let failure = failure.in_job(job.map_or("", |(name, _)| name));
                 context.output.failure(&failure);
@@ -224,7 +224,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     }
     match failures.first() {
         Some(first) => Ok(CommandOutcome::Reported(first.kind())),
-        None => Ok(worst.unwrap_or(CommandOutcome::Done)),
+        None => Ok(worst_outcome.unwrap_or(CommandOutcome::Done)),
     }
 }
 

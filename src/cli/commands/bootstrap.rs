@@ -69,7 +69,10 @@ pub(crate) fn show(document: &BootstrapReport, context: &Context) -> CommandResu
         text.push_str(&list("Problems found:", &document.problems));
         text.push_str(&list("Missing on this machine; enter these again:", &document.missing));
         text.push_str(&list("Type next:", &document.next));
-        text.push_str(&list("Or, to replace the lost host with this machine:", document.take_over.as_slice()));
+        text.push_str(&list(
+            "Or, to replace the lost host with this machine:",
+            document.take_over.as_slice(),
+        ));
         if !document.next.is_empty() {
             text.push_str(
                 "\nThe command first shows the restore plan. Without --take-over, `lifeboat setup` resumes the backups afterwards.\n",

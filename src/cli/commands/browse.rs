@@ -86,23 +86,23 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if args.expires.is_some_and(|time| time < Duration::from_secs(1)) {
         return Err(Failure::usage("--expires must be at least 1s"));
     }
-    let failed =
+    let listen_error =
         |error| Failure::new(ErrorKind::Failed, format!("cannot listen on {}: {error}", args.listen));
-    let listener = TcpListener::bind(args.listen).map_err(failed)?;
-    let (address, interrupt) = (listener.local_addr().map_err(failed)?, context.interrupt()?);
+    let listener = TcpListener::bind(args.listen).map_err(listen_error)?;
+    let (address, interrupt) = (listener.local_addr().map_err(listen_error)?, context.interrupt()?);
     let repository = opening::repository(context, None, Role::Restorer)?;
     repository.keyring().require_role(Role::Maintainer, "listing files")?;
     // Only this thread can read the configuration, so the site requests the status over a channel. `None` ends the
     // loop.
-    let (ask, asked) = unbounded::<Option<Sender<HealthReport>>>();
-    let (output, end) = (context.output, ask.clone());
+    let (status_sender, status_requests) = unbounded::<Option<Sender<HealthReport>>>();
+    let (output, shutdown_sender) = (context.output, status_sender.clone());
     let options = SiteOptions {
         share: args.only.clone(),
         command_options: command_options(args, context)?,
         log: Box::new(move |line| output.log(&escape::text(line))),
         status: Box::new(move || {
-            let (reply, replied) = bounded(1);
-            ask.send(Some(reply)).ok().and_then(|()| replied.recv().ok())
+            let (reply_sender, reply_receiver) = bounded(1);
+            status_sender.send(Some(reply_sender)).ok().and_then(|()| reply_receiver.recv().ok())
         }),
     };
     let indexed = repository.clone().load_for_reading(OpenPurpose::Other)?;
@@ -112,25 +112,29 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         .map_err(|unread| Failure::new(unread.kind, unread.reason))?;
     args.only.iter().try_for_each(|share| expect_one_machine(&site, share))?;
     print_link(args, context, &site.access, address, repository.keyring().role() >= Role::Restorer)?;
-    let mut served = Ok(());
+    let mut serve_result = Ok(());
     thread::scope(|scope| {
         scope.spawn(|| {
-            served = serve(listener, Arc::clone(&site), interrupt);
-            drop(end.send(None));
+            serve_result = serve(listener, Arc::clone(&site), interrupt);
+            drop(shutdown_sender.send(None));
         });
-        for reply in asked.into_iter().map_while(|reply| reply).filter(|_| context.global.as_of.is_none()) {
+        for reply in
+            status_requests.into_iter().map_while(|reply| reply).filter(|_| context.global.as_of.is_none())
+        {
             match status(context, &repository) {
                 Ok(health) => drop(reply.send(health)),
                 Err(failure) => output.warning(&format!("the status is not shown: {}", failure.message())),
             }
         }
     });
-    served.map_err(failed)?;
+    serve_result.map_err(listen_error)?;
     if !interrupt.is_set() {
         output.note("the link has expired");
     }
     if site.has_seen_damage() {
-        return Err(Failure::new(ErrorKind::Damage, "some of the data that was read is damaged").hint(DAMAGE_HINT));
+        return Err(
+            Failure::new(ErrorKind::Damage, "some of the data that was read is damaged").hint(DAMAGE_HINT)
+        );
     }
     Ok(CommandOutcome::Done)
 }
@@ -138,17 +142,17 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
 /// The command-line options that select and open the repository, with absolute paths. A shared folder reveals none of
 /// these paths, and no page shows `--passphrase-command`, which may contain the passphrase.
 fn command_options(args: &Args, context: &Context) -> Result<String, Failure> {
-    let (typed, choice) = (&context.global, context.repository(None)?);
-    let mut shown = GlobalArgs { as_of: typed.as_of, ..GlobalArgs::default() };
+    let (global, choice) = (&context.global, context.repository(None)?);
+    let mut shown_args = GlobalArgs { as_of: global.as_of, ..GlobalArgs::default() };
     if args.only.is_none() {
-        let place =
+        let location =
             directory_of(&choice.url).map_or(choice.url, |path| absolute(&path).display().to_string());
-        shown.repo = typed.repo.as_ref().map(|_| choice.name.unwrap_or(place));
-        shown.identity = typed.identity.iter().map(absolute).collect();
-        shown.passphrase_file = typed.passphrase_file.as_deref().map(absolute);
-        shown.config = typed.config.as_deref().map(absolute);
+        shown_args.repo = global.repo.as_ref().map(|_| choice.name.unwrap_or(location));
+        shown_args.identity = global.identity.iter().map(absolute).collect();
+        shown_args.passphrase_file = global.passphrase_file.as_deref().map(absolute);
+        shown_args.config = global.config.as_deref().map(absolute);
     }
-    Ok(opening_options(None, &shown))
+    Ok(opening_options(None, &shown_args))
 }
 
 fn expect_one_machine(site: &PortalSite, SharedFolder { host, path }: &SharedFolder) -> Result<(), Failure> {
@@ -174,11 +178,11 @@ fn print_link(
     can_download: bool,
 ) -> CommandResult {
     let (link, expires) = (access.link(), access.expires());
-    let what = args
+    let scope = args
         .only
         .as_ref()
         .map_or("all backups".into(), |share| format!("{} of {}", share.path, escape::text(&share.host)));
-    let end = expires.map_or("Ctrl-C".into(), format::timestamp);
+    let expiry_text = expires.map_or("Ctrl-C".into(), format::timestamp);
     if !can_download {
         context.output.warning("a maintainer's key can only list files; downloads require a restorer's key");
     }
@@ -188,22 +192,22 @@ fn print_link(
             .output
             .document(&object! { schema: "lifeboat.browse/1", link, address, expires, can_download });
     }
-    context
-        .output
-        .note(&format!("listening on {address}; until {end}, anyone with this link can read {what}:"));
+    context.output.note(&format!(
+        "listening on {address}; until {expiry_text}, anyone with this link can read {scope}:"
+    ));
     context.output.text(&format!("{link}\n"))
 }
 
 /// The result of `status --refresh`, restricted to this repository.
 fn status(context: &Context, repository: &Repository) -> Result<HealthReport, Failure> {
     let title = context.repository(None)?.title();
-    let (seen, _) = health::query_view(&repository.with_newest_keys()?, &title)?;
-    let mut knowledge = health::collect_inputs(context, false)?;
-    knowledge.views = vec![seen];
+    let (view, _) = health::query_view(&repository.with_newest_keys()?, &title)?;
+    let mut inputs = health::collect_inputs(context, false)?;
+    inputs.views = vec![view];
     // Drop the local records of ad hoc backups: the repository is more reliable about which host they belong to.
-    let configured = &context.settings()?.job;
-    knowledge.jobs.retain(|job| job.repository == title && configured.contains_key(&job.name));
-    knowledge.policies.retain(|policy| policy.repository == title);
-    knowledge.wear.retain(|note| note.repository == title);
-    Ok(HealthReport::new(&knowledge))
+    let configured_jobs = &context.settings()?.job;
+    inputs.jobs.retain(|job| job.repository == title && configured_jobs.contains_key(&job.name));
+    inputs.policies.retain(|policy| policy.repository == title);
+    inputs.repair_logs.retain(|note| note.repository == title);
+    Ok(HealthReport::new(&inputs))
 }

@@ -36,19 +36,19 @@ pub struct Args {
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
-    let opened = BrowseSession::new(context, Role::Restorer, "reading files")?;
+    let session = BrowseSession::new(context, Role::Restorer, "reading files")?;
     let mut out = BufWriter::with_capacity(1 << 20, StatusAwareStdout::lock());
     let mut outcome = CommandOutcome::Done;
     for file in &args.files {
         if file.path.is_none() {
             return Err(Failure::usage("specify a file: SNAP:PATH"));
         }
-        let (snapshot, path) = opened.resolve_path(file, &args.filter, "cat")?;
-        if cat::cat(&opened.browse_context()?, &snapshot, &path, &mut out)?.fault.is_some() {
+        let (snapshot, path) = session.resolve_path(file, &args.filter, "cat")?;
+        if cat::cat(&session.browse_context()?, &snapshot, &path, &mut out)?.fault.is_some() {
             outcome = CommandOutcome::Reported(ErrorKind::Partial);
         }
     }
-    out.flush().map_err(|error| Failure::output(&error))?;
-    opened.finish();
+    out.flush().map_err(|error| Failure::from_output_error(&error))?;
+    session.finish();
     Ok(outcome)
 }

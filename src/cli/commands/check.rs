@@ -150,8 +150,8 @@ struct CheckOutput<'a> {
 /// Runs the command, and sends notifications about the result.
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let mut activity = Activity::of_repository("check", &context.repository(None)?);
-    let checked = check_and_report(args, context, &mut activity);
-    let result = notify_result(args, context, &activity, checked);
+    let check_result = check_and_report(args, context, &mut activity);
+    let result = notify_result(args, context, &activity, check_result);
     if matches!(result, Ok(CommandOutcome::Done)) {
         // A check succeeds if parity repaired all damage, so the failing disk needs an alarm of its own.
         alarms::raise(context, ProblemKind::DiskFailing);
@@ -190,20 +190,20 @@ fn notify_result(
     args: &Args,
     context: &Context,
     activity: &Activity,
-    checked: Result<(CommandOutcome, bool), Failure>,
+    check_result: Result<(CommandOutcome, bool), Failure>,
 ) -> CommandResult {
     // Damage found by reading packs is tracked as a separate problem: later checks keep reporting it, and it
     // is resolved only once they stop. Other problems, such as a network failure, are resolved by the next
     // successful check.
-    let of_contents = Activity { key_subject: Some(format!("{}/data", activity.name)), ..activity.clone() };
-    let is_of_contents = matches!(&checked, Ok((CommandOutcome::Reported(ErrorKind::Damage), true)));
-    let result = checked.map(|(outcome, _)| outcome);
-    if is_of_contents {
+    let data_activity = Activity { key_subject: Some(format!("{}/data", activity.name)), ..activity.clone() };
+    let is_data_damage = matches!(&check_result, Ok((CommandOutcome::Reported(ErrorKind::Damage), true)));
+    let result = check_result.map(|(outcome, _)| outcome);
+    if is_data_damage {
         notify::resolve(context, activity, None);
-        notify::report_result(context, &of_contents, &result);
+        notify::report_result(context, &data_activity, &result);
     } else {
         if matches!(result, Ok(CommandOutcome::Done)) && args.shard.is_none() {
-            notify::resolve(context, &of_contents, None);
+            notify::resolve(context, &data_activity, None);
         }
         notify::report_result(context, activity, &result);
     }
@@ -212,11 +212,13 @@ fn notify_result(
 
 impl Args {
     fn options(&self) -> CheckOptions {
-        let reads_due = (self.max_age.is_some() || self.max_time.is_some()) && !self.merge;
+        let reads_due_packs = (self.max_age.is_some() || self.max_time.is_some()) && !self.merge;
         let read_data = match (&self.read_data_subset, self.shard) {
-            (_, Some((n, m))) => ReadData::Subset { n, m },
-            _ if self.read_data || reads_due => ReadData::All,
-            (Some(PackSubset::Part { part, parts }), _) => ReadData::Subset { n: *part, m: *parts },
+            (_, Some((n, m))) => ReadData::Subset { part: n, part_count: m },
+            _ if self.read_data || reads_due_packs => ReadData::All,
+            (Some(PackSubset::Part { part, parts }), _) => {
+                ReadData::Subset { part: *part, part_count: *parts }
+            }
             (Some(PackSubset::Percent(percent)), _) => {
                 ReadData::Percent { percent: *percent, seed: u64::from_le_bytes(random_bytes()) }
             }
@@ -226,7 +228,7 @@ impl Args {
         CheckOptions {
             read_data,
             max_age: self.max_age,
-            until,
+            deadline: until,
             is_shard: self.shard.is_some(),
             reads_all_disks: self.repair,
             ..Default::default()
@@ -242,7 +244,9 @@ fn check_and_report(
 ) -> Result<(CommandOutcome, bool), Failure> {
     let mut options = args.options();
     if args.repair && context.global.as_of.is_some() {
-        return Err(Failure::usage("--repair cannot be used with --as-of, which opens the repository read-only"));
+        return Err(Failure::usage(
+            "--repair cannot be used with --as-of, which opens the repository read-only",
+        ));
     }
     context.lists_damage.set(true);
     let repository = opening::repository(context, None, Role::Restorer)?;
@@ -261,7 +265,7 @@ fn check_and_report(
     let indexed = repository.load_index()?;
     let mut report = run_check(context, &indexed, &options)?;
     if args.repair && !report.lacks_key {
-        repair_objects::after_check(context, &indexed, &mut report, options.until)?;
+        repair_objects::after_check(context, &indexed, &mut report, options.deadline)?;
     }
     let is_accepted = record_damage(args, context, &indexed, &mut report)?;
     record_verified_packs(args, context, indexed.repository(), &mut report);
@@ -279,13 +283,16 @@ fn check_and_report(
     let notes = replicas::warn(context, client, None);
     // Anything repaired during the check no longer counts as damage, but is still worth reporting.
     report.remarks.extend(notes.into_iter().filter(|_| context.output.json));
-    let away = replicas::unreachable(client);
+    let unreachable_replicas = replicas::unreachable(client);
     if context.output.json {
-        let why = |one: &ReplicaState| one.error.clone().unwrap_or_else(|| "unreachable".into());
-        let check = |one: &ReplicaState| {
-            CheckRecord::required(format!("replica {}", one.name), CheckResult::not_checked(why(one)))
+        let reason = |replica: &ReplicaState| replica.error.clone().unwrap_or_else(|| "unreachable".into());
+        let check_record = |replica: &ReplicaState| {
+            CheckRecord::required(
+                format!("replica {}", replica.name),
+                CheckResult::not_checked(reason(replica)),
+            )
         };
-        report.checks.extend(away.iter().map(check));
+        report.checks.extend(unreachable_replicas.iter().map(check_record));
     }
     if context.output.json {
         context.output.document(&CheckOutput {
@@ -295,13 +302,13 @@ fn check_and_report(
             replicas: comparison.as_ref(),
         })?;
     } else {
-        let away: Vec<&str> = away.iter().map(|one| one.name.as_str()).collect();
-        show::print_result(context, &report, &away)?;
+        let unreachable_names: Vec<&str> = unreachable_replicas.iter().map(|one| one.name.as_str()).collect();
+        show::print_result(context, &report, &unreachable_names)?;
         context.output.text(&comparison.as_ref().map(status::summary).unwrap_or_default())?;
     }
-    let compared = match comparison.as_ref().map_or(CommandOutcome::Done, status::outcome) {
+    let comparison_outcome = match comparison.as_ref().map_or(CommandOutcome::Done, status::outcome) {
         CommandOutcome::Done if !is_accepted => CommandOutcome::Reported(ErrorKind::Usage),
-        CommandOutcome::Done if !away.is_empty() || is_behind => {
+        CommandOutcome::Done if !unreachable_replicas.is_empty() || is_behind => {
             CommandOutcome::Reported(ErrorKind::Degraded)
         }
         CommandOutcome::Done if report.readings.coverage.overdue > 0 => {
@@ -310,7 +317,7 @@ fn check_and_report(
         CommandOutcome::Done if report.is_partial() => CommandOutcome::Reported(ErrorKind::Partial),
         compared => compared,
     };
-    Ok((report.failure().map_or(compared, CommandOutcome::Reported), report.is_only_pack_damage()))
+    Ok((report.failure().map_or(comparison_outcome, CommandOutcome::Reported), report.is_only_pack_damage()))
 }
 
 fn run_check(
@@ -319,30 +326,30 @@ fn run_check(
     options: &CheckOptions,
 ) -> Result<CheckReport, Failure> {
     let progress = context.output.progress();
-    let checking = check::CheckContext {
+    let check_context = check::CheckContext {
         repository: indexed,
         monitor: &*progress,
         interrupt: context.interrupt()?,
-        threads: parallel::workers(0),
+        threads: parallel::worker_count(0),
         now: context.clock.now(),
         is_historical: context.global.as_of.is_some(),
     };
     let mut wear = repair_log::pending_repairs(context, &context.repository(None)?.url);
-    if !checking.is_historical {
+    if !check_context.is_historical {
         let repository = indexed.repository();
         for disk in rotation::record_replicas(context, (repository.client(), repository.config()), |_| false)
         {
-            disk.suspects.iter().for_each(|key| wear.record_damaged(key, checking.now));
+            disk.suspects.iter().for_each(|key| wear.record_damaged(key, check_context.now));
         }
     }
-    let report = check(&checking, &CheckOptions { wear, ..options.clone() })?;
+    let report = check(&check_context, &CheckOptions { repair_log: wear, ..options.clone() })?;
     progress.finish();
     Ok(report)
 }
 
 fn fill_activity(activity: &mut Activity, report: &CheckReport, read_data: ReadData, remedy: &Remedy) {
-    let step = (*remedy != Remedy::None).then(|| RemedyCommand::from(remedy.clone()));
-    activity.metrics = RunMetrics { remedy: step, ..metrics(report, read_data) };
+    let remedy_command = (*remedy != Remedy::None).then(|| RemedyCommand::from(remedy.clone()));
+    activity.metrics = RunMetrics { remedy: remedy_command, ..metrics(report, read_data) };
     activity.findings = show::alarm_text(report, remedy, &activity.name);
 }
 
@@ -350,7 +357,7 @@ fn fill_activity(activity: &mut Activity, report: &CheckReport, read_data: ReadD
 fn metrics(report: &CheckReport, read_data: ReadData) -> RunMetrics {
     let read_part = match read_data {
         ReadData::All => Some((1, 1)),
-        ReadData::Subset { n, m } => Some((n, m)),
+        ReadData::Subset { part: n, part_count: m } => Some((n, m)),
         ReadData::Percent { .. } | ReadData::Damaged | ReadData::None => None,
     };
     RunMetrics {
@@ -419,9 +426,10 @@ fn record_verified_packs(args: &Args, context: &Context, repository: &Repository
         return;
     }
     let (host, now) = (selection::event_host(context), context.clock.now());
-    let lists = readings.verified.list_count();
-    let merges = args.merge && lists > 1 || args.shard.is_none() && lists >= VERIFIED_LISTS_MAX;
-    let saved = if merges {
+    let list_count = readings.verified.list_count();
+    let should_merge =
+        args.merge && list_count > 1 || args.shard.is_none() && list_count >= VERIFIED_LISTS_MAX;
+    let saved = if should_merge {
         readings.verified.merge(client, keyring, &host, now)
     } else if readings.fresh.is_empty() {
         Ok(())
@@ -429,9 +437,9 @@ fn record_verified_packs(args: &Args, context: &Context, repository: &Repository
         readings.fresh.save(client, keyring, &host, now)
     };
     if let Err(error) = saved {
-        let why = Failure::from(&error);
+        let failure = Failure::from(&error);
         context
             .output
-            .warning(&format!("cannot record which packs this check has read: {}", why.message()));
+            .warning(&format!("cannot record which packs this check has read: {}", failure.message()));
     }
 }

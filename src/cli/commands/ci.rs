@@ -6,8 +6,8 @@ use clap::ValueEnum;
 use context::Context;
 use context::exit::CommandResult;
 
-const FETCH: &str = include_str!("ci/fetch.sh");
-const DRILL: &str = include_str!("ci/drill.sh");
+const FETCH_SCRIPT: &str = include_str!("ci/fetch.sh");
+const DRILL_SCRIPT: &str = include_str!("ci/drill.sh");
 const SETTINGS: &str = include_str!("ci/settings.txt");
 
 /// Commands for pipelines.
@@ -48,8 +48,8 @@ pub(crate) fn run(command: &CiCommand, context: &Context) -> CommandResult {
         CiSystem::Gitlab => include_str!("ci/gitlab.yml"),
     };
     let lines = template.lines().map(|line| {
-        let parts = [("{settings}", SETTINGS), ("{fetch}", FETCH), ("{drill}", DRILL)];
-        match parts.iter().find_map(|(mark, part)| Some((line.strip_suffix(mark)?, part))) {
+        let substitutions = [("{settings}", SETTINGS), ("{fetch}", FETCH_SCRIPT), ("{drill}", DRILL_SCRIPT)];
+        match substitutions.iter().find_map(|(mark, part)| Some((line.strip_suffix(mark)?, part))) {
             Some((indent, part)) => part.lines().map(|line| format!("{indent}{line}\n")).collect(),
             None => format!("{line}\n"),
         }

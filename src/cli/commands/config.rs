@@ -49,52 +49,55 @@ pub(crate) fn run(command: &ConfigCommand, context: &Context) -> CommandResult {
 
 fn path(context: &Context) -> Result<PathBuf, Failure> {
     config::locate(context.global.config.as_deref(), &context.environment).ok_or_else(|| {
-        let places: Vec<String> =
+        let search_paths: Vec<String> =
             config::search_paths(&context.environment).iter().map(escape::path).collect();
         Failure::usage("there is no configuration file")
-            .hint(format!("specify a file with --config, or create one of {}", places.join(", ")))
+            .hint(format!("specify a file with --config, or create one of {}", search_paths.join(", ")))
     })
 }
 
 fn check(path: &Path, context: &Context) -> CommandResult {
     let source = config::read(path)?;
-    let (loaded, mistakes) = match config::parse(&source, path, &context.environment) {
+    let (settings, mistakes) = match config::parse(&source, path, &context.environment) {
         Ok(loaded) => (loaded, Vec::new()),
-        Err(SettingsError::Invalid { mistakes, .. }) => (Settings::default(), mistakes),
+        Err(SettingsError::Invalid { diagnostics: mistakes, .. }) => (Settings::default(), mistakes),
         Err(error) => return Err(error.into()),
     };
     let mut warnings = Vec::new();
     if mistakes.is_empty() {
-        warnings.extend(lints::lint_values(&source, &loaded));
-        warnings.extend(lints::lint_patterns(&source, &loaded, &context.environment.home()));
+        warnings.extend(lints::lint_values(&source, &settings));
+        warnings.extend(lints::lint_patterns(&source, &settings, &context.environment.home()));
         warnings.sort_by_key(|warning| warning.span.start);
     }
-    let former = deprecated::deprecated_keys(&loaded);
+    let deprecated_keys = deprecated::deprecated_keys(&settings);
     if context.output.json {
         context.output.document(&object! {
             schema: "lifeboat.config-check/1",
             file: path.to_string_lossy().into_owned(),
             ok: mistakes.is_empty(),
-            repositories: loaded.repository.keys().map(String::as_str).collect::<Vec<_>>(),
-            jobs: loaded.job.keys().map(String::as_str).collect::<Vec<_>>(),
+            repositories: settings.repository.keys().map(String::as_str).collect::<Vec<_>>(),
+            jobs: settings.job.keys().map(String::as_str).collect::<Vec<_>>(),
             mistakes: &mistakes,
             warnings: &warnings,
-            former: &former,
+            former: &deprecated_keys,
         })?;
     } else if mistakes.is_empty() {
-        for used in &former {
-            let key = escape::text(&used.key);
-            context.output.text(&format!("{key} is a setting from an earlier release; {}\n", used.instead))?;
+        for deprecated_key in &deprecated_keys {
+            let key = escape::text(&deprecated_key.key);
+            context
+                .output
+                .text(&format!("{key} is a setting from an earlier release; {}\n", deprecated_key.instead))?;
         }
-        let repositories = format::counted(loaded.repository.len() as u64, "repository", "repositories");
-        let jobs = format::counted(loaded.job.len() as u64, "job", "jobs");
-        let shown: String = warnings.iter().map(|one| one.render(path, context.output.style)).collect();
+        let repositories = format::pluralize(settings.repository.len() as u64, "repository", "repositories");
+        let jobs = format::pluralize(settings.job.len() as u64, "job", "jobs");
+        let warning_text: String =
+            warnings.iter().map(|one| one.render(path, context.output.style)).collect();
         let count = match warnings.len() as u64 {
             0 => String::new(),
-            count => format!(", {}", format::counted(count, "warning", "warnings")),
+            count => format!(", {}", format::pluralize(count, "warning", "warnings")),
         };
         let path = escape::path(path);
-        context.output.text(&format!("{shown}{path}: no errors{count}; {repositories}, {jobs}\n"))?;
+        context.output.text(&format!("{warning_text}{path}: no errors{count}; {repositories}, {jobs}\n"))?;
     } else {
         print_errors(path, &mistakes, context)?;
     }
@@ -105,15 +108,14 @@ fn check(path: &Path, context: &Context) -> CommandResult {
     Ok(CommandOutcome::Done)
 }
 
-fn print_errors(path: &Path, mistakes: &[Diagnostic], context: &Context) -> CommandResult {
-    let mut text: String =
-        mistakes.iter().map(|mistake| mistake.render(path, context.output.style)).collect();
-    text.push_str(&format!("{}\n", diagnostic::count(mistakes)));
+fn print_errors(path: &Path, errors: &[Diagnostic], context: &Context) -> CommandResult {
+    let mut text: String = errors.iter().map(|mistake| mistake.render(path, context.output.style)).collect();
+    text.push_str(&format!("{}\n", diagnostic::format_error_count(errors)));
     context.output.text(&text)
 }
 
 /// Request attempts during `config check`; few, so that an unresponsive store causes little delay.
-const ATTEMPTS: u32 = 2;
+const CHECK_ATTEMPTS_MAX: u32 = 2;
 
 /// `config publish`: keeps the configuration in the repository, so that it survives the loss of the site.
 fn publish_files(path: &Path, context: &Context) -> CommandResult {
@@ -122,13 +124,13 @@ fn publish_files(path: &Path, context: &Context) -> CommandResult {
     let files = SiteFiles::read(path, context)?;
     let rows = publish(&files, &context.repository(None)?, context)?;
     if context.output.json {
-        let (host, left_out) = (&files.host, &files.left_out);
+        let (host, left_out) = (&files.host, &files.skipped);
         let document = object! { schema: "lifeboat.config-publish/1", host, files: rows, left_out };
         context.output.document(&document)?;
     } else {
         rows.iter().for_each(|row| context.output.note(&row.describe()));
     }
-    Ok(if files.left_out.is_empty() {
+    Ok(if files.skipped.is_empty() {
         CommandOutcome::Done
     } else {
         CommandOutcome::Reported(ErrorKind::Partial)
@@ -159,7 +161,7 @@ fn publish_if_changed(path: &Path, context: &Context) -> Result<(), Failure> {
     if choice.identity_files.is_empty() && choice.passphrase.is_none() {
         return Err(Failure::new(ErrorKind::Key, "the configuration specifies no key for the repository"));
     }
-    choice.store_options.attempts = ATTEMPTS;
+    choice.store_options.attempts_max = CHECK_ATTEMPTS_MAX;
     publish(&files, &choice, context)?;
     context
         .output
@@ -174,8 +176,8 @@ fn publish(
 ) -> Result<Vec<PublishedRow>, Failure> {
     let repository = opening::open_choice(context, choice, Role::Restorer)?;
     let rows = files.publish(&repository)?;
-    for why in &files.left_out {
-        context.output.warn(&escape::text(&format!("not published: {why}")));
+    for reason in &files.skipped {
+        context.output.warn(&escape::text(&format!("not published: {reason}")));
     }
     files.record_published(&choice.title(), context)?;
     Ok(rows)

@@ -129,37 +129,41 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
     let source = opening::with_role(context, None, Role::Restorer, "copying snapshots")?;
     let target = open_target(args, context, &source)?;
-    let chosen = select(context, &source, &args.snapshots, &args.filter)?.snapshots;
-    let all = SnapshotList::read(source.client(), source.keyring())?.snapshots;
-    if chosen.is_empty() && !all.is_empty() {
+    let selected = select(context, &source, &args.snapshots, &args.filter)?.snapshots;
+    let all_snapshots = SnapshotList::read(source.client(), source.keyring())?.snapshots;
+    if selected.is_empty() && !all_snapshots.is_empty() {
         return Err(Failure::usage(format!("no snapshot matches{}", args.filter.filter()))
             .hint("`lifeboat snapshots` lists them"));
     }
     // Damaged records have been reported above, and must not stop the copy.
-    let lacks_snapshots = args.snapshots.is_empty()
+    let has_lost_snapshots = args.snapshots.is_empty()
         && !context.has_reported_damage()
         && opening::has_lost_records(context, &source)?;
-    let notes_of = source.clone();
+    let notes_source = source.clone();
     let indexed = source.load_index()?;
     let progress = context.output.progress();
-    let reading =
-        BrowseContext { repository: &indexed, monitor: &*progress, interrupt, threads: parallel::workers(0) };
-    let remaking = remake::RemakeContext::of(&reading, context.clock);
+    let browse_context = BrowseContext {
+        repository: &indexed,
+        monitor: &*progress,
+        interrupt,
+        threads: parallel::worker_count(0),
+    };
+    let remake_context = remake::RemakeContext::of(&browse_context, context.clock);
     let client = target.client().clone();
-    let mut copier = SnapshotCopier::new(&reading, &all, target.clone(), &remaking)?;
-    let heals = !args.dry_run && has_losses(&copier, &target)?;
+    let mut copier = SnapshotCopier::new(&browse_context, &all_snapshots, target.clone(), &remake_context)?;
+    let should_repair = !args.dry_run && has_losses(&copier, &target)?;
     let mut rows = Vec::new();
-    let result = copy_each(args, &mut copier, &chosen, heals, &mut rows);
+    let result = copy_each(args, &mut copier, &selected, should_repair, &mut rows);
     let result = if args.dry_run { result } else { result.and(copier.finish()) };
     let copy_log =
-        || wal::copy::copy((&indexed, &target), &chosen, args.dry_run, context.clock.now(), interrupt);
+        || wal::copy::copy((&indexed, &target), &selected, args.dry_run, context.clock.now(), interrupt);
     let log = result.is_ok().then(copy_log).transpose()?.unwrap_or_default();
     progress.finish();
     if !args.dry_run && result.is_ok() {
-        extras::copy_host_notes(context, (&notes_of, &target), &chosen);
+        extras::copy_host_notes(context, (&notes_source, &target), &selected);
     }
     let published = if result.is_ok() {
-        extras::copy_published(args, context, (&notes_of, &target), &chosen)?
+        extras::copy_published(args, context, (&notes_source, &target), &selected)?
     } else {
         Vec::new()
     };
@@ -186,7 +190,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         dry_run: args.dry_run,
         shares_chunks: copier.shares_chunks(),
         snapshots: &rows,
-        log_files: log.pushed.files,
+        log_files: log.pushed.file_count,
         published,
     };
     if !context.output.json {
@@ -198,7 +202,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     if !args.dry_run {
         extras::verify_listed(&target, &rows)?;
     }
-    if heals {
+    if should_repair {
         let to = escape::shell(&document.to);
         if has_losses(&copier, &target)? {
             return Err(Failure::new(
@@ -215,7 +219,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         CopyResult::Copied { lost, .. } | CopyResult::Incomplete { lost, .. } => lost.count > 0,
         fate => matches!(fate, CopyResult::Unreadable { .. }),
     };
-    Ok(if lacks_snapshots || rows.iter().any(is_damaged) {
+    Ok(if has_lost_snapshots || rows.iter().any(is_damaged) {
         CommandOutcome::Reported(ErrorKind::Damage)
     } else if !args.snapshots.is_empty()
         && rows.iter().any(|row| matches!(row.fate, CopyResult::Forgotten { .. } | CopyResult::Pruned))
@@ -256,17 +260,17 @@ fn open_target(args: &Args, context: &Context, source: &Repository) -> Result<Re
 fn copy_each(
     args: &Args,
     copier: &mut SnapshotCopier<'_>,
-    chosen: &[Snapshot],
-    heals: bool,
+    snapshots: &[Snapshot],
+    should_repair: bool,
     rows: &mut Vec<CopyRow>,
 ) -> Result<(), RemakeError> {
-    for snapshot in chosen {
+    for snapshot in snapshots {
         let mut fate = copier.plan(snapshot);
-        if heals && matches!(fate, CopyResult::Present { .. } | CopyResult::Earlier { .. }) {
+        if should_repair && matches!(fate, CopyResult::Present { .. } | CopyResult::Earlier { .. }) {
             copier.heal(snapshot)?;
         }
         if matches!(fate, CopyResult::Planned) {
-            if args.only_newer && args.snapshots.is_empty() && copier.has_later(snapshot) {
+            if args.only_newer && args.snapshots.is_empty() && copier.has_later_snapshot(snapshot) {
                 continue;
             }
             if !args.dry_run {
@@ -318,14 +322,16 @@ fn print_result(context: &Context, document: &CopyOutput<'_>) -> CommandResult {
                 copy.short(),
                 escape::shell(&document.to)
             ),
-            CopyResult::Pruned => format!("not copied, because it was forgotten and pruned in the source meanwhile: {name}"),
+            CopyResult::Pruned => {
+                format!("not copied, because it was forgotten and pruned in the source meanwhile: {name}")
+            }
             CopyResult::Unreadable { why } => format!("not copied, damaged: {name}: {why}"),
         };
         text.push_str(&format!("{}\n", escape::text(&line)));
         if let CopyResult::Copied { lost, .. } | CopyResult::Incomplete { lost, .. } = fate
             && lost.count > 0
         {
-            let missing = format::counted(lost.count, "entry is", "entries are");
+            let missing = format::pluralize(lost.count, "entry is", "entries are");
             text.push_str(&format!("  {missing} incomplete in the copy, because of damage in the source\n"));
             for loss in lost.named.iter().take(LOST_PATHS_SHOWN) {
                 text.push_str(&format!("    {}\n", escape::text(&format!("{}: {}", loss.path, loss.why))));
@@ -333,14 +339,14 @@ fn print_result(context: &Context, document: &CopyOutput<'_>) -> CommandResult {
         }
     }
     if rewritten > 0 {
-        let count = format::counted(rewritten, "snapshot was", "snapshots were");
+        let count = format::pluralize(rewritten, "snapshot was", "snapshots were");
         text.push_str(&format!("{count} rewritten after being copied; `rewrite` does not change copies\n"));
     }
     let verb = if document.dry_run { "to copy" } else { "copied" };
     if document.log_files > 0 {
         text.push_str(&format!(
             "{} of database logs {verb}\n",
-            format::counted(document.log_files, "file", "files")
+            format::pluralize(document.log_files, "file", "files")
         ));
     }
     if !document.published.is_empty() {
@@ -348,7 +354,7 @@ fn print_result(context: &Context, document: &CopyOutput<'_>) -> CommandResult {
     }
     text.push_str(&format!(
         "{} {verb}, {present} already there\n",
-        format::counted(copied, "snapshot", "snapshots")
+        format::pluralize(copied, "snapshot", "snapshots")
     ));
     if context.output.quiet { Ok(CommandOutcome::Done) } else { context.output.text(&text) }
 }

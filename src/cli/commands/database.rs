@@ -44,11 +44,11 @@ pub(crate) fn run(command: &DatabaseCommand, context: &Context) -> CommandResult
             restore::run(args, context)
         }
         DatabaseCommand::Restore(args) => {
-            let of_repository = Activity::of_repository("restore", &context.repository(None)?);
+            let repository_activity = Activity::of_repository("restore", &context.repository(None)?);
             let database =
                 args.name.clone().or(args.snapshot.clone()).unwrap_or_else(|| "the only one".into());
-            let name = format!("{}/{database}", of_repository.name);
-            let activity = Activity { name, ..of_repository };
+            let name = format!("{}/{database}", repository_activity.name);
+            let activity = Activity { name, ..repository_activity };
             notify::run_and_report(context, activity, |_| restore::run(args, context))
         }
     }

@@ -30,7 +30,7 @@ use crate::cli::commands::demo::compare::TreeListing;
 
 /// Maximum output captured per step for the JSON document.
 const OUTPUT_MAX_BYTES: usize = 16 << 20;
-const DIFFERENCES_SHOWN: usize = 20;
+const DIFFERENCES_SHOWN_MAX: usize = 20;
 
 const CONFIGURATION: &str = "\
 [defaults]
@@ -131,7 +131,7 @@ fn conclude(output: &Output, scratch: &ScratchDir, verified: bool) -> CommandRes
         return Ok(CommandOutcome::Done);
     }
     let verdict = if verified { "Everything was restored as it was." } else { "The demo FAILED." };
-    let rest = if scratch.keep {
+    let cleanup_note = if scratch.keep {
         format!(
             "The files were kept: cd {0}; export LIFEBOAT_CONFIG={0}/lifeboat.toml",
             escape::path(&scratch.path)
@@ -139,21 +139,26 @@ fn conclude(output: &Output, scratch: &ScratchDir, verified: bool) -> CommandRes
     } else {
         "The directory is removed now; use --keep to keep it.".into()
     };
-    output.text(&format!("\n{} {rest}\n", output.style.bold(verdict)))
+    output.text(&format!("\n{} {cleanup_note}\n", output.style.bold(verdict)))
 }
 
 /// Keeps the user's own configuration, keys and repositories out of the demo.
 fn environment(scratch: &ScratchDir) -> ChildEnvironment {
-    let ours = |name: &str| name.starts_with("LIFEBOAT_") || name == "CREDENTIALS_DIRECTORY";
+    let is_lifeboat_variable = |name: &str| name.starts_with("LIFEBOAT_") || name == "CREDENTIALS_DIRECTORY";
     ChildEnvironment {
         directory: Some(scratch.path.clone()),
         variables: vec![("LIFEBOAT_CONFIG".into(), scratch.path.join("lifeboat.toml").into_os_string())],
-        removed: VARIABLES.iter().map(|(name, _)| *name).filter(|name| ours(name)).map(Into::into).collect(),
+        removed_variables: VARIABLES
+            .iter()
+            .map(|(name, _)| *name)
+            .filter(|name| is_lifeboat_variable(name))
+            .map(Into::into)
+            .collect(),
     }
 }
 
-fn failed<'a>(what: &'a str, path: &'a Path) -> impl Fn(std::io::Error) -> Failure + 'a {
-    move |error| Failure::new(ErrorKind::Failed, format!("cannot {what} {}: {error}", escape::path(path)))
+fn failed<'a>(action: &'a str, path: &'a Path) -> impl Fn(std::io::Error) -> Failure + 'a {
+    move |error| Failure::new(ErrorKind::Failed, format!("cannot {action} {}: {error}", escape::path(path)))
 }
 
 impl Demo<'_> {
@@ -161,40 +166,40 @@ impl Demo<'_> {
     fn run_steps(&mut self) -> Result<(), Failure> {
         let data = self.scratch.path.join("data");
         self.introduce()?;
-        self.chapter("Some data: small files, a large one, links, a sparse file")?;
-        sample::make(&data).map_err(failed("create the data in", &data))?;
-        let before = self.record("the original data", &data)?;
-        self.chapter("A repository, opened by a new age identity")?;
-        let recipient = self.make_key()?;
-        self.lifeboat(&["init", "--recipient", &recipient])?;
-        self.chapter("The first backup")?;
+        self.start_chapter("Some data: small files, a large one, links, a sparse file")?;
+        sample::create(&data).map_err(failed("create the data in", &data))?;
+        let original_listing = self.record_listing("the original data", &data)?;
+        self.start_chapter("A repository, opened by a new age identity")?;
+        let recipient = self.create_key()?;
+        self.run_lifeboat(&["init", "--recipient", &recipient])?;
+        self.start_chapter("The first backup")?;
         self.backup()?;
-        self.chapter("Some files change, and a second backup stores only what is new")?;
+        self.start_chapter("Some files change, and a second backup stores only what is new")?;
         sample::change(&data).map_err(failed("change the data in", &data))?;
-        let after = self.record("the changed data", &data)?;
+        let changed_listing = self.record_listing("the changed data", &data)?;
         self.backup()?;
-        self.lifeboat(&["snapshots"])?;
-        self.chapter("Disaster: files overwritten, truncated, deleted, one silently corrupted")?;
+        self.run_lifeboat(&["snapshots"])?;
+        self.start_chapter("Disaster: files overwritten, truncated, deleted, one silently corrupted")?;
         sample::damage_files(&data).map_err(failed("damage the data in", &data))?;
-        let ruined = self.record("the data after the disaster", &data)?;
-        let lost = after.differences(&ruined).len() as u64;
-        self.print(&format!("   {} have changed", format::counted(lost, "entry", "entries")))?;
-        self.chapter("The newest snapshot is restored in place: only differences are written")?;
+        let damaged_listing = self.record_listing("the data after the disaster", &data)?;
+        let lost_count = changed_listing.differences(&damaged_listing).len() as u64;
+        self.print(&format!("   {} have changed", format::pluralize(lost_count, "entry", "entries")))?;
+        self.start_chapter("The newest snapshot is restored in place: only differences are written")?;
         self.restore("latest", &data, &["--overwrite", "always", "--delete"])?;
-        self.compare("the newest snapshot, in place", &after, &data)?;
-        self.chapter("The first snapshot is unchanged, and is restored to another directory")?;
-        let first = self.first_snapshot()?;
-        let elsewhere = self.scratch.path.join("before");
-        self.restore(&first, &elsewhere, &[])?;
-        self.compare("the first snapshot, elsewhere", &before, &elsewhere)?;
-        self.chapter("The whole repository is read, and every byte verified")?;
-        self.lifeboat(&["check", "--read-data"])
+        self.compare("the newest snapshot, in place", &changed_listing, &data)?;
+        self.start_chapter("The first snapshot is unchanged, and is restored to another directory")?;
+        let first_snapshot = self.first_snapshot()?;
+        let restore_dir = self.scratch.path.join("before");
+        self.restore(&first_snapshot, &restore_dir, &[])?;
+        self.compare("the first snapshot, elsewhere", &original_listing, &restore_dir)?;
+        self.start_chapter("The whole repository is read, and every byte verified")?;
+        self.run_lifeboat(&["check", "--read-data"])
     }
 
     fn introduce(&self) -> CommandResult {
         let config = self.scratch.path.join("lifeboat.toml");
         atomic_write(&config, CONFIGURATION.as_bytes())
-            .map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
+            .map_err(|error| Failure::from_error(ErrorKind::Failed, &error))?;
         let scratch = escape::path(&self.scratch.path);
         self.print(&format!(
             "Lifeboat creates some files, backs them up, destroys them and restores them.\n\n\
@@ -203,11 +208,11 @@ impl Demo<'_> {
     }
 
     /// Creates the age identity that opens the repository, and returns its public key.
-    fn make_key(&self) -> Result<String, Failure> {
+    fn create_key(&self) -> Result<String, Failure> {
         let identity = Identity::generate();
         // The key needs no special mode: only the owner can enter its directory.
         atomic_write(&self.scratch.path.join("key.txt"), identity.to_secret_text().expose().as_bytes())
-            .map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
+            .map_err(|error| Failure::from_error(ErrorKind::Failed, &error))?;
         Ok(identity.to_recipient().to_string())
     }
 
@@ -219,7 +224,7 @@ impl Demo<'_> {
         }
     }
 
-    fn chapter(&mut self, title: &str) -> CommandResult {
+    fn start_chapter(&mut self, title: &str) -> CommandResult {
         if self.interrupt.is_set() {
             return Err(Failure::new(ErrorKind::Interrupted, "interrupted"));
         }
@@ -227,23 +232,23 @@ impl Demo<'_> {
         self.print(&format!("\n{}", self.output.style.bold(&format!("{}. {title}", self.chapter))))
     }
 
-    fn record(&self, what: &str, tree: &Path) -> Result<TreeListing, Failure> {
-        let manifest = TreeListing::of(tree).map_err(failed("read", tree))?;
+    fn record_listing(&self, what: &str, tree: &Path) -> Result<TreeListing, Failure> {
+        let listing = TreeListing::of(tree).map_err(failed("read", tree))?;
         self.print(&format!(
             "   {what}: {}, {}",
-            format::counted(manifest.entries(), "entry", "entries"),
-            format::size(manifest.bytes)
+            format::pluralize(listing.entry_count(), "entry", "entries"),
+            format::size(listing.bytes)
         ))?;
-        Ok(manifest)
+        Ok(listing)
     }
 
     fn backup(&mut self) -> Result<(), Failure> {
         // Without a terminal, a backup reports its success only with --verbose.
         match self.output.width {
             None if !self.output.json && !self.output.quiet => {
-                self.lifeboat(&["backup", "files", "--verbose"])
+                self.run_lifeboat(&["backup", "files", "--verbose"])
             }
-            _ => self.lifeboat(&["backup", "files"]),
+            _ => self.run_lifeboat(&["backup", "files"]),
         }
     }
 
@@ -253,15 +258,15 @@ impl Demo<'_> {
         let mut arguments: Vec<OsString> =
             vec!["restore".into(), from, "--target".into(), target.as_os_str().to_owned()];
         arguments.extend(options.iter().map(OsString::from));
-        self.step(arguments)
+        self.run_step(arguments)
     }
 
-    fn lifeboat(&mut self, arguments: &[&str]) -> Result<(), Failure> {
-        self.step(arguments.iter().map(OsString::from).collect())
+    fn run_lifeboat(&mut self, arguments: &[&str]) -> Result<(), Failure> {
+        self.run_step(arguments.iter().map(OsString::from).collect())
     }
 
     /// Shows a command line, runs it, and checks that it succeeded.
-    fn step(&mut self, mut arguments: Vec<OsString>) -> Result<(), Failure> {
+    fn run_step(&mut self, mut arguments: Vec<OsString>) -> Result<(), Failure> {
         if self.output.json {
             arguments.push("--json".into());
         } else if self.output.quiet {
@@ -270,7 +275,7 @@ impl Demo<'_> {
         let words: Vec<String> =
             std::iter::once("lifeboat".into()).chain(arguments.iter().map(escape::path)).collect();
         self.print(&format!("$ {}", words.join(" ")))?;
-        let begun = Instant::now();
+        let started = Instant::now();
         let result = if self.output.json {
             self.run_captured(&arguments)?
         } else {
@@ -280,7 +285,7 @@ impl Demo<'_> {
             self.expect_success(&arguments, finished.exit)?;
             Value::Null
         };
-        self.steps.push(DemoStep { command: words, seconds: begun.elapsed().as_secs_f64(), result });
+        self.steps.push(DemoStep { command: words, seconds: started.elapsed().as_secs_f64(), result });
         Ok(())
     }
 
@@ -298,21 +303,22 @@ impl Demo<'_> {
             self.output.note(&finished.stderr_tail);
         }
         self.expect_success(arguments, finished.exit)?;
-        let refuse = |error| Failure::new(ErrorKind::Failed, format!("cannot read a step's output: {error}"));
-        serde_json::from_slice(&finished.stdout).map_err(refuse)
+        let parse_error =
+            |error| Failure::new(ErrorKind::Failed, format!("cannot read a step's output: {error}"));
+        serde_json::from_slice(&finished.stdout).map_err(parse_error)
     }
 
-    fn expect_success(&self, arguments: &[OsString], ending: ExitReason) -> Result<(), Failure> {
-        if ending.is_success() {
+    fn expect_success(&self, arguments: &[OsString], exit_reason: ExitReason) -> Result<(), Failure> {
+        if exit_reason.is_success() {
             return Ok(());
         }
-        let kind = if self.interrupt.is_set() || ending == ExitReason::Exited(130) {
+        let kind = if self.interrupt.is_set() || exit_reason == ExitReason::Exited(130) {
             ErrorKind::Interrupted
         } else {
             ErrorKind::Failed
         };
         let name = arguments.first().map(escape::path).unwrap_or_default();
-        Err(Failure::new(kind, format!("lifeboat {name} {ending}")))
+        Err(Failure::new(kind, format!("lifeboat {name} {exit_reason}")))
     }
 
     fn first_snapshot(&self) -> Result<String, Failure> {
@@ -321,21 +327,21 @@ impl Demo<'_> {
         id.ok_or_else(|| Failure::new(ErrorKind::Failed, "the list of snapshots is empty"))
     }
 
-    fn compare(&mut self, what: &'static str, wanted: &TreeListing, tree: &Path) -> Result<(), Failure> {
-        let found = TreeListing::of(tree).map_err(failed("read", tree))?;
-        let mut differences = wanted.differences(&found);
+    fn compare(&mut self, what: &'static str, expected: &TreeListing, tree: &Path) -> Result<(), Failure> {
+        let actual = TreeListing::of(tree).map_err(failed("read", tree))?;
+        let mut differences = expected.differences(&actual);
         let style = self.output.style;
-        let entries = format::counted(wanted.entries(), "entry", "entries");
+        let entries = format::pluralize(expected.entry_count(), "entry", "entries");
         let verdict = match differences.len() as u64 {
-            0 => style.green(&format!("{entries} compared, {}: all identical", format::size(wanted.bytes))),
+            0 => style.green(&format!("{entries} compared, {}: all identical", format::size(expected.bytes))),
             count => style.red(&format!("{} of {entries} differ", format::count(count))),
         };
         self.print(&format!("   {verdict}"))?;
-        differences.truncate(DIFFERENCES_SHOWN);
+        differences.truncate(DIFFERENCES_SHOWN_MAX);
         for difference in &differences {
             self.print(&format!("   {difference}"))?;
         }
-        let (entries, bytes) = (wanted.entries(), wanted.bytes);
+        let (entries, bytes) = (expected.entry_count(), expected.bytes);
         self.comparisons.push(TreeComparison { what, entries, bytes, differences });
         Ok(())
     }

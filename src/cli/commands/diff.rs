@@ -50,43 +50,46 @@ pub struct Args {
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
-    let opened = BrowseSession::new(context, Role::Maintainer, "comparing snapshots")?;
+    let session = BrowseSession::new(context, Role::Maintainer, "comparing snapshots")?;
     let DiffSide::Snapshot(old) = &args.old else {
-        return Err(Failure::usage("the first side must be a snapshot; only the second side can be the live tree"));
+        return Err(Failure::usage(
+            "the first side must be a snapshot; only the second side can be the live tree",
+        ));
     };
-    let old_snapshot = opened.snapshot(&old.snapshot, &args.filter)?;
+    let old_snapshot = session.snapshot(&old.snapshot, &args.filter)?;
     let path = path_of(old.path.as_deref())?;
     let options = DiffOptions { contents_only: !args.metadata, is_brief: false };
     let json = context.output.json;
     let mut out = BufWriter::new(StatusAwareStdout::lock());
-    let mut see = |change: DiffEntry| write_change(&mut out, &change, json).map_err(BrowseError::Output);
-    let reading = opened.browse_context()?;
+    let mut on_change =
+        |change: DiffEntry| write_change(&mut out, &change, json).map_err(BrowseError::Output);
+    let browse_context = session.browse_context()?;
     let result = match &args.new {
         DiffSide::Snapshot(new) => {
-            let new_snapshot = opened.snapshot(&new.snapshot, &args.filter)?;
+            let new_snapshot = session.snapshot(&new.snapshot, &args.filter)?;
             if path_of(new.path.as_deref())?.to_bytes() != path.to_bytes() {
                 return Err(Failure::usage("both sides must specify the same path"));
             }
-            diff_snapshots(&reading, &old_snapshot, &new_snapshot, &path, options, &mut see)
+            diff_snapshots(&browse_context, &old_snapshot, &new_snapshot, &path, options, &mut on_change)
         }
         DiffSide::Live(place) => {
-            let place = place.clone().unwrap_or_else(|| OsString::from_vec(path.to_bytes()).into());
-            let live = LiveScope::AsBackedUp { own: context.repository_directories(None) };
-            diff_live(&reading, &old_snapshot, (&path, &place), live, options, &mut see)
+            let live_path = place.clone().unwrap_or_else(|| OsString::from_vec(path.to_bytes()).into());
+            let live = LiveScope::AsBackedUp { own_dirs: context.repository_directories(None) };
+            diff_live(&browse_context, &old_snapshot, (&path, &live_path), live, options, &mut on_change)
         }
     };
     let flushed = out.flush();
-    opened.finish();
+    session.finish();
     let summary = match result {
         // Look the path up in the old snapshot to get an error that suggests similar paths.
         Err(BrowseError::NotFound { .. }) => {
-            selection::expect_path(&reading, &old_snapshot, old.path.as_deref(), ("ls", &[]))?;
+            selection::expect_path(&browse_context, &old_snapshot, old.path.as_deref(), ("ls", &[]))?;
             result?
         }
         result => result?,
     };
-    opened.finish_with_unreadable(&summary.unreadable);
-    flushed.map_err(|error| Failure::output(&error))?;
+    session.finish_with_unreadable(&summary.unreadable);
+    flushed.map_err(|error| Failure::from_output_error(&error))?;
     drop(out);
     if json {
         context.output.document(&summary)?;
@@ -117,21 +120,21 @@ fn write_change(out: &mut dyn Write, change: &DiffEntry, json: bool) -> io::Resu
         DiffKind::Metadata => 'U',
         DiffKind::Type => 'T',
     };
-    let mut details: Vec<String> = contents(change).into_iter().collect();
+    let mut details: Vec<String> = describe_size(change).into_iter().collect();
     details.extend(change.fields.iter().map(|&field| field.to_owned()));
     let details = if details.is_empty() { String::new() } else { format!("  ({})", details.join(", ")) };
     writeln!(out, "{sign}  {}{details}", listed_path(&change.path, change.path_base64.as_deref()))
 }
 
 /// Describes the entry's size and how it changed.
-fn contents(change: &DiffEntry) -> Option<String> {
+fn describe_size(change: &DiffEntry) -> Option<String> {
     match (change.change, change.old_bytes, change.new_bytes) {
         (DiffKind::Metadata, ..) | (_, None, None) => None,
         (_, Some(bytes), None) | (_, None, Some(bytes)) => Some(format::size(bytes)),
         (_, Some(old), Some(new)) if old == new => Some(format!("contents, still {}", format::size(new))),
         (_, Some(old), Some(new)) => {
-            let (sign, by) = if new > old { ('+', new - old) } else { ('-', old - new) };
-            Some(format!("contents {sign}{}, now {}", format::size(by), format::size(new)))
+            let (sign, delta) = if new > old { ('+', new - old) } else { ('-', old - new) };
+            Some(format!("contents {sign}{}, now {}", format::size(delta), format::size(new)))
         }
     }
 }

@@ -16,7 +16,7 @@ use monitoring::health::report::DiskHealth;
 use monitoring::health::rotation::RotationStatus;
 use monitoring::health::screen;
 use operations::setup::point_in_time;
-use operations::status::rotation::{add_copy, add_empty, sync_keys_and_config};
+use operations::status::rotation::{add_cloned_disk, add_empty_disk, sync_keys_and_config};
 
 use crate::cli::commands::replica::{self, ReplicaSyncArgs};
 
@@ -89,7 +89,7 @@ pub(crate) fn run(command: &DiskCommand, context: &Context) -> CommandResult {
     if context.output.json {
         return context.output.document(&object! { schema: "lifeboat.disk-list/1", disks });
     }
-    context.output.table(&screen::disks(&disks, context.clock.now()))
+    context.output.table(&screen::disks_table(&disks, context.clock.now()))
 }
 
 fn add(args: &DiskAddArgs, mut choice: RepositoryChoice, context: &Context) -> Result<(), Failure> {
@@ -99,40 +99,41 @@ fn add(args: &DiskAddArgs, mut choice: RepositoryChoice, context: &Context) -> R
     }
     // A repository created by `setup` has no passphrase, so one in the environment is meant for something else.
     choice.identity_files.extend(context.setup_key_file(&choice.url).map(Into::into));
-    let found = match opening::store_and_config(context, &choice) {
+    let existing = match opening::store_and_config(context, &choice) {
         Ok((client, Ok(config))) => Some((client, config)),
         Ok((_, Err(ConfigError::NoRepository { .. } | ConfigError::Missing { .. }))) => None,
         Ok((_, Err(error))) => return Err(error.into()),
         Err(failure) if failure.kind() == ErrorKind::NoRepository => None,
         Err(failure) => return Err(failure),
     };
-    let (name, is_known) = (args.name.as_ref(), found.is_some() && !args.copy);
+    let (name, is_known) = (args.name.as_ref(), existing.is_some() && !args.copy);
     rotation::rotations(context, &choice).iter().try_for_each(|at| ensure_name_unused(name, at, is_known))?;
-    let repository = match found {
-        None => add_empty(context, &choice, name)?,
+    let repository = match existing {
+        None => add_empty_disk(context, &choice, name)?,
         Some((client, config)) => {
             let (pinned, paths) = (choice.fingerprint.as_deref(), context.local_paths()?);
             check_fingerprint(&client, &config, pinned, &paths)?;
             let opened = opening::open_with(
                 client,
                 config,
-                &Credentials::of(&choice)?,
+                &Credentials::load(&choice)?,
                 Role::Restorer,
                 pinned,
                 paths,
             )?;
             opened.keyring().require_role(Role::Restorer, "adding a disk")?;
             if args.copy {
-                add_copy(context, &choice, &opened, name)?
+                add_cloned_disk(context, &choice, &opened, name)?
             } else {
                 sync_keys_and_config(context, &choice, &opened).map(|()| opened)?
             }
         }
     };
-    let noted = rotation::update_disk(context, (repository.client(), repository.config()), |disk| {
-        (disk.is_removed, disk.name) = (false, name.unwrap_or(&disk.name).clone());
-    });
-    let name = escape::text(noted.disks.last().map_or("", |disk| &disk.name));
+    let updated_rotation =
+        rotation::update_disk(context, (repository.client(), repository.config()), |disk| {
+            (disk.is_removed, disk.name) = (false, name.unwrap_or(&disk.name).clone());
+        });
+    let name = escape::text(updated_rotation.disks.last().map_or("", |disk| &disk.name));
     context.output.note(&if is_known {
         format!("This is {name}: it already has the repository, and accepts backups. If it is a clone of that disk, add --copy.")
     } else {
@@ -149,11 +150,15 @@ fn add(args: &DiskAddArgs, mut choice: RepositoryChoice, context: &Context) -> R
     Ok(())
 }
 
-/// Fails if another disk has `name`. With `is_here`, the disk seen last is this one and does not count.
-fn ensure_name_unused(name: Option<&String>, at: &RotationStatus, is_here: bool) -> Result<(), Failure> {
+/// Fails if another disk has `name`. With `is_last_disk`, the disk seen last is this one and does not count.
+fn ensure_name_unused(
+    name: Option<&String>,
+    status: &RotationStatus,
+    is_last_disk: bool,
+) -> Result<(), Failure> {
     match name
-        .and_then(|name| at.rotation.named(name))
-        .filter(|disk| !is_here || at.rotation.disks.last() != Some(disk))
+        .and_then(|name| status.rotation.find_by_name(name))
+        .filter(|disk| !is_last_disk || status.rotation.disks.last() != Some(disk))
     {
         Some(disk) => Err(Failure::usage(format!("there is already a disk {}", disk.name)).hint(format!(
             "choose another name; if that disk is no longer in use, first run `lifeboat disk remove {}`",
@@ -178,7 +183,7 @@ fn fill_replica(args: &DiskAddArgs, choice: &RepositoryChoice, context: &Context
             .try_for_each(|at| ensure_name_unused(args.name.as_ref(), at, false))?;
     }
     if args.copy {
-        rotation::unlabel(dir)?;
+        rotation::remove_label(dir)?;
     }
     let outcome = replica::run(
         &replica::ReplicaCommand::Sync(ReplicaSyncArgs {
@@ -188,33 +193,36 @@ fn fill_replica(args: &DiskAddArgs, choice: &RepositoryChoice, context: &Context
         }),
         context,
     )?;
-    let turns = rotation::rotations(context, choice).into_iter().filter(|_| outcome == CommandOutcome::Done);
-    for at in turns.filter(|at| at.replica.as_ref() == Some(&spec.name)) {
+    let rotations =
+        rotation::rotations(context, choice).into_iter().filter(|_| outcome == CommandOutcome::Done);
+    for status in rotations.filter(|at| at.replica.as_ref() == Some(&spec.name)) {
         rotation::rotations(context, choice)
             .iter()
-            .try_for_each(|one| ensure_name_unused(args.name.as_ref(), one, one.replica == at.replica))?;
-        let noted = rotation::update(context, &at.location, |all| {
+            .try_for_each(|one| ensure_name_unused(args.name.as_ref(), one, one.replica == status.replica))?;
+        let updated_rotation = rotation::update(context, &status.location, |all| {
             all.disks
                 .last_mut()
                 .into_iter()
                 .zip(&args.name)
                 .for_each(|(disk, name)| disk.name.clone_from(name));
         });
-        noted.disks.last().inspect(|disk| {
-            context.output.note(&format!("This is {}: label the disk with that name.", escape::text(&disk.name)))
+        updated_rotation.disks.last().inspect(|disk| {
+            context
+                .output
+                .note(&format!("This is {}: label the disk with that name.", escape::text(&disk.name)))
         });
     }
     Ok(outcome)
 }
 
 fn remove(name: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
-    let all = rotation::rotations(context, choice);
-    let Some(at) = all.iter().find(|at| at.rotation.named(name).is_some()) else {
+    let rotations = rotation::rotations(context, choice);
+    let Some(status) = rotations.iter().find(|at| at.rotation.find_by_name(name).is_some()) else {
         return Err(
             Failure::usage(format!("there is no disk {name}")).hint("`lifeboat disk list` lists the disks")
         );
     };
-    rotation::update(context, &at.location, |all| {
+    rotation::update(context, &status.location, |all| {
         all.disks.iter_mut().filter(|disk| disk.name == name).for_each(|disk| disk.is_removed = true);
     });
     Ok(())

@@ -52,24 +52,24 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         return Err(Failure::usage("refusing to write an archive to a terminal")
             .hint("send it to a file or a program: lifeboat dump SNAP:PATH | tar t"));
     }
-    let opened = BrowseSession::new(context, Role::Restorer, "reading files")?;
-    let (snapshot, path) = opened.resolve_path(&args.snapshot, &args.filter, "dump")?;
-    let reading = opened.browse_context()?;
+    let session = BrowseSession::new(context, Role::Restorer, "reading files")?;
+    let (snapshot, path) = session.resolve_path(&args.snapshot, &args.filter, "dump")?;
+    let browse_context = session.browse_context()?;
     let report = match &args.output {
         None => {
             let mut out = BufWriter::with_capacity(1 << 20, StatusAwareStdout::lock());
-            dump::dump(&reading, &snapshot, &path, &mut out).and_then(|report| {
+            dump::dump(&browse_context, &snapshot, &path, &mut out).and_then(|report| {
                 out.flush().map_err(BrowseError::Output)?;
                 Ok(report)
             })
         }
         Some(file) => {
-            let refuse = |error: io::Error| {
+            let write_error = |error: io::Error| {
                 Failure::new(ErrorKind::Failed, format!("cannot write {}: {error}", escape::path(file)))
             };
-            let made = OpenOptions::new().write(true).create_new(true).mode(0o600).open(file);
-            let mut out = BufWriter::with_capacity(1 << 20, made.map_err(refuse)?);
-            let report = dump::dump(&reading, &snapshot, &path, &mut out).and_then(|report| {
+            let created = OpenOptions::new().write(true).create_new(true).mode(0o600).open(file);
+            let mut out = BufWriter::with_capacity(1 << 20, created.map_err(write_error)?);
+            let report = dump::dump(&browse_context, &snapshot, &path, &mut out).and_then(|report| {
                 out.flush().and_then(|()| out.get_ref().sync_all()).map_err(BrowseError::Output)?;
                 Ok(report)
             });
@@ -80,9 +80,9 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             report
         }
     };
-    opened.finish();
+    session.finish();
     let report = report?;
-    opened.finish_with_unreadable(&report.unreadable);
+    session.finish_with_unreadable(&report.unreadable);
     if args.output.is_some() && context.output.json {
         context.output.document(&report)?;
     }
@@ -97,7 +97,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
                 kind,
                 format!(
                     "{} could not be read completely, and the missing data was replaced with zeros: {}",
-                    format::counted(report.damaged, "file", "files"),
+                    format::pluralize(report.damaged, "file", "files"),
                     paths.join(", ")
                 ),
             ))

@@ -99,36 +99,37 @@ pub enum FindType {
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
-    let opened = BrowseSession::new(context, Role::Maintainer, "looking for files")?;
-    let chosen = opened.snapshots(&args.snapshot, &args.filter)?;
-    let times: HashMap<String, String> =
-        chosen.iter().map(|one| (one.id.to_string(), format::timestamp(one.time))).collect();
-    let everywhere = vec![PathBuf::from("/")];
+    let session = BrowseSession::new(context, Role::Maintainer, "looking for files")?;
+    let snapshots = session.snapshots(&args.snapshot, &args.filter)?;
+    let snapshot_times: HashMap<String, String> =
+        snapshots.iter().map(|one| (one.id.to_string(), format::timestamp(one.time))).collect();
+    let root_only = vec![PathBuf::from("/")];
     let mut out = BufWriter::new(StatusAwareStdout::lock());
-    let (mut found, mut similar, mut unreadable) = (0, Vec::new(), UnreadableDirs::default());
-    for below in if args.below.is_empty() { &everywhere } else { &args.below } {
+    let (mut match_count, mut similar, mut unreadable) = (0, Vec::new(), UnreadableDirs::default());
+    for below in if args.below.is_empty() { &root_only } else { &args.below } {
         let options = find_options(args, below)?;
-        let mut see = |row: EntryRow| {
-            write_found(&mut out, &row, &times, context.output.json).map_err(BrowseError::Output)
+        let mut on_match = |row: EntryRow| {
+            write_match(&mut out, &row, &snapshot_times, context.output.json).map_err(BrowseError::Output)
         };
-        let report = find(&opened.browse_context()?, &chosen, &options, &mut see)?;
+        let report = find(&session.browse_context()?, &snapshots, &options, &mut on_match)?;
         if context.output.json {
-            serde_json::to_writer(&mut out, &report).map_err(|error| Failure::output(&error.into()))?;
-            writeln!(out).map_err(|error| Failure::output(&error))?;
+            serde_json::to_writer(&mut out, &report)
+                .map_err(|error| Failure::from_output_error(&error.into()))?;
+            writeln!(out).map_err(|error| Failure::from_output_error(&error))?;
         }
-        found += report.found;
+        match_count += report.found;
         similar.extend(report.near);
         unreadable.merge(report.unreadable);
     }
-    out.flush().map_err(|error| Failure::output(&error))?;
-    opened.finish_with_unreadable(&unreadable);
-    if found == 0 {
+    out.flush().map_err(|error| Failure::from_output_error(&error))?;
+    session.finish_with_unreadable(&unreadable);
+    if match_count == 0 {
         let similar = if similar.is_empty() {
             String::new()
         } else {
             format!("; similar names: {}", escape::text(&similar.join(", ")))
         };
-        let searched = format::counted(chosen.len() as u64, "snapshot", "snapshots");
+        let searched = format::pluralize(snapshots.len() as u64, "snapshot", "snapshots");
         context.output.note(&format!("nothing found in {searched} for {}{similar}", describe_criteria(args)));
     }
     Ok(CommandOutcome::Done)
@@ -148,11 +149,11 @@ fn describe_criteria(args: &Args) -> String {
         + &args.filter.filter().to_string()
 }
 
-/// Prints one entry. `times` has the time of each snapshot, by its id.
-fn write_found(
+/// Prints one entry. `snapshot_times` has the time of each snapshot, by its id.
+fn write_match(
     out: &mut dyn Write,
     row: &EntryRow,
-    times: &HashMap<String, String>,
+    snapshot_times: &HashMap<String, String>,
     json: bool,
 ) -> io::Result<()> {
     if json {
@@ -161,8 +162,13 @@ fn write_found(
     let id: String = row.snapshot.iter().flat_map(|id| id.chars().take(8)).collect();
     let size = if row.kind == EntryKind::File { format::size(row.size) } else { "-".to_owned() };
     let time = format::timestamp(row.mtime);
-    let made = row.snapshot.as_ref().and_then(|id| times.get(id)).map_or("", String::as_str);
-    writeln!(out, "{id}  {made}  {size:>10}  {time}  {}", listed_path(&row.path, row.path_base64.as_deref()))
+    let snapshot_time =
+        row.snapshot.as_ref().and_then(|id| snapshot_times.get(id)).map_or("", String::as_str);
+    writeln!(
+        out,
+        "{id}  {snapshot_time}  {size:>10}  {time}  {}",
+        listed_path(&row.path, row.path_base64.as_deref())
+    )
 }
 
 fn find_options(args: &Args, below: &Path) -> Result<FindOptions, Failure> {
@@ -179,10 +185,10 @@ fn find_options(args: &Args, below: &Path) -> Result<FindOptions, Failure> {
         patterns: args.patterns.clone(),
         ignore_case: args.ignore_case,
         kinds: kinds.collect(),
-        newer: args.newer,
-        older: args.older,
-        larger: args.larger,
-        smaller: args.smaller,
-        below: path_of(Some(below))?,
+        newer_than: args.newer,
+        older_than: args.older,
+        larger_than: args.larger,
+        smaller_than: args.smaller,
+        start_dir: path_of(Some(below))?,
     })
 }

@@ -98,11 +98,10 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         names, host, fleet, force, imported, simulate, dry_run, prune, policy
     });
     let show = |groups: &[GroupPlan], count| show(context, groups, count, args);
-    let wanted = forget_scope(args, context);
-    let job =
-        if let Ok(ForgetScope::Jobs(jobs)) = &wanted { jobs.first().map(|(_, job)| *job) } else { None };
+    let scope = forget_scope(args, context);
+    let job = if let Ok(ForgetScope::Jobs(jobs)) = &scope { jobs.first().map(|(_, job)| *job) } else { None };
     let (repository, forgotten, is_complete) =
-        wanted.and_then(|wanted| forget(args, context, &wanted, job, show)).inspect_err(|failure| {
+        scope.and_then(|wanted| forget(args, context, &wanted, job, show)).inspect_err(|failure| {
             // Report the prune that would have followed as failed too.
             if args.prune
                 && args.makes_changes()
@@ -154,19 +153,19 @@ struct ForgetRow<'a> {
 fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &ForgetOptions) -> CommandResult {
     let (output, is_dry_run) = (&context.output, !args.makes_changes());
     if output.json {
-        let groups: Vec<_> = plans.iter().map(document).collect();
+        let groups: Vec<_> = plans.iter().map(group_output).collect();
         let schema = "lifeboat.forget/1";
         return output.document(&object! { schema, dry_run: is_dry_run, forgotten: count, groups });
     }
     let mut table = TextTable::from_header("ID  TIME  HOST…  OF…    WHY…");
     for plan in plans {
-        let of = plan.group.job.clone().unwrap_or_else(|| format::paths(&plan.group.sources));
-        for line in document(plan).snapshots {
-            table.row([
+        let group_label = plan.group.job.clone().unwrap_or_else(|| format::paths(&plan.group.sources));
+        for line in group_output(plan).snapshots {
+            table.add_row([
                 line.id.short(),
                 line.time.map(format::timestamp).unwrap_or_default(),
                 plan.group.title.clone(),
-                of.clone(),
+                group_label.clone(),
                 if line.forget { "forget" } else { "keep" }.to_owned(),
                 line.why.to_owned(),
             ]);
@@ -176,19 +175,25 @@ fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &ForgetOptio
         output.table(&table)?;
     }
     for plan in plans.iter().filter(|_| args.simulate.is_some()) {
-        let of = plan.group.job.clone().unwrap_or_else(|| format::paths(&plan.group.sources));
+        let group_label = plan.group.job.clone().unwrap_or_else(|| format::paths(&plan.group.sources));
         let Some(simulated) = &plan.simulated else {
-            output.warning(&format!("{of} cannot be simulated: it needs a schedule, or two snapshots"));
+            output.warning(&format!(
+                "{group_label} cannot be simulated: it needs a schedule, or two snapshots"
+            ));
             continue;
         };
         let times: Vec<String> = simulated.iter().map(|time| format::timestamp(*time)).collect();
-        let left = format::counted(simulated.len() as u64, "snapshot", "snapshots");
-        output.text(&format!("{of} on {}: {left} then\n  {}\n", plan.group.title, times.join("\n  ")))?;
+        let remaining = format::pluralize(simulated.len() as u64, "snapshot", "snapshots");
+        output.text(&format!(
+            "{group_label} on {}: {remaining} then\n  {}\n",
+            plan.group.title,
+            times.join("\n  ")
+        ))?;
     }
     if output.quiet {
         return Ok(CommandOutcome::Done);
     }
-    let counted = format::counted(count as u64, "snapshot", "snapshots");
+    let counted = format::pluralize(count as u64, "snapshot", "snapshots");
     output.text(&match (count, is_dry_run) {
         (0, _) if plans.is_empty() && !args.host.is_empty() => {
             format!(
@@ -206,14 +211,14 @@ fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &ForgetOptio
     })
 }
 
-fn document(plan: &GroupPlan) -> ForgetGroupOutput<'_> {
+fn group_output(plan: &GroupPlan) -> ForgetGroupOutput<'_> {
     let time_of =
         |id| plan.group.snapshots.iter().find(|snapshot| snapshot.id == id).map(|snapshot| snapshot.time);
     let lines = plan.verdicts.iter().map(|verdict| ForgetRow {
         id: verdict.id,
         time: time_of(verdict.id),
         forget: verdict.is_forgotten,
-        why: &verdict.why,
+        why: &verdict.reason,
     });
     ForgetGroupOutput {
         job: plan.group.job.as_deref(),

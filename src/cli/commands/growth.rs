@@ -63,68 +63,68 @@ pub struct Args {
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let below = path_of(args.below.as_deref())?;
     let below = if below.is_root() { Vec::new() } else { below.to_bytes() };
-    let opened = BrowseSession::new(context, Role::Maintainer, "counting")?;
-    let chosen = select_snapshots(args, &opened)?;
-    let all = opened.snapshots(&[], &FilterArgs::default())?;
-    let ids: HashSet<_> = chosen.iter().map(|snapshot| snapshot.id).collect();
-    let found = growth(&opened.browse_context()?, &all, &ids)?;
-    opened.finish_with_unreadable(&found.unreadable);
-    let total = found.directories.get(&below).copied().unwrap_or_default();
-    let rows = largest(&found.directories, &below, args);
+    let session = BrowseSession::new(context, Role::Maintainer, "counting")?;
+    let selected = select_snapshots(args, &session)?;
+    let all_snapshots = session.snapshots(&[], &FilterArgs::default())?;
+    let ids: HashSet<_> = selected.iter().map(|snapshot| snapshot.id).collect();
+    let report = growth(&session.browse_context()?, &all_snapshots, &ids)?;
+    session.finish_with_unreadable(&report.unreadable);
+    let total = report.directories.get(&below).copied().unwrap_or_default();
+    let rows = largest_directories(&report.directories, &below, args);
     if context.output.json {
         let row = |(path, added): &(&[u8], AddedData)| object! { path: show(path), #[serde(flatten)] added: *added };
         context.output.document(&object! {
             schema: "lifeboat.growth/1",
-            snapshots: chosen.iter().map(|snapshot| snapshot.id).collect::<Vec<_>>(),
+            snapshots: selected.iter().map(|snapshot| snapshot.id).collect::<Vec<_>>(),
             #[serde(flatten)]
             total,
             directories: rows.iter().map(row).collect::<Vec<_>>(),
-            missing_chunks: found.missing_chunks,
-            unreadable: &found.unreadable,
+            missing_chunks: report.missing_chunks,
+            unreadable: &report.unreadable,
         })?;
     } else {
-        print(context, &chosen, total, &rows)?;
+        print(context, &selected, total, &rows)?;
     }
-    Ok(browsing::outcome_for_missing(found.missing_chunks, context))
+    Ok(browsing::outcome_for_missing(report.missing_chunks, context))
 }
 
-fn select_snapshots(args: &Args, opened: &BrowseSession<'_>) -> Result<Vec<Snapshot>, Failure> {
+fn select_snapshots(args: &Args, session: &BrowseSession<'_>) -> Result<Vec<Snapshot>, Failure> {
     if !args.snapshots.is_empty() {
-        return opened.snapshots(&args.snapshots, &args.filter);
+        return session.snapshots(&args.snapshots, &args.filter);
     }
     if args.since.is_none() && args.until.is_none() {
-        return opened.snapshots(&[SnapshotName::LATEST], &args.filter);
+        return session.snapshots(&[SnapshotName::LATEST], &args.filter);
     }
-    let mut chosen = opened.snapshots(&[], &args.filter)?;
-    chosen.retain(|one| args.since.is_none_or(|since| one.time >= since));
-    chosen.retain(|one| args.until.is_none_or(|until| one.time <= until));
-    if chosen.is_empty() {
+    let mut selected = session.snapshots(&[], &args.filter)?;
+    selected.retain(|one| args.since.is_none_or(|since| one.time >= since));
+    selected.retain(|one| args.until.is_none_or(|until| one.time <= until));
+    if selected.is_empty() {
         let period = selection::time_options([("--since", args.since), ("--until", args.until)]);
         let text = format!("there is no snapshot in that period:{period}{}", args.filter.filter());
         return Err(Failure::usage(text).hint("`lifeboat snapshots` lists them"));
     }
-    Ok(chosen)
+    Ok(selected)
 }
 
 /// The directories to show, the largest first.
-fn largest<'a>(
-    all: &'a BTreeMap<Vec<u8>, AddedData>,
+fn largest_directories<'a>(
+    directories: &'a BTreeMap<Vec<u8>, AddedData>,
     below: &[u8],
     args: &Args,
 ) -> Vec<(&'a [u8], AddedData)> {
-    let is_asked = |path: &[u8]| {
+    let is_in_scope = |path: &[u8]| {
         let rest = path.strip_prefix(below).filter(|rest| rest.first().is_none_or(|byte| *byte == b'/'));
         let depth = rest.map(|rest| rest.iter().filter(|byte| **byte == b'/').count());
         depth.is_some_and(|depth| args.depth.is_none_or(|max| depth <= max))
     };
-    let mut rows: Vec<(&[u8], AddedData)> = all
+    let mut rows: Vec<(&[u8], AddedData)> = directories
         .iter()
-        .filter(|(path, _)| is_asked(path))
+        .filter(|(path, _)| is_in_scope(path))
         .map(|(path, added)| (path.as_slice(), *added))
         .collect();
     let explained_by = |(path, added): &(&'a [u8], AddedData)| {
         let parent: &'a [u8] = &path[..path.iter().rposition(|byte| *byte == b'/')?];
-        (all.get(parent) == Some(added)).then_some(parent)
+        (directories.get(parent) == Some(added)).then_some(parent)
     };
     let explained: HashSet<&[u8]> = rows.iter().filter_map(explained_by).collect();
     rows.retain(|(path, _)| !explained.contains(path));
@@ -137,7 +137,7 @@ fn largest<'a>(
 
 fn print(
     context: &Context,
-    chosen: &[Snapshot],
+    snapshots: &[Snapshot],
     total: AddedData,
     rows: &[(&[u8], AddedData)],
 ) -> CommandResult {
@@ -145,15 +145,15 @@ fn print(
     for (path, added) in rows {
         let share = format!("{:.0}%", added.added_bytes as f64 * 100.0 / total.added_bytes as f64);
         let sizes = [added.added_bytes, added.stored_bytes].map(format::size);
-        table.row(sizes.into_iter().chain([share, format::count(added.files), show(path)]));
+        table.add_row(sizes.into_iter().chain([share, format::count(added.files), show(path)]));
     }
     if !rows.is_empty() {
         context.output.table(&table)?;
     }
-    let which = match chosen {
+    let snapshots_label = match snapshots {
         [only] => format!("snapshot {} of {}", only.id.short(), format::timestamp(only.time)),
-        several => format::counted(several.len() as u64, "snapshot", "snapshots"),
+        several => format::pluralize(several.len() as u64, "snapshot", "snapshots"),
     };
     let (added, stored) = (format::size(total.added_bytes), format::size(total.stored_bytes));
-    context.output.text(&format!("{which} added {added}, {stored} stored\n"))
+    context.output.text(&format!("{snapshots_label} added {added}, {stored} stored\n"))
 }

@@ -23,18 +23,18 @@ pub struct Args {
 }
 
 pub(crate) fn run(args: &Args, context: &Context, parser: clap::Command) -> CommandResult {
-    let mut shown = match args.command.as_slice() {
-        [word] if word == "options" => options(),
+    let mut command = match args.command.as_slice() {
+        [word] if word == "options" => global_options_command(),
         words => find(words, parser)?,
     };
-    let help = shown.render_long_help();
+    let help = command.render_long_help();
     let is_plain = context.output.style == Style::default();
     let help = if is_plain { help.to_string() } else { help.ansi().to_string() };
     context.output.text(&help)
 }
 
 /// A pseudo-command that has only the global options.
-fn options() -> clap::Command {
+fn global_options_command() -> clap::Command {
     GlobalArgs::augment_args(clap::Command::new("lifeboat"))
         .about("Options that every command takes, before or after its name")
         .override_usage("lifeboat [OPTIONS] COMMAND")
@@ -47,11 +47,11 @@ fn find(words: &[String], mut command: clap::Command) -> Result<clap::Command, F
     for word in words {
         let Some(next) = command.find_subcommand(word) else {
             let names = command.get_subcommands().map(clap::Command::get_name);
-            let meant = closest_match(word, names).map(|name| format!("did you mean `{name}`? "));
-            let guess = format!("{}`lifeboat help` lists them", meant.unwrap_or_default());
-            let typed = words.join(" ");
-            let hint = other_tools::suggestion(&typed).map_or(guess, str::to_owned);
-            return Err(Failure::usage(format!("there is no command `{typed}`")).hint(hint));
+            let suggestion = closest_match(word, names).map(|name| format!("did you mean `{name}`? "));
+            let default_hint = format!("{}`lifeboat help` lists them", suggestion.unwrap_or_default());
+            let input = words.join(" ");
+            let hint = other_tools::suggestion(&input).map_or(default_hint, str::to_owned);
+            return Err(Failure::usage(format!("there is no command `{input}`")).hint(hint));
         };
         command = next.clone();
     }

@@ -11,7 +11,7 @@ use database::manifest::layout::join_normalized;
 use engine::base::role::Role;
 use engine::browse::history::{PathVersion, VersionChange, history};
 use engine::browse::path::SnapPath;
-use engine::browse::row::{encode_path, kind_word};
+use engine::browse::row::{encode_path, kind_name};
 use engine::repo::tree::EntryKind;
 use engine::sys::exact_path;
 use engine::sys::file::absolute;
@@ -44,57 +44,58 @@ pub struct Args {
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let mut path = path_of(Some(&normalize_path(&args.file)))?;
     if path.is_root() {
-        return Err(
-            Failure::usage("specify a file or directory below /").hint("`lifeboat snapshots` lists snapshots")
-        );
+        return Err(Failure::usage("specify a file or directory below /")
+            .hint("`lifeboat snapshots` lists snapshots"));
     }
-    let opened = BrowseSession::new(context, Role::Maintainer, "listing versions")?;
-    let snapshots = opened.snapshots(&[], &args.filter)?;
-    let mut found = history(&opened.browse_context()?, &snapshots, &path)?;
-    if found.versions.is_empty()
+    let session = BrowseSession::new(context, Role::Maintainer, "listing versions")?;
+    let snapshots = session.snapshots(&[], &args.filter)?;
+    let mut path_history = history(&session.browse_context()?, &snapshots, &path)?;
+    if path_history.versions.is_empty()
         && let Some(top) = path_of(Some(&args.file)).ok().filter(|top| *top != path)
     {
-        let other = history(&opened.browse_context()?, &snapshots, &top)?;
-        if !other.versions.is_empty() {
-            (path, found) = (top, other);
+        let other_history = history(&session.browse_context()?, &snapshots, &top)?;
+        if !other_history.versions.is_empty() {
+            (path, path_history) = (top, other_history);
         }
     }
-    opened.finish_with_unreadable(&found.unreadable);
-    if found.versions.is_empty() && found.unreadable.count == 0 {
+    session.finish_with_unreadable(&path_history.unreadable);
+    if path_history.versions.is_empty() && path_history.unreadable.count == 0 {
         let name = quote::for_display(args.file.file_name().unwrap_or_default());
-        let searched = format::counted(snapshots.len() as u64, "snapshot", "snapshots");
+        let searched = format::pluralize(snapshots.len() as u64, "snapshot", "snapshots");
         return Err(Failure::usage(format!("{path} is not in the {searched} searched"))
             .hint(format!("`lifeboat find {name}` looks for the name everywhere")));
     }
     let command = |version: &PathVersion| restore_command(context, version, &path);
     if context.output.json {
-        let versions: Vec<_> = found.versions.iter().map(|one| document(one, command(one))).collect();
+        let versions: Vec<_> =
+            path_history.versions.iter().map(|one| version_output(one, command(one))).collect();
         let (path, path_base64) = encode_path(&path.to_bytes());
-        let (schema, unreadable) = ("lifeboat.history/1", &found.unreadable);
+        let (schema, unreadable) = ("lifeboat.history/1", &path_history.unreadable);
         return context.output.document(&object! { schema, path, path_base64, versions, unreadable });
     }
-    let shown = context.output.table(&table(&found.versions));
+    let table_text = context.output.table(&table(&path_history.versions));
     // Users usually want to undo the newest version, so the example restores the previous one.
-    let earlier = found.versions.iter().rev().skip(1).chain(found.versions.last());
+    let earlier = path_history.versions.iter().rev().skip(1).chain(path_history.versions.last());
     match earlier.into_iter().find_map(|version| Some((version.first.0.short(), command(version)?))) {
         Some((id, command)) if !context.output.quiet => {
-            shown.and(context.output.text(&format!("\nto restore the version of {id}:\n  {command}\n")))
+            table_text.and(context.output.text(&format!("\nto restore the version of {id}:\n  {command}\n")))
         }
-        _ => shown,
+        _ => table_text,
     }
 }
 
-/// The absolute form of `typed`, without `..`. The file may be gone, so the path is resolved lexically.
-fn normalize_path(typed: &Path) -> PathBuf {
-    join_normalized(Path::new(""), absolute(typed))
+/// The absolute form of `path`, without `..`. The file may be gone, so the path is resolved lexically.
+fn normalize_path(path: &Path) -> PathBuf {
+    join_normalized(Path::new(""), absolute(path))
 }
 
 /// The command that restores `version` into a new directory, where it overwrites nothing.
 fn restore_command(context: &Context, version: &PathVersion, path: &SnapPath) -> Option<String> {
     version.entry.as_ref()?;
     let id = version.first.0.short();
-    let place = exact_path::path_of([id.as_bytes(), b":", &path.to_bytes()].concat());
-    let mut command = format!("lifeboat restore {} --target restored-{id}", quote::for_display(place));
+    let snapshot_path = exact_path::path_of([id.as_bytes(), b":", &path.to_bytes()].concat());
+    let mut command =
+        format!("lifeboat restore {} --target restored-{id}", quote::for_display(snapshot_path));
     let global = &context.global;
     let options = [
         ("repo", global.repo.as_ref().map(|url| url.as_bytes())),
@@ -107,7 +108,7 @@ fn restore_command(context: &Context, version: &PathVersion, path: &SnapPath) ->
     Some(command)
 }
 
-fn document(version: &PathVersion, restore: Option<String>) -> impl serde::Serialize {
+fn version_output(version: &PathVersion, restore: Option<String>) -> impl serde::Serialize {
     let entry = version.entry.as_ref();
     object! {
         host: version.host.clone(),
@@ -116,7 +117,7 @@ fn document(version: &PathVersion, restore: Option<String>) -> impl serde::Seria
         time: version.first.1,
         last_snapshot: version.last.0,
         last_time: version.last.1,
-        snapshots: version.snapshots,
+        snapshots: version.snapshot_count,
         #[serde(rename = "type")]
         kind: entry.map(|entry| entry.kind),
         size: entry.map(|entry| entry.size),
@@ -140,17 +141,17 @@ fn table(versions: &[PathVersion]) -> TextTable {
         .to_owned();
         let (id, time) = (version.first.0.short(), format::timestamp(version.first.1));
         let Some(entry) = &version.entry else {
-            table.row([id.as_str(), &time, &version.host, "", "", "", &change]);
+            table.add_row([id.as_str(), &time, &version.host, "", "", "", &change]);
             continue;
         };
         if entry.kind != EntryKind::File {
-            change.push_str(&format!(", a {}", kind_word(entry.kind)));
+            change.push_str(&format!(", a {}", kind_name(entry.kind)));
         }
         change.extend(entry.target.as_ref().map(|target| format!(" to {}", escape::bytes(target))));
         change.extend(entry.fault.as_ref().map(|fault| format!(", incomplete: {fault}")));
         let size = if entry.kind == EntryKind::File { format::size(entry.size) } else { "-".into() };
-        let (modified, count) = (format::timestamp(entry.mtime), format::count(version.snapshots));
-        table.row([id, time, version.host.clone(), size, modified, count, change]);
+        let (modified, count) = (format::timestamp(entry.mtime), format::count(version.snapshot_count));
+        table.add_row([id, time, version.host.clone(), size, modified, count, change]);
     }
     table
 }

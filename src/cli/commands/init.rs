@@ -10,12 +10,12 @@ use context::disks;
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::new_keys::{read_recipients, slot_label};
 use context::opening::{self, prompts, store};
-use context::secrets::{OtherKeys, PassphraseSource, ask_new};
+use context::secrets::{OtherKeys, PassphraseSource, prompt_new};
 use context::{Context, RepositoryChoice};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
-use engine::maintain::lock::versions::is_ours;
+use engine::maintain::lock::versions::is_repository_object;
 use engine::repo::config::ConfigError;
 use engine::repo::init;
 use engine::repo::open::Repository;
@@ -104,23 +104,23 @@ fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Resul
         StoreLocation::S3(options) => return check_bucket(url, *options, choice, context),
         StoreLocation::Ssh(address) => return check_server(url, *address, choice, context),
     };
-    let shown = escape::path(&directory);
+    let display_path = escape::path(&directory);
     let entries = match std::fs::read_dir(&directory) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(error) => {
-            return Err(Failure::new(ErrorKind::Failed, format!("cannot list {shown}: {error}")));
+            return Err(Failure::new(ErrorKind::Failed, format!("cannot list {display_path}: {error}")));
         }
     };
     let names: Vec<_> = entries.flatten().map(|entry| entry.file_name()).collect();
     ensure_no_repository(&opening::single_store(context, choice, url)?)?;
-    let is_litter = |name: &OsString| name.to_str().is_some_and(is_junk_file);
+    let is_junk = |name: &OsString| name.to_str().is_some_and(is_junk_file);
     match names
         .iter()
-        .find(|name| *name != ObjectKind::Slot.top_level_name() && *name != "tmp" && !is_litter(name))
+        .find(|name| *name != ObjectKind::Slot.top_level_name() && *name != "tmp" && !is_junk(name))
     {
         None => Ok(()),
-        Some(name) => Err(not_empty(&shown, &escape::path(name), url)),
+        Some(name) => Err(not_empty_error(&display_path, &escape::path(name), url)),
     }
 }
 
@@ -128,7 +128,7 @@ fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Resul
 fn ensure_no_repository(client: &Client) -> Result<(), Failure> {
     match init::ensure_unused(client) {
         Ok(()) | Err(ConfigError::Occupied { .. } | ConfigError::Missing { .. }) => Ok(()),
-        Err(error @ ConfigError::Foreign { .. }) => Err(Failure::of(ErrorKind::Usage, &error)),
+        Err(error @ ConfigError::Foreign { .. }) => Err(Failure::from_error(ErrorKind::Usage, &error)),
         Err(error) => Err(error.into()),
     }
 }
@@ -156,15 +156,16 @@ fn check_bucket(
     let store = S3Store::new(choice.store_options.apply_to(options), false);
     let mut tries = 1..=LIST_RETRIES;
     let names = loop {
-        match client.block_on(store.first_names()) {
+        match client.block_on(store.list_first_page()) {
             Err(error) if error.is_transient() && tries.next().is_some() => thread::sleep(LIST_RETRY_DELAY),
             names => break names?,
         }
     };
-    let may_stay = |name: &str| is_junk_file(name) || ObjectKey::new(name).is_ok_and(|key| is_ours(&key));
-    match names.iter().find(|name| !may_stay(name)) {
+    let is_allowed =
+        |name: &str| is_junk_file(name) || ObjectKey::new(name).is_ok_and(|key| is_repository_object(&key));
+    match names.iter().find(|name| !is_allowed(name)) {
         None => Ok(()),
-        Some(name) => Err(not_empty(&escape::text(&client.location()), &escape::text(name), url)),
+        Some(name) => Err(not_empty_error(&escape::text(&client.location()), &escape::text(name), url)),
     }
 }
 
@@ -191,26 +192,26 @@ fn check_server(
         Err(error) => return Err(error.into()),
     }
     let names = match &sftp {
-        Some(sftp) => client.block_on(sftp.top_names())?,
+        Some(sftp) => client.block_on(sftp.top_level_names())?,
         None => client.list("")?.iter().map(|meta| meta.key.to_string()).collect(),
     };
-    let may_stay = |name: &str| {
+    let is_allowed = |name: &str| {
         name.split('/')
             .next()
             .is_some_and(|top| [ObjectKind::Slot.top_level_name(), "tmp", "lost+found"].contains(&top))
             || is_junk_file(name)
     };
-    match names.iter().find(|name| !may_stay(name)) {
+    match names.iter().find(|name| !is_allowed(name)) {
         None => Ok(()),
-        Some(name) => Err(not_empty(&escape::text(&client.location()), &escape::text(name), url)),
+        Some(name) => Err(not_empty_error(&escape::text(&client.location()), &escape::text(name), url)),
     }
 }
 
-fn not_empty(place: &str, name: &str, url: &str) -> Failure {
+fn not_empty_error(location: &str, name: &str, url: &str) -> Failure {
     let (path, options) = url.split_at(url.find('?').unwrap_or(url.len()));
-    let below = escape::shell(&format!("{}/lifeboat{options}", path.trim_end_matches('/')));
-    Failure::usage(format!("{place} is not empty: it contains {name}"))
-        .hint(format!("give the repository a separate directory, such as {below}"))
+    let suggested_url = escape::shell(&format!("{}/lifeboat{options}", path.trim_end_matches('/')));
+    Failure::usage(format!("{location} is not empty: it contains {name}"))
+        .hint(format!("give the repository a separate directory, such as {suggested_url}"))
 }
 
 fn create(
@@ -221,7 +222,7 @@ fn create(
 ) -> Result<Repository, Failure> {
     let label = slot_label(args.label.as_deref(), &process::host_name())?;
     let paths = context.local_paths()?;
-    let model = match &args.like {
+    let like_repository = match &args.like {
         Some(url) => {
             let like = context.other_repository(url, &args.other)?;
             Some(opening::open_choice(context, &like, Role::Writer)?)
@@ -229,9 +230,9 @@ fn create(
         None => None,
     };
     let client = store(context, choice, ExpectedContents::Nothing)?;
-    let model = model.as_ref().map(Repository::keyring);
+    let like_keyring = like_repository.as_ref().map(Repository::keyring);
     let (config, keyring) =
-        init::create(model, &client, recipients, &label, context.clock.now(), &prompts())?;
+        init::create(like_keyring, &client, recipients, &label, context.clock.now(), &prompts())?;
     if !config.has_exclusive_create() {
         context.output.warn(&escape::lines(&format!(
             "warning: {} lets concurrent writers overwrite each other's objects; backups are safe there, but only \
@@ -264,30 +265,35 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     choice.urls().try_for_each(|url| check_empty(url, &choice, context))?;
     // If the disk is not mounted, the jobs would write to the file system under the mount point and succeed.
     let is_unmounted = directory_of(&choice.url).is_some_and(|dir| disks::is_disk_unmounted(context, &dir));
-    let own = context.setup_key_file(&choice.url).filter(|_| recipients.is_empty() && !is_unmounted);
-    if let Some(file) = own {
+    let setup_key_file =
+        context.setup_key_file(&choice.url).filter(|_| recipients.is_empty() && !is_unmounted);
+    if let Some(file) = setup_key_file {
         recipients = read_recipients(&[recipient(file)?])?;
     }
-    if args.passphrase || recipients.is_empty() || own.is_some() && choice.passphrase.is_some() {
+    if args.passphrase || recipients.is_empty() || setup_key_file.is_some() && choice.passphrase.is_some() {
         let passphrase = match &choice.passphrase {
             Some(source) if *source != PassphraseSource::Terminal => source.read("New passphrase: ")?,
-            _ => ask_new("New passphrase: ")?,
+            _ => prompt_new("New passphrase: ")?,
         };
         let recipient = SlotRecipient::passphrase(passphrase, WORK_FACTOR_DEFAULT);
         recipients.push(recipient?);
     }
     // A separate repository would have new keys, which would not match the other disks or the kit.
-    let is_plain =
-        own.is_some() && recipients.len() == 1 && args.like.is_none() && choice.replicas.is_empty();
-    let had_one = rotation::load_saved_keys(context, &choice).is_ok();
-    let repository = if is_plain && had_one {
-        rotation::add_empty(context, &choice, None)?
+    let is_plain = setup_key_file.is_some()
+        && recipients.len() == 1
+        && args.like.is_none()
+        && choice.replicas.is_empty();
+    let had_repository = rotation::load_saved_keys(context, &choice).is_ok();
+    let repository = if is_plain && had_repository {
+        rotation::add_empty_disk(context, &choice, None)?
     } else {
         create(args, &choice, &recipients, context)?
     };
-    if had_one && !is_plain {
-        context.output.warning("this machine no longer accepts the previous repository at this location; \
-        to rotate the disks of both, see `lifeboat man rotating-disks`");
+    if had_repository && !is_plain {
+        context.output.warning(
+            "this machine no longer accepts the previous repository at this location; \
+        to rotate the disks of both, see `lifeboat man rotating-disks`",
+        );
     }
     let fingerprint = repository.config().fingerprint();
     if context.output.json {
@@ -306,8 +312,8 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         let slots: Vec<String> = recipients.iter().map(SlotRecipient::describe).collect();
         // Prefer the repository's name: the URL of one replica would bypass the others.
         let next = choice.name.as_ref().unwrap_or(&choice.url);
-        let next = match own {
-            Some(_) if is_plain && had_one => {
+        let next = match setup_key_file {
+            Some(_) if is_plain && had_repository => {
                 "Next: lifeboat backup --all; your kit opens this disk too\n".to_owned()
             }
             Some(_) => {
@@ -319,7 +325,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             "{} repository at {}\nid           {}\nfingerprint  {fingerprint}\nopens with   \
              {}\n\nKeep the key or passphrase where it survives a disaster: without it, nothing can be \
              restored.\n{}",
-            if is_plain && had_one { "added this disk to the" } else { "created a" },
+            if is_plain && had_repository { "added this disk to the" } else { "created a" },
             escape::text(&repository.client().location()),
             repository.id(),
             escape::lines(&slots.join("\n             ")),

@@ -164,7 +164,7 @@ pub(crate) fn run(command: &KitCommand, context: &Context) -> CommandResult {
 
 fn run_create(args: &KitCreateArgs, context: &Context) -> CommandResult {
     let request = request!(args => create::KitCreateRequest { output, print, bootable, test, program, key });
-    let CreatedKit { archive: path, page, image, risk, left_out, manifest } =
+    let CreatedKit { archive: path, page, image, risk, omissions: left_out, manifest } =
         create::create(&request, context)?;
     if context.output.json {
         let schema = "lifeboat.kit-create/1";
@@ -188,7 +188,7 @@ fn print_result(
     archive: &Path,
     page: Option<&Path>,
     risk: &str,
-    left_out: &[String],
+    excluded: &[String],
     context: &Context,
 ) -> CommandResult {
     let mut text = format!("wrote {}\n", escape::path(archive));
@@ -196,7 +196,7 @@ fn print_result(
         text.push_str(&format!("wrote {}: print it, then delete the file\n", escape::path(page)));
     }
     text.push_str(&format!("{risk}\n"));
-    left_out.iter().for_each(|why| context.output.warning(&format!("not in the kit: {why}")));
+    excluded.iter().for_each(|why| context.output.warning(&format!("not in the kit: {why}")));
     if !context.output.quiet {
         text.push_str("Keep the kit somewhere safe from a disaster. Next: lifeboat kit test\n");
     }
@@ -208,8 +208,8 @@ fn run_test(args: &KitTestArgs, context: &Context) -> CommandResult {
     if context.output.json {
         context.output.document(&document)?;
     } else {
-        let line = |read: &SampledFile| {
-            format!("{}: read {}, {}\n", read.job, escape::text(&read.file), format::size(read.bytes))
+        let line = |file: &SampledFile| {
+            format!("{}: read {}, {}\n", file.job, escape::text(&file.file), format::size(file.bytes))
         };
         context.output.text(&document.read.iter().map(line).collect::<String>())?;
         document.problems.iter().for_each(|problem| context.output.warn(&escape::text(problem)));
@@ -217,9 +217,9 @@ fn run_test(args: &KitTestArgs, context: &Context) -> CommandResult {
         if document.is_sufficient() {
             context.output.note("The kit is enough: it opened the repository with nothing else.");
         }
-        let limit =
+        let format_limitation =
             |limit: &KitLimitation| format!("With the kit alone, you cannot {}\n", escape::text(&limit.text));
-        context.output.text(&document.cannot.iter().map(limit).collect::<String>())?;
+        context.output.text(&document.cannot.iter().map(format_limitation).collect::<String>())?;
     }
     Ok(if document.is_sufficient() {
         CommandOutcome::Done

@@ -185,7 +185,7 @@ fn status(context: &Context) -> CommandResult {
     let rows: Result<Vec<LockStatusRow>, StoreError> = places.iter().map(inspect_store).collect();
     let rows = rows?;
     if context.output.json {
-        let window_seconds = locks::ages(None, &choice, &places).snapshots.as_secs();
+        let window_seconds = locks::lock_ages(None, &choice, &places).snapshots.as_secs();
         let document = object! { schema: "lifeboat.lock-status/1", window_seconds, stores: rows };
         return context.output.document(&document);
     }
@@ -198,7 +198,7 @@ fn status(context: &Context) -> CommandResult {
             .policy
             .as_ref()
             .map(|policy| format!("{} {}", policy.mode, format_period(policy.lock_for_seconds)));
-        table.row([
+        table.add_row([
             row.name.clone().unwrap_or_else(|| row.location.clone()),
             yes_no(row.versioning).to_owned(),
             yes_no(row.object_lock).to_owned(),
@@ -220,16 +220,16 @@ fn format_period(seconds: u64) -> String {
     }
 }
 
-fn yes_no(known: Option<bool>) -> &'static str {
-    match known {
+fn yes_no(value: Option<bool>) -> &'static str {
+    match value {
         Some(true) => "yes",
         Some(false) => "no",
         None => "unknown",
     }
 }
 
-fn inspect_store(place: &LockStore) -> Result<LockStatusRow, StoreError> {
-    let client = &place.client;
+fn inspect_store(store: &LockStore) -> Result<LockStatusRow, StoreError> {
+    let client = &store.client;
     let (guard, versions) = match client.store().vault() {
         Some(vault) => (client.block_on(vault.protection())?, client.block_on(vault.versions(""))?),
         None => (
@@ -237,9 +237,9 @@ fn inspect_store(place: &LockStore) -> Result<LockStatusRow, StoreError> {
             Vec::new(),
         ),
     };
-    let listed = if versions.is_empty() { client.list("")? } else { Vec::new() };
-    let is_hidden = |version: &&ObjectVersion| !version.is_latest && !version.is_marker;
-    let is_current = |version: &&ObjectVersion| version.is_latest && !version.is_marker;
+    let objects = if versions.is_empty() { client.list("")? } else { Vec::new() };
+    let is_hidden = |version: &&ObjectVersion| !version.is_latest && !version.is_delete_marker;
+    let is_current = |version: &&ObjectVersion| version.is_latest && !version.is_delete_marker;
     let current = versions.iter().filter(is_current);
     let hidden = versions.iter().filter(is_hidden);
     let policy = |policy: LockPolicy| LockPolicyOutput {
@@ -248,22 +248,22 @@ fn inspect_store(place: &LockStore) -> Result<LockStatusRow, StoreError> {
         renew_below_seconds: policy.renew_below.as_secs(),
     };
     Ok(LockStatusRow {
-        name: place.name.clone(),
+        name: store.name.clone(),
         location: client.location(),
         versioning: guard.versioning,
         object_lock: guard.object_lock,
         default_retention: guard
             .default_retention
             .map(|(mode, days)| DefaultRetention { mode: mode.as_str(), days }),
-        policy: place.policy().map(policy),
-        objects: (current.clone().count() + listed.len()) as u64,
+        policy: store.policy().map(policy),
+        objects: (current.clone().count() + objects.len()) as u64,
         // Saturate, because a server may report any size.
         bytes: current
             .map(|version| version.size)
-            .chain(listed.iter().map(|meta| meta.size))
+            .chain(objects.iter().map(|meta| meta.size))
             .fold(0, u64::saturating_add),
         hidden_versions: hidden.clone().count() as u64,
         hidden_bytes: hidden.map(|version| version.size).fold(0, u64::saturating_add),
-        markers: versions.iter().filter(|version| version.is_marker).count() as u64,
+        markers: versions.iter().filter(|version| version.is_delete_marker).count() as u64,
     })
 }

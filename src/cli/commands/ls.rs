@@ -46,21 +46,21 @@ pub struct Args {
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
-    let opened = BrowseSession::new(context, Role::Maintainer, "listing files")?;
-    let (snapshot, path) = opened.resolve_path(&args.snapshot, &args.filter, "ls")?;
+    let session = BrowseSession::new(context, Role::Maintainer, "listing files")?;
+    let (snapshot, path) = session.resolve_path(&args.snapshot, &args.filter, "ls")?;
     let mut out = BufWriter::new(StatusAwareStdout::lock());
     let json = context.output.json;
     let mut is_empty = true;
-    let mut see = |row: EntryRow| {
+    let mut on_entry = |row: EntryRow| {
         is_empty = false;
         write_row(&mut out, &row, json, args.long).map_err(BrowseError::Output)
     };
-    let result = ls::list(&opened.browse_context()?, &snapshot, &path, args.recursive, &mut see);
+    let result = ls::list(&session.browse_context()?, &snapshot, &path, args.recursive, &mut on_entry);
     let flushed = out.flush();
-    opened.finish();
+    session.finish();
     let unreadable = result?;
-    flushed.map_err(|error| Failure::output(&error))?;
-    opened.finish_with_unreadable(&unreadable);
+    flushed.map_err(|error| Failure::from_output_error(&error))?;
+    session.finish_with_unreadable(&unreadable);
     if is_empty && unreadable.count == 0 {
         context.output.note(&format!("{path} is empty"));
     }

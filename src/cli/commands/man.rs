@@ -14,7 +14,7 @@ use crate::cli::manual::{self, ManPage};
 use crate::cli::plain_manual::to_plain_text;
 
 /// The specification of the repository format. It is printed verbatim, for authors of other readers.
-const FORMAT: &str = include_str!("../../../docs/FORMAT.md");
+const FORMAT_SPEC: &str = include_str!("../../../docs/FORMAT.md");
 
 /// Print a manual page, or write all of them
 ///
@@ -53,28 +53,28 @@ pub(crate) fn run(args: &Args, context: &Context, root: clap::Command) -> Comman
 }
 
 fn print(words: &[String], wants_roff: bool, pages: &[ManPage], context: &Context) -> CommandResult {
-    let wanted = words.join("-");
-    if wanted == "restore.py" {
+    let page_name = words.join("-");
+    if page_name == "restore.py" {
         return context.output.text(RESTORE_SCRIPT);
     }
-    let wanted = wanted.strip_prefix("lifeboat-").unwrap_or(&wanted);
-    if wanted.trim_end_matches(".md").eq_ignore_ascii_case("format") {
+    let page_name = page_name.strip_prefix("lifeboat-").unwrap_or(&page_name);
+    if page_name.trim_end_matches(".md").eq_ignore_ascii_case("format") {
         return if wants_roff {
             Err(Failure::usage("the specification of the format is Markdown").hint("omit --roff"))
         } else {
-            context.output.text(FORMAT)
+            context.output.text(FORMAT_SPEC)
         };
     }
     let page = pages.iter().find(|page| {
         let name = page.name.as_str();
-        name == wanted
-            || name.strip_prefix("lifeboat-") == Some(wanted)
-            || (wanted.is_empty() && name == "lifeboat")
+        name == page_name
+            || name.strip_prefix("lifeboat-") == Some(page_name)
+            || (page_name.is_empty() && name == "lifeboat")
     });
     let Some(page) = page else {
         let names = pages.iter().map(|page| page.name.trim_start_matches("lifeboat-")).chain(["format"]);
-        let failure = Failure::usage(format!("there is no manual page `{wanted}`"));
-        return Err(failure.hint(match closest_match(wanted, names) {
+        let failure = Failure::usage(format!("there is no manual page `{page_name}`"));
+        return Err(failure.hint(match closest_match(page_name, names) {
             Some(name) => format!("did you mean `{name}`?"),
             None => {
                 let guides: Vec<&str> = GUIDES.iter().map(|guide| guide.name).collect();

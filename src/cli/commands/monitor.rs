@@ -129,51 +129,57 @@ pub(crate) fn run(command: &MonitorCommand, context: &Context) -> CommandResult 
 }
 
 fn prometheus(args: &PrometheusArgs, context: &Context) -> CommandResult {
-    let make = || status::health_report(context).map(|health| prometheus::metrics(&health));
+    let render_metrics = || status::health_report(context).map(|health| prometheus::metrics(&health));
     if args.rules {
         context.output.text(&rules::rules())?;
     } else if args.dashboard {
         context.output.document(&dashboard::dashboard())?;
     } else if let Some(address) = args.listen {
-        let ready = |address| context.output.note(&format!("metrics are served at http://{address}/metrics"));
-        let make = || make().map_err(|failure| failure.message().to_owned());
-        serve::serve(address, prometheus::CONTENT_TYPE, context.interrupt()?, ready, make).map_err(
-            |error| Failure::new(ErrorKind::Failed, format!("cannot listen on {address}: {error}")),
-        )?;
+        let on_ready =
+            |address| context.output.note(&format!("metrics are served at http://{address}/metrics"));
+        let render_metrics = || render_metrics().map_err(|failure| failure.message().to_owned());
+        serve::serve(address, prometheus::CONTENT_TYPE, context.interrupt()?, on_ready, render_metrics)
+            .map_err(|error| {
+                Failure::new(ErrorKind::Failed, format!("cannot listen on {address}: {error}"))
+            })?;
     } else if let Some(directory) = &args.textfile {
-        let text = make()?;
+        let text = render_metrics()?;
         atomic_write_with(&directory.join("lifeboat.prom"), |file| {
             // node_exporter runs as another user.
             file.set_permissions(std::fs::Permissions::from_mode(0o644))?;
             file.write_all(text.as_bytes())
         })?;
     } else if let Some(url) = &args.push {
-        push(url, make()?, context)?;
+        push(url, render_metrics()?, context)?;
     } else {
-        context.output.text(&make()?)?;
+        context.output.text(&render_metrics()?)?;
     }
     Ok(CommandOutcome::Done)
 }
 
 fn push(url: &str, text: String, context: &Context) -> Result<(), Failure> {
     let instance = percent_encode_component(&selection::event_host(context));
-    let place = format!("{}/metrics/job/lifeboat/instance/{instance}", url.trim_end_matches('/'));
-    let request = HttpRequest::new("PUT", place).body(prometheus::CONTENT_TYPE, text);
-    let answer = HttpClient::new(HttpOptions::default())?.send(&request)?;
-    if answer.is_success() {
+    let push_url = format!("{}/metrics/job/lifeboat/instance/{instance}", url.trim_end_matches('/'));
+    let request = HttpRequest::new("PUT", push_url).body(prometheus::CONTENT_TYPE, text);
+    let response = HttpClient::new(HttpOptions::default())?.send(&request)?;
+    if response.is_success() {
         return Ok(());
     }
-    let message = format!("the Pushgateway responded with {}: {}", answer.status, answer.text().trim());
+    let message = format!("the Pushgateway responded with {}: {}", response.status, response.text().trim());
     Err(Failure::new(ErrorKind::Failed, message))
 }
 
 fn nagios(args: &NagiosArgs, context: &Context) -> CommandResult {
-    let checked = status::health_report(context).and_then(|mut health| {
+    let check_result = status::health_report(context).and_then(|mut health| {
         if let Some(job) = &args.job {
             health.retain_job(job);
             if health.jobs.is_empty() {
-                if let Some(resting) = health.resting.iter().find(|one| is_named(job, &one.host, &one.job)) {
-                    return Ok((NagiosState::Ok, line(NagiosState::Ok, &format!("{job}: {}", resting.rest))));
+                if let Some(muted_job) = health.resting.iter().find(|one| is_named(job, &one.host, &one.job))
+                {
+                    return Ok((
+                        NagiosState::Ok,
+                        line(NagiosState::Ok, &format!("{job}: {}", muted_job.rest)),
+                    ));
                 }
                 return Err(Failure::usage(format!("there is no job {job}")));
             }
@@ -181,7 +187,7 @@ fn nagios(args: &NagiosArgs, context: &Context) -> CommandResult {
         Ok(check(&health, AgeThresholds { warning: args.warning, critical: args.critical }))
     });
     // Report an error as UNKNOWN: it says nothing about the backups.
-    let (state, mut text) = checked
+    let (state, mut text) = check_result
         .unwrap_or_else(|failure| (NagiosState::Unknown, line(NagiosState::Unknown, failure.message())));
     let has_records =
         || context.state_dir().is_ok_and(|state| !TaskHistoryStore::open(&state).list().is_empty());

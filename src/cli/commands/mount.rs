@@ -66,27 +66,29 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
     let indexed = opening::with_role(context, None, Role::Restorer, "reading files")?
         .load_for_reading(OpenPurpose::Other)?;
-    let shown = mount_contents(args, context, &indexed)?;
-    let snapshot = match &shown {
+    let contents = mount_contents(args, context, &indexed)?;
+    let snapshot = match &contents {
         MountContents::All(_) => None,
         MountContents::One(snapshot, _) => Some(snapshot.id),
     };
-    let point = MountPoint::prepare(&absolute(&args.directory), context)?;
+    let mount_point = MountPoint::prepare(&absolute(&args.directory), context)?;
     let options = MountOptions { allows_others: args.allow_other };
-    let mounted = mount(indexed, shown, &point.path, options).map_err(failure)?;
-    let directory = escape::path(&point.path);
+    let mounted = mount(indexed, contents, &mount_point.path, options).map_err(mount_failure)?;
+    let directory = escape::path(&mount_point.path);
     let document = object! { schema: "lifeboat.mount/1", directory: &directory, snapshot };
     context.output.report(&document, || {
-        let what =
+        let description =
             snapshot.map_or("the snapshots are".to_owned(), |id| format!("snapshot {} is", id.short()));
-        format!("{what} mounted at {directory}; Ctrl-C unmounts\n")
+        format!("{description} mounted at {directory}; Ctrl-C unmounts\n")
     })?;
-    let ended = mounted.serve(interrupt).map_err(failure)?;
-    if ended.worst_problem == Some(ErrorKind::Damage) {
-        save_new_damage(context, &ended.repository);
-        return Err(Failure::new(ErrorKind::Damage, "some of the data that was read is damaged").hint(DAMAGE_HINT));
+    let summary = mounted.serve(interrupt).map_err(mount_failure)?;
+    if summary.worst_problem == Some(ErrorKind::Damage) {
+        save_new_damage(context, &summary.repository);
+        return Err(
+            Failure::new(ErrorKind::Damage, "some of the data that was read is damaged").hint(DAMAGE_HINT)
+        );
     }
-    Ok(ended.worst_problem.map_or(CommandOutcome::Done, CommandOutcome::Reported))
+    Ok(summary.worst_problem.map_or(CommandOutcome::Done, CommandOutcome::Reported))
 }
 
 fn mount_contents(
@@ -94,26 +96,34 @@ fn mount_contents(
     context: &Context,
     indexed: &IndexedRepository,
 ) -> Result<MountContents, Failure> {
-    let Some(named) = &args.snapshot else {
+    let Some(snapshot_path) = &args.snapshot else {
         return Ok(MountContents::All(args.filter.preferring_this_machine(indexed.repository())));
     };
-    let reading = BrowseContext {
+    let browse_context = BrowseContext {
         repository: indexed,
         monitor: &NullMonitor,
         interrupt: context.interrupt()?,
         threads: 1,
     };
-    let snapshot =
-        selection::choose_for(context, &reading, (&named.snapshot, named.path.as_deref()), &args.filter)?;
-    let entry =
-        named.path.as_ref().map(|path| resolve_entry(&reading, &snapshot, path)).transpose()?.flatten();
+    let snapshot = selection::choose_for(
+        context,
+        &browse_context,
+        (&snapshot_path.snapshot, snapshot_path.path.as_deref()),
+        &args.filter,
+    )?;
+    let entry = snapshot_path
+        .path
+        .as_ref()
+        .map(|path| resolve_entry(&browse_context, &snapshot, path))
+        .transpose()?
+        .flatten();
     Ok(MountContents::One(Box::new(snapshot), entry.map(Box::new)))
 }
 
-fn failure(error: MountError) -> Failure {
+fn mount_failure(error: MountError) -> Failure {
     match &error {
-        MountError::Unreadable { kind, .. } => Failure::of(*kind, &error),
-        MountError::System(_) => Failure::of(ErrorKind::Failed, &error).hint(
+        MountError::Unreadable { kind, .. } => Failure::from_error(*kind, &error),
+        MountError::System(_) => Failure::from_error(ErrorKind::Failed, &error).hint(
             "mounting needs /dev/fuse, and root or the program fusermount3 (package fuse3); `lifeboat ls`, \
              `lifeboat cat` and `lifeboat restore` work without FUSE",
         ),
@@ -128,30 +138,32 @@ struct MountPoint {
 
 impl MountPoint {
     fn prepare(path: &Path, context: &Context) -> Result<Self, Failure> {
-        let protected = safeguards::protected(Some(&context.repository(None)?), context)?;
-        let elsewhere = "specify another, empty directory";
-        protected.check_path(path).map_err(|refusal| Failure::usage(refusal.to_string()).hint(elsewhere))?;
-        let shown = escape::path(path);
+        let protected = safeguards::protected_paths(Some(&context.repository(None)?), context)?;
+        let hint = "specify another, empty directory";
+        protected.check_path(path).map_err(|refusal| Failure::usage(refusal.to_string()).hint(hint))?;
+        let display_path = escape::path(path);
         let was_created = match fs::read_dir(path).map(|mut entries| entries.next().is_none()) {
             Ok(true) => false,
             // The mount would hide the directory's contents, which may include files that the mount needs.
-            Ok(false) => return Err(Failure::usage(format!("{shown} is not empty")).hint(elsewhere)),
+            Ok(false) => return Err(Failure::usage(format!("{display_path} is not empty")).hint(hint)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let made = fs::DirBuilder::new().recursive(true).mode(0o755).create(path);
-                made.map_err(|error| SysError::at("create", path, error))?;
+                let created = fs::DirBuilder::new().recursive(true).mode(0o755).create(path);
+                created.map_err(|error| SysError::at("create", path, error))?;
                 true
             }
             Err(error) if error.kind() == io::ErrorKind::NotConnected => {
                 return Err(Failure::new(
                     ErrorKind::Failed,
-                    format!("a killed process left a stale mount at {shown}"),
+                    format!("a killed process left a stale mount at {display_path}"),
                 )
                 .hint(format!(
                     "remove it with `fusermount3 -u {0}` or `umount {0}`",
                     quote::for_display(path)
                 )));
             }
-            Err(error) => return Err(Failure::of(ErrorKind::Usage, &SysError::at("mount at", path, error))),
+            Err(error) => {
+                return Err(Failure::from_error(ErrorKind::Usage, &SysError::at("mount at", path, error)));
+            }
         };
         Ok(Self { path: path.to_owned(), was_created })
     }

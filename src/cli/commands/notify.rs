@@ -167,10 +167,10 @@ pub struct SendArgs {
     #[arg(long, value_name = "TEXT")]
     pub text: Option<String>,
     /// The outcome; bad outcomes can be acknowledged and escalated
-    #[arg(long, value_name = "WORD", default_value = "notice", value_parser = words(EventOutcome::WORDS))]
+    #[arg(long, value_name = "WORD", default_value = "notice", value_parser = choices_parser(EventOutcome::NAMES))]
     pub outcome: String,
     /// The severity (default: depends on the outcome)
-    #[arg(long, value_name = "WORD", value_parser = words(EventSeverity::WORDS))]
+    #[arg(long, value_name = "WORD", value_parser = choices_parser(EventSeverity::NAMES))]
     pub severity: Option<String>,
     /// A key that identifies the problem: it is reported once, and the same people are notified when it is resolved
     #[arg(long, value_name = "KEY")]
@@ -207,7 +207,7 @@ pub struct CallTreeArgs {
     pub text: String,
 }
 
-fn words(words: &'static [&'static str]) -> PossibleValuesParser {
+fn choices_parser(words: &'static [&'static str]) -> PossibleValuesParser {
     PossibleValuesParser::new(words)
 }
 
@@ -225,24 +225,24 @@ pub(crate) fn run(command: &NotifyCommand, context: &Context) -> CommandResult {
 
 fn flush(args: &FlushArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
-    let done = notifications.notifier()?.run(args.wait)?;
+    let report = notifications.notifier()?.run(args.wait)?;
     if context.output.json {
         context.output.document(&object! {
             schema: "lifeboat.notify-flush/1",
-            delivered: done.delivered,
-            failed: done.failed,
-            in_doubt: done.in_doubt,
-            pending: done.pending,
-            troubles: &done.errors,
+            delivered: report.delivered,
+            failed: report.failed,
+            in_doubt: report.in_doubt,
+            pending: report.pending,
+            troubles: &report.errors,
         })?;
     } else {
         context.output.note(&format!(
             "{} delivered, {} waiting, {} failed, {} in doubt",
-            done.delivered, done.pending, done.failed, done.in_doubt
+            report.delivered, report.pending, report.failed, report.in_doubt
         ));
     }
-    notify::warn(context, &done);
-    Ok(if done.errors.is_empty() {
+    notify::warn_of_delivery_errors(context, &report);
+    Ok(if report.errors.is_empty() {
         CommandOutcome::Done
     } else {
         CommandOutcome::Reported(ErrorKind::Failed)
@@ -271,11 +271,14 @@ fn send(args: &SendArgs, context: &Context) -> CommandResult {
         .with_text(text_of(args)?);
     event.severity = args.severity.as_deref().and_then(EventSeverity::parse).unwrap_or(event.severity);
     event.is_drill = args.drill;
-    let everything = EventOutcome::ALL.to_vec();
-    let rule =
-        NotifyRule { on: everything, escalation: args.escalation.clone(), ..NotifyRule::to(args.to.clone()) };
+    let all_outcomes = EventOutcome::ALL.to_vec();
+    let rule = NotifyRule {
+        outcomes: all_outcomes,
+        escalation: args.escalation.clone(),
+        ..NotifyRule::to(args.to.clone())
+    };
     let raised = notifier.raise(event, &[&rule])?;
-    let done = notifier.run(notifications.config.wait)?;
+    let report = notifier.run(notifications.config.delivery_timeout)?;
     let id = match &raised {
         RaiseResult::Queued(id, _) | RaiseResult::Repeated(id) => id,
         RaiseResult::NoRecipients => {
@@ -284,14 +287,15 @@ fn send(args: &SendArgs, context: &Context) -> CommandResult {
     };
     let entry = notifier.status(id.as_str())?;
     if context.output.json {
-        outbox::document(context, &entry)?;
+        outbox::print_document(context, &entry)?;
     } else if let RaiseResult::Repeated(_) = raised {
         context.output.note(&format!("already reported as event {id}; nobody is notified again"));
     } else {
-        let count = entry.deliveries.iter().filter(|one| one.state == DeliveryState::Delivered).count();
-        context.output.note(&escape::text(&format!("event {id}: {count} notified")));
+        let delivered_count =
+            entry.deliveries.iter().filter(|one| one.state == DeliveryState::Delivered).count();
+        context.output.note(&escape::text(&format!("event {id}: {delivered_count} notified")));
     }
-    notify::warn(context, &done);
+    notify::warn_of_delivery_errors(context, &report);
     Ok(outcome_of(&entry))
 }
 

@@ -13,7 +13,7 @@ use engine::base::role::Role;
 use engine::base::time::Timestamp;
 use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::repo::status::protections;
-use engine::repo::validity::decisions::{DecisionKind, Decisions, decide};
+use engine::repo::validity::decisions::{DecisionKind, Decisions, write_decision};
 use engine::text::format;
 
 /// Protect snapshots from being forgotten
@@ -57,35 +57,36 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         };
     if args.release {
         let release = Decisions::read(client, keyring)?.undo(DecisionKind::Protect, &snapshots);
-        decide(client, keyring, release, context.clock.now())?;
+        write_decision(client, keyring, release, context.clock.now())?;
     } else {
         protections::protect(&repository, &snapshots, args.until, context.clock.now())?;
     }
-    let longer = match args.until {
+    let longer_protections = match args.until {
         Some(until) => Decisions::read(client, keyring)?.protected(until),
         None => Default::default(),
     };
-    let mut ends: BTreeMap<Option<Timestamp>, u64> = BTreeMap::new();
+    let mut counts_by_expiry: BTreeMap<Option<Timestamp>, u64> = BTreeMap::new();
     for id in &snapshots {
-        *ends.entry(longer.get(id).copied().unwrap_or(args.until)).or_default() += 1;
-        if longer.contains_key(id) {
+        *counts_by_expiry.entry(longer_protections.get(id).copied().unwrap_or(args.until)).or_default() += 1;
+        if longer_protections.contains_key(id) {
             context.output.warning(&format!(
                 "{} is already protected for longer; to shorten the protection, use --release first",
                 id.short()
             ));
         }
     }
-    let line = |(end, count): (&Option<Timestamp>, &u64)| {
-        let count = format::counted(*count, "snapshot is", "snapshots are");
-        match end {
+    let line = |(expiry, count): (&Option<Timestamp>, &u64)| {
+        let count = format::pluralize(*count, "snapshot is", "snapshots are");
+        match expiry {
             _ if args.release => format!("{count} no longer protected\n"),
             Some(end) => format!("{count} protected until {}\n", format::timestamp(*end)),
             None => format!("{count} protected\n"),
         }
     };
-    let (schema, protected, until) = ("lifeboat.protect/1", !args.release, ends.keys().find_map(|end| *end));
+    let (schema, protected, until) =
+        ("lifeboat.protect/1", !args.release, counts_by_expiry.keys().find_map(|end| *end));
     context.output.report(&object! { schema, snapshots, protected, until }, || {
-        ends.iter().map(line).collect::<String>()
+        counts_by_expiry.iter().map(line).collect::<String>()
     })?;
     Ok(replicas::finish(context, client))
 }

@@ -64,7 +64,7 @@ pub struct Args {
     ///
     /// Requires a restorer's key, because it reads contents. Without this option, unneeded data stays
     /// as long as its pack also contains needed data. With 0%, all unneeded data is deleted.
-    #[arg(long, value_name = "P%", value_parser = parse_share)]
+    #[arg(long, value_name = "P%", value_parser = parse_percent_or_zero)]
     pub max_unused: Option<f64>,
 
     /// Rewrite at most this much in one run, such as 50G; without --max-unused, 5% may stay unused
@@ -102,20 +102,20 @@ pub struct Args {
 }
 
 /// Like `parse_percent`, but also accepts 0%.
-fn parse_share(text: &str) -> Result<f64, String> {
+fn parse_percent_or_zero(text: &str) -> Result<f64, String> {
     if text.trim() == "0%" { Ok(0.0) } else { parse_percent(text) }
 }
 
 impl Args {
-    fn repack(&self) -> Option<RepackLimits> {
-        let is_wanted = self.max_unused.is_some() || self.max_repack.is_some();
+    fn repack_limits(&self) -> Option<RepackLimits> {
+        let wants_repack = self.max_unused.is_some() || self.max_repack.is_some();
         let max_unused_percent = self.max_unused.unwrap_or(MAX_UNUSED_PERCENT);
-        is_wanted.then_some(RepackLimits { max_unused_percent, max_bytes: self.max_repack })
+        wants_repack.then_some(RepackLimits { max_unused_percent, max_bytes: self.max_repack })
     }
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
-    let role = if args.repack().is_some() { Role::Restorer } else { Role::Maintainer };
+    let role = if args.repack_limits().is_some() { Role::Restorer } else { Role::Maintainer };
     prune_and_notify(args, context, None, || opening::for_modification(context, None, role, "deleting data"))
 }
 
@@ -172,10 +172,10 @@ fn prune_repository(
     let progress = context.output.progress();
     let interrupt = context.interrupt()?;
     if !args.dry_run {
-        catch_up::before_deleting(repository.client(), interrupt);
+        catch_up::prepare_for_deletion(repository.client(), interrupt);
     }
     let machine = process::host_name();
-    let collecting = collect::CollectContext {
+    let collect_context = collect::CollectContext {
         repository,
         monitor: &*progress,
         interrupt,
@@ -187,7 +187,7 @@ fn prune_repository(
         only_deletes: args.delete_only,
         session_timeout: args.grace_period,
         max_time: args.max_time,
-        repack: args.repack(),
+        repack: args.repack_limits(),
         regroup: (!args.no_regroup).then(|| RegroupLimits {
             max_bytes: args.max_repack.unwrap_or(u64::MAX),
             ..RegroupLimits::default()
@@ -196,12 +196,12 @@ fn prune_repository(
         keeps_replaced: !args.dry_run,
         deletes_revoked: args.delete_revoked,
     };
-    let first = if args.dry_run {
-        collect_dry_run(collecting, options, &args.assumed)
+    let first_attempt = if args.dry_run {
+        collect_dry_run(collect_context, options, &args.assumed)
     } else {
-        collect(collecting, options)
+        collect(collect_context, options)
     };
-    let mut report = match first {
+    let mut report = match first_attempt {
         Err(CollectError::Replaced) => {
             // Only a restorer can tell whether the data is back: it may be in a pack that is not indexed.
             repository
@@ -209,11 +209,11 @@ fn prune_repository(
                 .require_role(Role::Restorer, "deleting the snapshots that `repair` has replaced")?;
             repair_index(repository, &*progress, interrupt, false, context.clock.now())?;
             versions::resolve_incomplete(context, repository, false)?;
-            let away = repository.client().unreachable_replicas();
-            if !away.is_empty() {
-                return Err(CollectError::ReplicaUnreachable { away: away.join(", ") }.into());
+            let unreachable = repository.client().unreachable_replicas();
+            if !unreachable.is_empty() {
+                return Err(CollectError::ReplicaUnreachable { replica: unreachable.join(", ") }.into());
             }
-            collect(collecting, CollectOptions { keeps_replaced: false, ..options })?
+            collect(collect_context, CollectOptions { keeps_replaced: false, ..options })?
         }
         report => report?,
     };
@@ -227,7 +227,7 @@ fn prune_repository(
     let document = object! { schema, dry_run, #[serde(flatten)] report: &report };
     context.output.report(&document, || summary(&report, args))?;
     let client = repository.client();
-    let state = client.store().replicas().map(|replicas| replicas.set().state());
+    let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
     metrics.replicas = state.map(|state| state.replicas.iter().map(ReplicaHealth::from).collect());
     if let Some(pack) = report.damaged.first() {
         let text = format!("pack {pack} is damaged, so any other copies of its data were kept");
@@ -253,24 +253,26 @@ fn summary(report: &CollectReport, args: &Args) -> String {
     let mut text = format!(
         "{verb} {}: {}, {}\n",
         format::size(report.bytes_freed.saturating_sub(report.bytes_written)),
-        format::counted(report.packs_deleted, "pack", "packs"),
-        format::counted(report.snapshots_deleted, "snapshot", "snapshots"),
+        format::pluralize(report.packs_deleted, "pack", "packs"),
+        format::pluralize(report.snapshots_deleted, "snapshot", "snapshots"),
     );
     if report.packs_regrouped > 0 {
-        let packs = format::counted(report.packs_regrouped, "pack", "packs");
+        let packs = format::pluralize(report.packs_regrouped, "pack", "packs");
         text.push_str(&format!("regrouped the old versions in {packs}\n"));
     }
     if report.log_files_deleted > 0 {
-        let files = format::counted(report.log_files_deleted, "file", "files");
+        let files = format::pluralize(report.log_files_deleted, "file", "files");
         text.push_str(&format!(
             "{verb} {}: {files} of database logs\n",
             format::size(report.log_bytes_freed)
         ));
     }
     if report.packs_prepaid > 0 {
-        let packs = format::counted(report.packs_prepaid, "pack", "packs");
-        text.push_str(&format!("unneeded data stays in {packs} that would still be billed; \
-        add `billed-for=0s` to the address to repack them\n"));
+        let packs = format::pluralize(report.packs_prepaid, "pack", "packs");
+        text.push_str(&format!(
+            "unneeded data stays in {packs} that would still be billed; \
+        add `billed-for=0s` to the address to repack them\n"
+        ));
     }
     if report.keeps_versions {
         text.push_str("the bucket keeps this data as old versions: see `lifeboat lock sweep`\n");
@@ -279,12 +281,12 @@ fn summary(report: &CollectReport, args: &Args) -> String {
         text.push_str(&format!(
             "kept {} in {}, of which {} are not needed\n",
             format::size(report.bytes_kept),
-            format::counted(report.packs_kept, "pack", "packs"),
+            format::pluralize(report.packs_kept, "pack", "packs"),
             format::size(report.bytes_unused),
         ));
         let percent = args.max_unused.unwrap_or(MAX_UNUSED_PERCENT);
         if report.bytes_unused as f64 > report.bytes_kept as f64 * percent / 100.0 {
-            if args.repack().is_none() {
+            if args.repack_limits().is_none() {
                 let when = if report.packs_prepaid > 0 { ", once it is no longer billed" } else { "" };
                 text.push_str(&format!(
                     "with a restorer's key, `lifeboat prune --max-unused 5%` frees most of that{when}\n"
@@ -306,7 +308,7 @@ fn summary(report: &CollectReport, args: &Args) -> String {
         CollectOutcome::OutOfTime => "the time limit was reached; the next run continues\n".into(),
         CollectOutcome::Left => format!(
             "{} could not be deleted yet; the next run tries again\n",
-            format::counted(report.packs_left, "pack", "packs")
+            format::pluralize(report.packs_left, "pack", "packs")
         ),
         CollectOutcome::IndexLeft => {
             "the index still lists deleted packs; run `lifeboat prune` again\n".into()

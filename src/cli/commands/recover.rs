@@ -91,7 +91,7 @@ pub(crate) fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -
             "--keys requires --as-of TIME; otherwise every key that was ever removed would be restored",
         ));
     }
-    let Some((history, chosen)) = read_history(args, context, &choice)? else {
+    let Some((history, store_indices)) = read_history(args, context, &choice)? else {
         const TEXT: &str = "no store of this repository keeps versions, so nothing can be recovered";
         let document = object! { schema: "lifeboat.recover/1", stores: [(); 0] };
         if args.if_versioned {
@@ -100,24 +100,28 @@ pub(crate) fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -
         return Err(Failure::usage(TEXT).hint(RESTORE_HINT));
     };
     let opener = FreshOpener::new(context, &choice)?;
-    let request =
-        RecoverOptions { as_of, restores_keys: args.keys, pinned: opener.pin_for(&history.stores[0].client) };
+    let request = RecoverOptions {
+        as_of,
+        restores_keys: args.keys,
+        pinned_fingerprint: opener.pin_for(&history.stores[0].client),
+    };
     let progress = context.output.progress();
-    let working = lock::LockContext { monitor: &*progress, interrupt: context.interrupt()? };
-    let (survey, unopened) =
-        VersionSurvey::take(history, &request, &opener, &working).map_err(survey_failure)?;
-    let plan = RecoverPlan::make(survey, &request, context.clock.now(), &working).map_err(recover_failure)?;
+    let lock_context = lock::LockContext { monitor: &*progress, interrupt: context.interrupt()? };
+    let (survey, unopened_reason) =
+        VersionSurvey::run(history, &request, &opener, &lock_context).map_err(survey_failure)?;
+    let plan =
+        RecoverPlan::build(survey, &request, context.clock.now(), &lock_context).map_err(recover_failure)?;
     let mut report = RecoverReport {
         plan: &plan,
         as_of,
-        chosen: &chosen,
+        store_indices: &store_indices,
         applied: Vec::new(),
         copied: None,
         outcome: RecoverOutcome::Planned,
     };
-    if let Some(UnopenedReason::Removed { slot, before }) = &unopened {
+    if let Some(UnopenedReason::Removed { slot, valid_at: before }) = &unopened_reason {
         let time = format::rfc3339(*before);
-        let command = show::command(&["--as-of", &time, "--keys", "--apply"]);
+        let command = show::command_line(&["--as-of", &time, "--keys", "--apply"]);
         let hint = format!("if an attacker did that: {command}");
         return Err(Failure::new(ErrorKind::Key, format!("this key's slot {slot} was removed after {time}"))
             .hint(hint));
@@ -125,26 +129,26 @@ pub(crate) fn run_on(args: &Args, choice: RepositoryChoice, context: &Context) -
     let result = match &args.to {
         Some(to) => {
             let target = target(context, &choice, &plan.history.stores, to)?;
-            report.copied = Some((plan.copy(&target, &working).map_err(recover_failure)?, to));
+            report.copied = Some((plan.copy(&target, &lock_context).map_err(recover_failure)?, to));
             Some(target)
         }
         None if args.apply => {
-            for at in &chosen {
-                let done = plan.apply(*at, &working).map_err(recover_failure)?;
-                renew_locks(context, &plan.history.stores[*at], &done, &working);
-                report.applied.push(done);
+            for index in &store_indices {
+                let stats = plan.apply(*index, &lock_context).map_err(recover_failure)?;
+                renew_locks(context, &plan.history.stores[*index], &stats, &lock_context);
+                report.applied.push(stats);
             }
             Some(opening::store(context, &choice, ExpectedContents::Repository)?)
         }
         None => None,
     };
-    report.outcome = match (result, unopened) {
+    report.outcome = match (result, unopened_reason) {
         (Some(_), _) if report.has_failures() => RecoverOutcome::Failed,
         (Some(client), None) => {
             if args.to.is_none() && !plan.revival.is_empty() {
                 opening::refuse_single_replica(context, None, "recovering snapshots")?;
             }
-            finish(context, (&plan, report.time()), &opener, client, &working)
+            finish(context, (&plan, report.time()), &opener, client, &lock_context)
                 .unwrap_or_else(RecoverOutcome::Stopped)
         }
         (result, Some(why)) => {
@@ -171,27 +175,28 @@ fn read_history(
     context: &Context,
     choice: &RepositoryChoice,
 ) -> Result<Option<(VersionHistory, Vec<usize>)>, Failure> {
-    let mut places = locks::open_stores(context, choice)?;
-    let is_named = |place: &LockStore| args.replica.is_none() || place.name == args.replica;
-    if let Some(name) = args.replica.as_ref().filter(|_| !places.iter().any(is_named)) {
+    let mut stores = locks::open_stores(context, choice)?;
+    let is_named = |store: &LockStore| args.replica.is_none() || store.name == args.replica;
+    if let Some(name) = args.replica.as_ref().filter(|_| !stores.iter().any(is_named)) {
         return Err(Failure::usage(format!("there is no replica `{name}` that can be opened"))
             .hint("`lifeboat replica list` lists the replicas"));
     }
     // With `--to`, read only the named replica. A recovery in place considers all replicas.
-    places.retain(|place| args.to.is_none() || is_named(place));
-    let is_chosen = |at: &usize| is_named(&places[*at]) && places[*at].client.store().vault().is_some();
-    let chosen: Vec<usize> = (0..places.len()).filter(is_chosen).collect();
-    if chosen.is_empty() {
+    stores.retain(|place| args.to.is_none() || is_named(place));
+    let is_selected =
+        |index: &usize| is_named(&stores[*index]) && stores[*index].client.store().vault().is_some();
+    let store_indices: Vec<usize> = (0..stores.len()).filter(is_selected).collect();
+    if store_indices.is_empty() {
         return Ok(None);
     }
-    let history = VersionHistory::read(places, context.global.as_of.filter(|_| args.to.is_some()))?;
+    let history = VersionHistory::read(stores, context.global.as_of.filter(|_| args.to.is_some()))?;
     let mut has_versions = history.stacks().any(|stack| stack.versions.len() > 1);
-    for place in chosen.iter().map(|at| &history.stores[*at]) {
-        if place.client.block_on(place.vault()?.protection())?.versioning == Some(false) {
-            let location = place.client.location();
-            context
-                .output
-                .warning(&format!("{location} no longer keeps versions: anything deleted since versioning stopped is lost"));
+    for store in store_indices.iter().map(|at| &history.stores[*at]) {
+        if store.client.block_on(store.vault()?.protection())?.versioning == Some(false) {
+            let location = store.client.location();
+            context.output.warning(&format!(
+                "{location} no longer keeps versions: anything deleted since versioning stopped is lost"
+            ));
         } else {
             has_versions = true;
         }
@@ -200,7 +205,7 @@ fn read_history(
         return Ok(None);
     }
     ensure_repository_existed(&history, context.global.as_of)?;
-    Ok(Some((history, chosen)))
+    Ok(Some((history, store_indices)))
 }
 
 /// Fails if there never was a repository, or none yet at `as_of`.
@@ -210,14 +215,14 @@ fn ensure_repository_existed(history: &VersionHistory, as_of: Option<Timestamp>)
         Some(time)
             if !history
                 .stacks()
-                .any(|stack| stack.created() <= time || version_at(&stack.versions, time).is_some()) =>
+                .any(|stack| stack.created_at() <= time || version_at(&stack.versions, time).is_some()) =>
         {
             (
                 format!("{location} was empty at {}", format::rfc3339(time)),
                 "specify a later time, or omit --as-of; times without a zone use this machine's time zone",
             )
         }
-        _ if history.stacks().all(|stack| stack.valid.is_none()) => {
+        _ if history.stacks().all(|stack| stack.valid_index.is_none()) => {
             (format!("{location} contains no versions of any repository object"), "check the address")
         }
         _ => return Ok(()),
@@ -228,12 +233,12 @@ fn ensure_repository_existed(history: &VersionHistory, as_of: Option<Timestamp>)
 fn target(
     context: &Context,
     choice: &RepositoryChoice,
-    places: &[LockStore],
+    stores: &[LockStore],
     to: &str,
 ) -> Result<Client, Failure> {
     let target =
         connect(&choice.stores().only(to), ExpectedContents::Nothing, None, context.interrupt_flag())?;
-    if places.iter().any(|place| place.client.location() == target.location()) {
+    if stores.iter().any(|place| place.client.location() == target.location()) {
         return Err(
             Failure::usage("--to refers to the repository itself").hint("use --apply to recover it in place")
         );
@@ -243,13 +248,18 @@ fn target(
 
 /// Locks the recovered objects: their locks were not renewed while they were hidden, and the attacker may still have
 /// the credentials.
-fn renew_locks(context: &Context, place: &LockStore, done: &RecoverStats, working: &lock::LockContext<'_>) {
-    let Some(policy) = place.policy() else { return };
-    let keys: Vec<_> = done.keys.iter().filter(|key| is_locked_kind(key)).cloned().collect();
+fn renew_locks(
+    context: &Context,
+    store: &LockStore,
+    stats: &RecoverStats,
+    lock_context: &lock::LockContext<'_>,
+) {
+    let Some(policy) = store.policy() else { return };
+    let keys: Vec<_> = stats.keys.iter().filter(|key| is_locked_kind(key)).cloned().collect();
     let mut ledger = lock::cache::LockCache::default();
-    let plan = extend::plan(place, &policy, &keys, &mut ledger, context.clock.now(), working);
-    match plan.and_then(|plan| extend::execute(place, &plan, &mut ledger, working)) {
-        Ok(done) => locks::report_failures(context, &place.display_name(), &done.failures),
+    let plan = extend::plan(store, &policy, &keys, &mut ledger, context.clock.now(), lock_context);
+    match plan.and_then(|plan| extend::execute(store, &plan, &mut ledger, lock_context)) {
+        Ok(done) => locks::report_failures(context, &store.display_name(), &done.failures),
         Err(error) => context.output.warning(Failure::from(&error).message()),
     }
 }
@@ -261,12 +271,12 @@ fn finish(
     (plan, clean): (&RecoverPlan, Timestamp),
     opener: &FreshOpener<'_>,
     client: Client,
-    working: &lock::LockContext<'_>,
+    lock_context: &lock::LockContext<'_>,
 ) -> Result<RecoverOutcome, Failure> {
     let mut repository = opener.open(client.clone())?;
     repository.keyring().require_role(Role::Maintainer, "recovering snapshots")?;
     if !plan.revival.is_empty() {
-        let _only_writer = lock_epochs(&repository)?;
+        let _lock = lock_epochs(&repository)?;
         plan.revival.sign(&repository, context.clock.now()).map_err(recover_failure)?;
         repository = opener.open(client.clone())?;
     }
@@ -279,28 +289,28 @@ fn finish(
         suspicious::warn(context, plan, &repository, clean)?;
     }
     let indexed = repository.load_index()?;
-    let proof =
-        RecoverVerification::of(plan, &indexed, context.clock.now(), working).map_err(recover_failure)?;
-    if proof.report.known != *indexed.damage() {
-        browsing::save_damage(context, &indexed, &proof.report.known);
+    let verification = RecoverVerification::run(plan, &indexed, context.clock.now(), lock_context)
+        .map_err(recover_failure)?;
+    if verification.report.known != *indexed.damage() {
+        browsing::save_damage(context, &indexed, &verification.report.known);
     }
-    let is_under_replicated = proof.report.findings.iter().any(|one| one.code.ends_with("-thin"));
+    let is_under_replicated = verification.report.findings.iter().any(|one| one.code.ends_with("-thin"));
     Ok(RecoverOutcome::Verified {
         is_behind: is_under_replicated || !client.unreachable_replicas().is_empty(),
-        proof: Box::new(proof),
+        verification: Box::new(verification),
     })
 }
 
-fn warn_of_key(context: &Context, why: UnopenedReason<Failure>) {
-    let why = match why {
+fn warn_of_key(context: &Context, reason: UnopenedReason<Failure>) {
+    let reason = match reason {
         UnopenedReason::NoKey(failure) => escape::lines(failure.message()).into_owned(),
         UnopenedReason::InsufficientKey | UnopenedReason::Removed { .. } => {
             "this key cannot read the newest snapshots".to_owned()
         }
     };
-    context
-        .output
-        .warning(&format!("{why}; without a key, planted objects and forgotten snapshots cannot be detected"));
+    context.output.warning(&format!(
+        "{reason}; without a key, planted objects and forgotten snapshots cannot be detected"
+    ));
 }
 
 pub(super) fn survey_failure(error: SurveyError<Failure>) -> Failure {
@@ -311,13 +321,13 @@ pub(super) fn survey_failure(error: SurveyError<Failure>) -> Failure {
 }
 
 pub(super) fn recover_failure(error: RecoverError) -> Failure {
-    let failure = Failure::of(error.kind(), &error);
+    let failure = Failure::from_error(error.kind(), &error);
     if matches!(error, RecoverError::Displaced { .. }) {
         return failure.hint("restore from a copy; if the new repository is yours, see `lifeboat key trust`");
     }
-    let RecoverError::Several { found, .. } = &error else { return failure };
+    let RecoverError::MultipleRepositories { found, .. } = &error else { return failure };
     let line = |(fingerprint, time): &(String, Timestamp)| {
-        format!("\n    {}   # {fingerprint}", show::command(&["--as-of", &format::rfc3339(*time)]))
+        format!("\n    {}   # {fingerprint}", show::command_line(&["--as-of", &format::rfc3339(*time)]))
     };
     failure.hint(format!(
         "choose a repository by its fingerprint (oldest first):{}",

@@ -18,7 +18,7 @@ use engine::base::error_kind::ErrorKind;
 use engine::base::ids::SnapshotId;
 use engine::base::role::Role;
 use engine::maintain::check::report::{CheckFinding, CheckReport, CheckSeverity};
-use engine::maintain::repair::small::{repair_small, restore_slot};
+use engine::maintain::repair::small::{repair_small_objects, restore_slot};
 use engine::maintain::repair::{RepairReport, quarantine_unneeded, repair_index};
 use engine::maintain::restart;
 use engine::maintain::sidecars::repair::RepairScope;
@@ -94,24 +94,25 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let plan = check::check_for_repair(context, &repository, true)?;
     show::print_plan(context, &plan)?;
     let (mut report, is_protected) = repair_losslessly(args, context, &repository, &plan)?;
-    report.kept_aside.append(&mut copies.kept_aside);
+    report.kept_aside.append(&mut copies.quarantined);
     if !context.output.json {
         show::print_result(context, &report, &copies, args.dry_run)?;
     }
     let mut damaged = Vec::new();
     if args.snapshots {
-        let searched = snapshots::repair(context, &repository, args.dry_run, &mut damaged);
+        let search_result = snapshots::repair(context, &repository, args.dry_run, &mut damaged);
         if !context.output.json {
             context.output.text(&snapshots::text(&damaged))?;
         }
-        searched?;
+        search_result?;
     }
     versions::resolve_incomplete(context, &repository, args.dry_run)?;
-    let found = if args.dry_run { plan } else { check::check_for_repair(context, &repository, false)? };
-    if !args.snapshots && found.findings.iter().any(|one| one.consequence.snapshot_count > 0) {
+    let check_report =
+        if args.dry_run { plan } else { check::check_for_repair(context, &repository, false)? };
+    if !args.snapshots && check_report.findings.iter().any(|one| one.consequence.snapshot_count > 0) {
         snapshots::repair(context, &repository, true, &mut damaged)?;
     }
-    let remedy = next_remedy(&found, &damaged, args.dry_run);
+    let remedy = next_remedy(&check_report, &damaged, args.dry_run);
     if context.output.json {
         context.output.document(&object! {
             schema: "lifeboat.repair/1",
@@ -123,18 +124,26 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             remedy: replicas::remedy_or_sync(repository.client(), remedy.clone()),
         })?;
     } else {
-        print_remaining(args, context, &found, &damaged, &remedy)?;
+        print_remaining(args, context, &check_report, &damaged, &remedy)?;
     }
-    let stays = |one: &CheckFinding| {
+    let is_unresolved = |one: &CheckFinding| {
         one.severity == CheckSeverity::Damage && (one.remedy.needs_decision() || !damaged.is_empty())
     };
-    Ok(match if args.dry_run { CommandOutcome::Done } else { check::record(context, &found, &remedy)? } {
-        _ if args.snapshots && !damaged.is_empty() => CommandOutcome::Reported(ErrorKind::Damage),
-        _ if args.dry_run && found.findings.iter().any(stays) => CommandOutcome::Reported(ErrorKind::Damage),
-        CommandOutcome::Done if !is_protected => CommandOutcome::Reported(ErrorKind::Partial),
-        CommandOutcome::Done if !args.dry_run => replicas::finish(context, repository.client()),
-        outcome => outcome,
-    })
+    Ok(
+        match if args.dry_run {
+            CommandOutcome::Done
+        } else {
+            check::record(context, &check_report, &remedy)?
+        } {
+            _ if args.snapshots && !damaged.is_empty() => CommandOutcome::Reported(ErrorKind::Damage),
+            _ if args.dry_run && check_report.findings.iter().any(is_unresolved) => {
+                CommandOutcome::Reported(ErrorKind::Damage)
+            }
+            CommandOutcome::Done if !is_protected => CommandOutcome::Reported(ErrorKind::Partial),
+            CommandOutcome::Done if !args.dry_run => replicas::finish(context, repository.client()),
+            outcome => outcome,
+        },
+    )
 }
 
 /// Performs every lossless repair. The returned flag is false if sidecars could not be added.
@@ -146,11 +155,12 @@ fn repair_losslessly(
 ) -> Result<(RepairReport, bool), Failure> {
     let mut restored = Vec::new();
     for slot in &args.slot {
-        let unknown = || {
+        let unknown_slot_error = || {
             Failure::usage(format!("key slot {slot} is not missing, or has no intact redundant copy"))
                 .hint("`lifeboat check` lists the key slots that can be restored")
         };
-        restored.push(restore_slot(repository, slot, args.dry_run)?.ok_or_else(unknown)?.to_string());
+        restored
+            .push(restore_slot(repository, slot, args.dry_run)?.ok_or_else(unknown_slot_error)?.to_string());
     }
     let mut repaired = sidecars::repair(args, context, repository, plan)?;
     let progress = context.output.progress();
@@ -170,12 +180,12 @@ fn repair_losslessly(
 }
 
 /// The next step for the findings that remain after the repair or, in a dry run, for those before it.
-fn next_remedy(found: &CheckReport, damaged: &[DamagedSnapshot], is_dry_run: bool) -> Remedy {
-    let of_snapshot =
+fn next_remedy(report: &CheckReport, damaged: &[DamagedSnapshot], is_dry_run: bool) -> Remedy {
+    let snapshot_remedy =
         |one: &DamagedSnapshot| if one.backup_of.is_some() { Remedy::Backup } else { one.remedy.clone() };
-    let of_finding = |one: &CheckFinding| {
+    let finding_remedy = |one: &CheckFinding| {
         // Suggest forgetting only snapshots that are lost entirely: forgetting others would discard restorable data.
-        let lost = one.consequence.snapshots.iter().filter(|id| found.lost_snapshots.contains(*id));
+        let lost = one.consequence.snapshots.iter().filter(|id| report.lost_snapshots.contains(*id));
         let snapshots: Vec<SnapshotId> = lost.filter_map(|id| SnapshotId::parse(id)).collect();
         match &one.remedy {
             // The store rejected the write, and a warning gave the reason. No data is lost, so there is nothing to
@@ -194,30 +204,32 @@ fn next_remedy(found: &CheckReport, damaged: &[DamagedSnapshot], is_dry_run: boo
             remedy => remedy.clone(),
         }
     };
-    let left = found.findings.iter().filter(|one| one.severity == CheckSeverity::Damage);
-    Remedy::first(left.map(of_finding).chain(damaged.iter().map(of_snapshot)))
+    let remaining = report.findings.iter().filter(|one| one.severity == CheckSeverity::Damage);
+    Remedy::most_urgent(remaining.map(finding_remedy).chain(damaged.iter().map(snapshot_remedy)))
 }
 
 /// Prints the remaining damage and the next step.
 fn print_remaining(
     args: &Args,
     context: &Context,
-    found: &CheckReport,
+    report: &CheckReport,
     damaged: &[DamagedSnapshot],
     remedy: &Remedy,
 ) -> CommandResult {
-    found.unchecked().iter().for_each(|what| context.output.warning(&format!("not checked: {what}")));
+    report.unchecked().iter().for_each(|what| context.output.warning(&format!("not checked: {what}")));
     if !args.snapshots && !damaged.is_empty() {
-        let count = format::counted(damaged.len() as u64, "snapshot has", "snapshots have");
-        context.output.warn(&format!("{count} lost data; `lifeboat repair --snapshots --dry-run` lists the lost data"));
+        let count = format::pluralize(damaged.len() as u64, "snapshot has", "snapshots have");
+        context
+            .output
+            .warn(&format!("{count} lost data; `lifeboat repair --snapshots --dry-run` lists the lost data"));
     }
-    let mut text = show::remaining_damage(found, args.dry_run) + &next_step(context, remedy);
+    let mut text = show::remaining_damage(report, args.dry_run) + &next_step(context, remedy);
     let mut hosts: Vec<&str> = damaged.iter().filter_map(|one| one.backup_of.as_deref()).collect();
     hosts.sort_unstable();
     hosts.dedup();
     if !hosts.is_empty() && *remedy == Remedy::Backup {
-        let otherwise = Remedy::first(damaged.iter().map(|one| one.remedy.clone()));
-        let (hosts, advice) = (hosts.join(", "), otherwise.advice(context.global.repo.as_deref()));
+        let fallback_remedy = Remedy::most_urgent(damaged.iter().map(|one| one.remedy.clone()));
+        let (hosts, advice) = (hosts.join(", "), fallback_remedy.advice(context.global.repo.as_deref()));
         text += &escape::text(&format!("If {hosts} cannot be backed up any more: {advice}"));
         text.push('\n');
     }
@@ -226,10 +238,10 @@ fn print_remaining(
 
 /// Replaces the newest epoch record if it is lost.
 fn replace_epoch(args: &Args, context: &Context, repository: &Repository) -> Result<(), Failure> {
-    let Some(EpochError::Damaged { key, .. }) = restart::damage(repository)? else { return Ok(()) };
+    let Some(EpochError::Damaged { key, .. }) = restart::find_damage(repository)? else { return Ok(()) };
     if args.dry_run || !args.epochs {
         let mut report = RepairReport::default();
-        repair_small(repository, &mut report, args.dry_run, context.clock.now())?;
+        repair_small_objects(repository, &mut report, args.dry_run, context.clock.now())?;
         if !context.output.json {
             show::print_result(context, &report, &replica_copies::ReplicaRepairs::default(), args.dry_run)?;
         }

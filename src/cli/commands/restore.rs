@@ -130,7 +130,7 @@ pub struct Args {
     pub verify: bool,
 
     /// How to treat files that already exist
-    #[arg(long, value_name = "WHEN", value_parser = one_of(OVERWRITES), default_value = "if-changed")]
+    #[arg(long, value_name = "WHEN", value_parser = one_of(OVERWRITE_MODES), default_value = "if-changed")]
     pub overwrite: OverwriteMode,
 
     /// Delete entries at the target that are not in the snapshot
@@ -168,7 +168,7 @@ pub struct Args {
     pub cold: ColdStorageArgs,
 }
 
-const OVERWRITES: &Choices<OverwriteMode> = &[
+const OVERWRITE_MODES: &Choices<OverwriteMode> = &[
     ("never", OverwriteMode::Never, "Keep them"),
     (
         "if-changed",
@@ -283,26 +283,30 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     let repository = opening::repository_for(context, None, OpenPurpose::Restore)?;
     repository.keyring().require_role(Role::Restorer, "restoring files")?;
     let indexed = repository.load_for_reading(OpenPurpose::Restore)?;
-    let reading = BrowseContext { repository: &indexed, monitor: &NullMonitor, interrupt, threads: 1 };
+    let browse_context = BrowseContext { repository: &indexed, monitor: &NullMonitor, interrupt, threads: 1 };
     let (name, path) = (&args.snapshot.snapshot, args.snapshot.path.as_deref());
     let snapshot = if args.in_place {
-        selection::choose_own(context, &reading, (name, path), &args.filter)?
+        selection::choose_own(context, &browse_context, (name, path), &args.filter)?
     } else {
-        selection::choose_for(context, &reading, (name, path), &args.filter)?
+        selection::choose_for(context, &browse_context, (name, path), &args.filter)?
     };
-    if let Some(to) = &args.to_device {
-        return device::run(args, context, &reading, &snapshot, to);
+    if let Some(device) = &args.to_device {
+        return device::run(args, context, &browse_context, &snapshot, device);
     }
     if args.delete && snapshot.imported.is_some() {
-        let text =
-            "an imported snapshot does not record what its backup excluded, so --delete keeps files that it lacks";
+        let text = "an imported snapshot does not record what its backup excluded, so --delete keeps files that it lacks";
         context.output.warning(text);
     }
-    let (snapshot, interrupted) = resume::resumed_or_chosen(args, context, &reading, snapshot)?;
+    let (snapshot, interrupted) = resume::snapshot_to_restore(args, context, &browse_context, snapshot)?;
     if args.snapshot.path.is_some() {
         let target = args.target.as_ref().map(|target| target.to_string_lossy());
-        let place = target.as_ref().map_or(vec!["--in-place"], |target| vec!["--target", target]);
-        selection::expect_path(&reading, &snapshot, args.snapshot.path.as_deref(), ("restore", &place))?;
+        let target_args = target.as_ref().map_or(vec!["--in-place"], |target| vec!["--target", target]);
+        selection::expect_path(
+            &browse_context,
+            &snapshot,
+            args.snapshot.path.as_deref(),
+            ("restore", &target_args),
+        )?;
     }
     let project = snapshot.attachments.iter().find(|one| one.kind == record::KIND).filter(|_| args.in_place);
     if let Some(volumes) = project.and_then(|project| project.details.get(record::CAVEAT_KEY)) {
@@ -313,7 +317,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
         ));
     }
     let mut options = options(args, indexed.repository().state_dir(), &snapshot);
-    if indexed.repository().client().store().blocking().is_none() {
+    if indexed.repository().client().store().as_blocking().is_none() {
         options = options.for_remote_store(MemoryBudget::current());
     }
     let source = RepositorySource::new(&indexed)?;
@@ -325,45 +329,48 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
         && has_accounts(&source, &origin, options.selection.subpath.as_deref())
     {
         options.owners.mode = OwnerMode::Numeric;
-        context
-            .output
-            .note("owners are restored by numeric id: the snapshot contains a whole system, with its own accounts");
+        context.output.note(
+            "owners are restored by numeric id: the snapshot contains a whole system, with its own accounts",
+        );
     }
     let progress = context.output.progress();
-    let answer = |is_allowed: bool| args.trust.is_trusted().or(is_allowed.then_some(true));
-    let consent =
-        TrustOverrides { privileges: answer(args.allow_setuid), devices: answer(args.allow_devices) };
-    let guards = RestoreGuards {
-        protected: &safeguards::protected(Some(&context.repository(None)?), context)?,
-        trust: AuthorTrust::of(indexed.repository(), &snapshot, consent),
-        typed_excludes: &args.selection.exclude,
+    let consent_for = |is_allowed: bool| args.trust.is_trusted().or(is_allowed.then_some(true));
+    let consent = TrustOverrides {
+        privileges: consent_for(args.allow_setuid),
+        devices: consent_for(args.allow_devices),
     };
-    let mut planned = plan(&source, &origin, &options, guards, &*progress, interrupt)?;
-    if !planned.unmatched_excludes().is_empty() {
-        context.output.warn(&describe_unmatched_excludes(planned.unmatched_excludes()));
+    let guards = RestoreGuards {
+        protected: &safeguards::protected_paths(Some(&context.repository(None)?), context)?,
+        trust: AuthorTrust::of(indexed.repository(), &snapshot, consent),
+        user_excludes: &args.selection.exclude,
+    };
+    let mut restore_plan = plan(&source, &origin, &options, guards, &*progress, interrupt)?;
+    if !restore_plan.unmatched_excludes().is_empty() {
+        context.output.warn(&describe_unmatched_excludes(restore_plan.unmatched_excludes()));
     }
     if args.dry_run {
         progress.finish();
-        report::show(context, &planned)?;
-        warm_up::show(context, &planned);
+        report::show(context, &restore_plan)?;
+        warm_up::show(context, &restore_plan);
         return Ok(CommandOutcome::Done);
     }
-    newer::confirm(args, context, &planned)?;
-    if let Some(waiting) = warm_up::run(&args.cold, context, &source, &mut planned, (&*progress, interrupt))?
+    newer::confirm(args, context, &restore_plan)?;
+    if let Some(waiting) =
+        warm_up::run(&args.cold, context, &source, &mut restore_plan, (&*progress, interrupt))?
     {
         progress.finish();
         return Ok(waiting);
     }
-    let result = execute(&source, &planned, &options, &*progress, interrupt);
+    let result = execute(&source, &restore_plan, &options, &*progress, interrupt);
     progress.finish();
     save_new_damage(context, &indexed);
     let summary = result?;
     let client = indexed.repository().client();
-    let state = client.store().replicas().map(|replicas| replicas.set().state());
+    let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
     replicas::warn(context, client, state.as_ref());
     report::print_result(context, &summary, state.as_ref())?;
-    let mixed = resume::discard_journals(&interrupted, args, context)?;
-    Ok(summary.kind().or(mixed).map_or(CommandOutcome::Done, CommandOutcome::Reported))
+    let mixed_snapshots_error = resume::discard_journals(&interrupted, args, context)?;
+    Ok(summary.kind().or(mixed_snapshots_error).map_or(CommandOutcome::Done, CommandOutcome::Reported))
 }
 
 fn owner_policy(owners: &OwnerArgs) -> OwnerPolicy {

@@ -110,23 +110,26 @@ impl RewriteRow {
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     opening::refuse_single_replica(context, None, "rewriting snapshots")?;
-    let opened = BrowseSession::new(context, Role::Maintainer, "rewriting snapshots")?;
-    let reading = opened.browse_context()?;
-    let repository = reading.repository.repository();
-    let chosen = select(context, repository, &args.snapshots, &FilterArgs::default())?.snapshots;
-    refuse_protected(repository, &chosen)?;
-    let all = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
-    let remaking = remake::RemakeContext::of(&reading, context.clock);
-    let changes =
-        RewriteOptions { exclude: args.exclude.clone(), tag: args.tag.clone(), untag: args.untag.clone() };
-    let mut rewriter = Rewriter::new(&reading, &all, changes, &remaking)?;
+    let session = BrowseSession::new(context, Role::Maintainer, "rewriting snapshots")?;
+    let browse_context = session.browse_context()?;
+    let repository = browse_context.repository.repository();
+    let selected = select(context, repository, &args.snapshots, &FilterArgs::default())?.snapshots;
+    refuse_protected(repository, &selected)?;
+    let all_snapshots = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
+    let remake_context = remake::RemakeContext::of(&browse_context, context.clock);
+    let changes = RewriteOptions {
+        exclude: args.exclude.clone(),
+        add_tags: args.tag.clone(),
+        remove_tags: args.untag.clone(),
+    };
+    let mut rewriter = Rewriter::new(&browse_context, &all_snapshots, changes, &remake_context)?;
     let mut rows = Vec::new();
-    let result = rewrite_each(args, &mut rewriter, &chosen, &mut rows);
-    let unmatched_patterns = rewriter.unmatched();
-    let result = result.and_then(|()| rewriter.remaining_links(&chosen));
+    let result = rewrite_each(args, &mut rewriter, &selected, &mut rows);
+    let unmatched_patterns = rewriter.unmatched_patterns();
+    let result = result.and_then(|()| rewriter.remaining_links(&selected));
     // Even after a failure, the snapshots rewritten so far replace their originals.
     let finished = rewriter.finish();
-    opened.finish();
+    session.finish();
     let document = RewriteOutput {
         schema: "lifeboat.rewrite/1",
         dry_run: args.dry_run,
@@ -151,11 +154,11 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     outcome(context, args, &document, repository.client())
 }
 
-/// Fails if any of `chosen` is protected, because rewriting a snapshot forgets the original.
-fn refuse_protected(repository: &Repository, chosen: &[Snapshot]) -> Result<(), Failure> {
+/// Fails if any of `snapshots` is protected, because rewriting a snapshot forgets the original.
+fn refuse_protected(repository: &Repository, snapshots: &[Snapshot]) -> Result<(), Failure> {
     let protected = protections::read(repository, SystemClock.now())?;
     let names: Vec<String> =
-        chosen.iter().filter(|one| protected.contains_key(&one.id)).map(|one| one.id.short()).collect();
+        snapshots.iter().filter(|one| protected.contains_key(&one.id)).map(|one| one.id.short()).collect();
     if names.is_empty() {
         return Ok(());
     }
@@ -167,17 +170,17 @@ fn refuse_protected(repository: &Repository, chosen: &[Snapshot]) -> Result<(), 
 fn rewrite_each(
     args: &Args,
     rewriter: &mut Rewriter<'_>,
-    chosen: &[Snapshot],
+    snapshots: &[Snapshot],
     rows: &mut Vec<RewriteRow>,
 ) -> Result<(), RemakeError> {
-    for old in chosen {
-        let done = if args.dry_run { rewriter.preview(old) } else { rewriter.rewrite(old) };
-        let (fault, done) = match done {
+    for old in snapshots {
+        let result = if args.dry_run { rewriter.preview(old) } else { rewriter.rewrite(old) };
+        let (fault, rewritten) = match result {
             Err(error) if error.affects_one_snapshot() => (Some(error.to_string()), None),
             done => (None, Some(done?)),
         };
-        let (new, removed, tags) = match done {
-            Some(done) => (done.new, done.removed, done.tags),
+        let (new, removed, tags) = match rewritten {
+            Some(done) => (done.new_snapshot, done.removed, done.tags),
             None => (None, RemovedPaths::default(), old.tags.clone()),
         };
         let has_new_tags = tags != old.tags;
@@ -201,8 +204,8 @@ fn print_result(context: &Context, document: &RewriteOutput) -> CommandResult {
         let verb = if document.dry_run { "would remove" } else { "removed" };
         let mut changes = Vec::new();
         if row.removed.count > 0 {
-            let paths = format::counted(row.removed.count, "path", "paths");
-            let files = format::counted(row.removed.files, "file", "files");
+            let paths = format::pluralize(row.removed.count, "path", "paths");
+            let files = format::pluralize(row.removed.files, "file", "files");
             changes.push(format!("{verb} {paths} ({files}, {})", format::size(row.removed.bytes)));
         }
         if row.has_new_tags {
@@ -223,8 +226,11 @@ fn print_result(context: &Context, document: &RewriteOutput) -> CommandResult {
     let changed = document.snapshots.iter().filter(|row| row.is_changed()).count() as u64;
     let verb = if document.dry_run { "would be rewritten" } else { "rewritten" };
     if changed > 0 {
-        let all = document.snapshots.len();
-        text.push_str(&format!("{} of {all} {verb}\n", format::counted(changed, "snapshot", "snapshots")));
+        let total = document.snapshots.len();
+        text.push_str(&format!(
+            "{} of {total} {verb}\n",
+            format::pluralize(changed, "snapshot", "snapshots")
+        ));
     }
     let has_removed = document.snapshots.iter().any(|row| row.removed.count > 0);
     if has_removed && !document.dry_run {

@@ -87,47 +87,47 @@ fn parse_scheduler(text: &str) -> Result<Scheduler, String> {
 }
 
 pub(crate) fn run(command: &ScheduleCommand, context: &Context) -> CommandResult {
-    let (args, act): (_, fn(&ScheduleOptions, &Context) -> CommandResult) = match command {
+    let (args, handler): (_, fn(&ScheduleOptions, &Context) -> CommandResult) = match command {
         ScheduleCommand::Install(args) => (args, install::install),
         ScheduleCommand::Print(args) => (args, print),
         ScheduleCommand::Remove(args) => (args, install::remove),
         ScheduleCommand::List(args) => (args, list),
         ScheduleCommand::Run { task } => return run_task(task, context),
     };
-    act(&request!(args => ScheduleOptions { names, with, dir }), context)
+    handler(&request!(args => ScheduleOptions { names, with, dir }), context)
 }
 
 fn print(args: &ScheduleOptions, context: &Context) -> CommandResult {
-    let place = ScheduleLocation::new(args, context)?;
+    let location = ScheduleLocation::new(args, context)?;
     for (task, _) in select_tasks(args, context)?.iter().filter(|(_, is_chosen)| *is_chosen) {
-        for (name, text) in place.files(task, context)? {
-            context.output.text(&format!("# {}\n{text}\n", place.dir.join(name).display()))?;
+        for (name, text) in location.files(task, context)? {
+            context.output.text(&format!("# {}\n{text}\n", location.dir.join(name).display()))?;
         }
     }
     Ok(CommandOutcome::Done)
 }
 
 fn list(args: &ScheduleOptions, context: &Context) -> CommandResult {
-    let place = ScheduleLocation::new(args, context)?;
+    let location = ScheduleLocation::new(args, context)?;
     let tasks = tasks(context)?;
-    let orphans = if args.names.is_empty() { place.orphans(&tasks, context) } else { Vec::new() };
-    let chosen =
+    let orphans = if args.names.is_empty() { location.orphans(&tasks, context) } else { Vec::new() };
+    let selected =
         if tasks.is_empty() && !orphans.is_empty() { Vec::new() } else { select_tasks(args, context)? };
     let row = |task: &str, when: &str, command: String, installed: &'static str| {
         object! { task: task.to_owned(), when: when.to_owned(), command, installed }
     };
     let mut rows = Vec::new();
-    for (task, _) in chosen.iter().filter(|(_, is_chosen)| *is_chosen) {
-        rows.push(row(&task.name, &task.when, task.arguments.join(" "), place.state(task, context)?));
+    for (task, _) in selected.iter().filter(|(_, is_chosen)| *is_chosen) {
+        rows.push(row(&task.name, &task.when, task.arguments.join(" "), location.state(task, context)?));
     }
     rows.extend(orphans.iter().map(|name| row(name, "", String::new(), "orphaned")));
     if context.output.json {
-        let document = object! { schema: "lifeboat.schedule/1", directory: &place.dir, tasks: rows };
+        let document = object! { schema: "lifeboat.schedule/1", directory: &location.dir, tasks: rows };
         return context.output.document(&document);
     }
     let mut table = TextTable::from_header("TASK  WHEN");
     table = table.text_column("INSTALLED", Truncation::Never).text_column("COMMAND", Truncation::End);
-    rows.iter().for_each(|row| table.row([row.task.as_str(), &row.when, row.installed, &row.command]));
+    rows.iter().for_each(|row| table.add_row([row.task.as_str(), &row.when, row.installed, &row.command]));
     context.output.table(&table)?;
     if rows.iter().any(|row| row.installed != "yes") {
         context.output.note("to make the schedule match the configuration: lifeboat schedule install");

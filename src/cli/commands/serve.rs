@@ -66,7 +66,7 @@ pub(crate) fn run(args: &Args) -> CommandResult {
     let service = StoreServer {
         directory: args.directory.clone(),
         access: AccessPolicy { roles, grants, object_max_bytes: args.object_max },
-        quota: args.quota.map(|bytes| HostQuota { host, bytes }),
+        quota: args.quota.map(|bytes| HostQuota { host, limit_bytes: bytes }),
     };
     // The standard streams would buffer by lines.
     let unbuffered = |stream: BorrowedFd<'_>| stream.try_clone_to_owned().map(File::from);

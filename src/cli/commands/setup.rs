@@ -74,7 +74,7 @@ pub struct Args {
     pub notify: Option<String>,
 
     /// The type of the --notify URL, if it cannot be detected from the host name
-    #[arg(long, alias = "tell-as", value_name = "TYPE", requires = "notify", value_parser = prompt::HOOK_TYPES)]
+    #[arg(long, alias = "tell-as", value_name = "TYPE", requires = "notify", value_parser = prompt::WEBHOOK_TYPES)]
     pub notify_as: Option<String>,
 
     /// The mail server for --notify, as HOST or HOST:PORT
@@ -131,9 +131,10 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         kit, dump_databases, point_in_time, laptop, no_kit, yes, key, excludes, retention
     });
     request.yes |= args.join.is_some() && !terminal::stderr_is_terminal();
-    let SetupOutcome { configuration, done, is_complete: is_whole } = set_up(&request, context)?;
+    let SetupOutcome { config_path: configuration, completed_steps: done, is_complete } =
+        set_up(&request, context)?;
     if context.output.json {
         context.output.document(&object! { schema: "lifeboat.setup/1", configuration, done })?;
     }
-    Ok(if is_whole { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Partial) })
+    Ok(if is_complete { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Partial) })
 }

@@ -67,7 +67,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             object! {
                 id: one.id.to_string(),
                 host: one.host,
-                what: one.why,
+                what: one.reason,
             }
         });
         let damaged: Vec<_> = damaged.collect();
@@ -87,8 +87,8 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         }
         return Ok(CommandOutcome::Done);
     }
-    let drills = context.state_dir().map(|state| saved::all(&state)).unwrap_or_default();
-    let due = if args.snapshots.is_empty() { due(context, &drills, &chosen) } else { Vec::new() };
+    let drills = context.state_dir().map(|state| saved::load_all(&state)).unwrap_or_default();
+    let due = if args.snapshots.is_empty() { due_drills(context, &drills, &chosen) } else { Vec::new() };
     let marks = mass_change_notes(&chosen);
     context.output.table(&table(chosen, &drills))?;
     marks.iter().for_each(|mark| context.output.note(&escape::text(mark)));
@@ -110,35 +110,36 @@ fn mass_change_notes(snapshots: &[Snapshot]) -> Vec<String> {
             Some(Suspicion::Incompressible) => "contents had been replaced by high-entropy data",
             _ => "the contents of many files had been replaced",
         };
-        let (id, before) = (marked.id.short(), last_good.id.short());
+        let (id, last_good_id) = (marked.id.short(), last_good.id.short());
         format!(
-            "! mass change in {id}: {what}; the last snapshot before it is {before}, {}",
-            minute(last_good.time)
+            "! mass change in {id}: {what}; the last snapshot before it is {last_good_id}, {}",
+            format_minute(last_good.time)
         )
     };
     jobs.values().flat_map(|own| mass_change::onsets(own)).map(explain).collect()
 }
 
 /// The jobs that are due for a drill, each with the reason. `snapshots` must be sorted oldest first.
-fn due(context: &Context, drills: &[RecoveryRecord], snapshots: &[Snapshot]) -> Vec<String> {
+fn due_drills(context: &Context, drills: &[RecoveryRecord], snapshots: &[Snapshot]) -> Vec<String> {
     let mut seen = HashSet::new();
     let newest = snapshots.iter().rev().filter(|snapshot| seen.insert(name_of(snapshot)));
     let why = |snapshot: &Snapshot| {
         let name = name_of(snapshot);
-        let (drill, rehearsal) = last(drills, &name)?;
-        let why = due_reason(context, drill, rehearsal, Some(&fingerprint(snapshot)))?;
+        let (drill, recovery) = last(drills, &name)?;
+        let why = due_reason(context, drill, recovery, Some(&fingerprint(snapshot)))?;
         Some(format!("{} ({why})", escape::text(&name)))
     };
     newest.filter_map(why).collect()
 }
 
 /// The last drill of `snapshot`: its date if it passed, otherwise its verdict.
-fn drilled(drills: &[RecoveryRecord], snapshot: &Snapshot) -> Option<String> {
+fn last_drill_label(drills: &[RecoveryRecord], snapshot: &Snapshot) -> Option<String> {
     drills.iter().rev().find_map(|drill| {
-        let of_it = |one: &&JobRecovery| one.snapshots.iter().any(|tested| tested.id == snapshot.id);
-        let rehearsal = drill.jobs.iter().find(of_it)?;
-        Some(match rehearsal.verdict() {
-            RecoveryVerdict::Passed => minute(drill.finished).chars().take(10).collect(),
+        let covers_snapshot =
+            |one: &&JobRecovery| one.snapshots.iter().any(|tested| tested.id == snapshot.id);
+        let recovery = drill.jobs.iter().find(covers_snapshot)?;
+        Some(match recovery.verdict() {
+            RecoveryVerdict::Passed => format_minute(drill.finished).chars().take(10).collect(),
             verdict => verdict.as_str().to_owned(),
         })
     })
@@ -157,7 +158,7 @@ fn table(mut snapshots: Vec<Snapshot>, drills: &[RecoveryRecord]) -> TextTable {
     if has_tags {
         table = table.text_column("TAGS", Truncation::End);
     }
-    let has_drills = snapshots.iter().any(|snapshot| drilled(drills, snapshot).is_some());
+    let has_drills = snapshots.iter().any(|snapshot| last_drill_label(drills, snapshot).is_some());
     if has_drills {
         table = table.text_column("DRILLED", Truncation::Never);
     }
@@ -168,17 +169,17 @@ fn table(mut snapshots: Vec<Snapshot>, drills: &[RecoveryRecord]) -> TextTable {
         .text_column("SOURCES", Truncation::Start);
     let mut group = None;
     for snapshot in &snapshots {
-        let own = Some(series(snapshot));
-        if group.is_some() && group != own {
-            table.row([""]);
+        let snapshot_group = Some(series(snapshot));
+        if group.is_some() && group != snapshot_group {
+            table.add_row([""]);
         }
-        group = own;
+        group = snapshot_group;
         let counts = &snapshot.statistics;
         let mark = if counts.suspicion.is_some() { " !" } else { "" };
-        let mut row = vec![snapshot.id.short() + mark, minute(snapshot.time), host_of(snapshot)];
+        let mut row = vec![snapshot.id.short() + mark, format_minute(snapshot.time), host_of(snapshot)];
         row.extend(has_jobs.then(|| snapshot.job.clone().unwrap_or_default()));
         row.extend(has_tags.then(|| snapshot.tags.join(",")));
-        row.extend(has_drills.then(|| drilled(drills, snapshot).unwrap_or_default()));
+        row.extend(has_drills.then(|| last_drill_label(drills, snapshot).unwrap_or_default()));
         let partial = if snapshot.faults > 0 { "(partial) " } else { "" };
         let imported = snapshot.trusted_import().map(|mark| format!("(from {}) ", mark.from));
         let partial = imported.unwrap_or_default() + partial;
@@ -188,13 +189,13 @@ fn table(mut snapshots: Vec<Snapshot>, drills: &[RecoveryRecord]) -> TextTable {
             format::size(counts.stored_bytes),
             format!("{partial}{}", format::paths(&snapshot.sources)),
         ]);
-        table.row(row);
+        table.add_row(row);
     }
     table
 }
 
 /// Date and time to the minute, which is enough to name a snapshot.
-fn minute(time: Timestamp) -> String {
+fn format_minute(time: Timestamp) -> String {
     let text = format::timestamp(time);
     text.get(..16).map_or_else(|| text.clone(), str::to_owned)
 }

@@ -31,23 +31,23 @@ pub struct Args {
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
-    let opened = BrowseSession::new(context, Role::Maintainer, "counting")?;
-    let chosen = opened.snapshots(&args.snapshots, &args.filter)?;
-    let counted = stats::stats(&opened.browse_context()?, &chosen, &path_of(None)?)?;
-    opened.finish_with_unreadable(&counted.unreadable);
+    let session = BrowseSession::new(context, Role::Maintainer, "counting")?;
+    let snapshots = session.snapshots(&args.snapshots, &args.filter)?;
+    let report = stats::stats(&session.browse_context()?, &snapshots, &path_of(None)?)?;
+    session.finish_with_unreadable(&report.unreadable);
     if context.output.json {
-        context.output.document(&counted)?;
-        return Ok(browsing::outcome_for_missing(counted.missing_chunks, context));
+        context.output.document(&report)?;
+        return Ok(browsing::outcome_for_missing(report.missing_chunks, context));
     }
     let mut table = TextTable::from_header("WHAT  #COUNT  #SIZE");
-    let repository = &counted.repository;
+    let repository = &report.repository;
     let none = String::new;
     for (what, count, size) in [
-        ("snapshots counted", format::count(counted.snapshots), none()),
-        ("files in them", format::count(counted.files), format::size(counted.logical_bytes)),
-        ("directories", format::count(counted.dirs), none()),
-        ("distinct chunks", format::count(counted.chunks), format::size(counted.unique_bytes)),
-        ("compressed", none(), format::size(counted.stored_bytes)),
+        ("snapshots counted", format::count(report.snapshots), none()),
+        ("files in them", format::count(report.files), format::size(report.logical_bytes)),
+        ("directories", format::count(report.dirs), none()),
+        ("distinct chunks", format::count(report.chunks), format::size(report.unique_bytes)),
+        ("compressed", none(), format::size(report.stored_bytes)),
         ("packs stored", format::count(repository.packs), format::size(repository.pack_bytes)),
         ("segments stored", format::count(repository.segments), format::size(repository.segment_bytes)),
         ("snapshots stored", format::count(repository.snapshots), format::size(repository.snapshot_bytes)),
@@ -55,14 +55,14 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         ("parity and copies", format::count(repository.side_files), format::size(repository.side_bytes)),
         ("other objects", format::count(repository.others), format::size(repository.other_bytes)),
     ] {
-        table.row([what.to_owned(), count, size]);
+        table.add_row([what.to_owned(), count, size]);
     }
     context.output.table(&table)?;
     context.output.text(&format!(
         "deduplication {:.2}, compression {:.2}{}\n",
-        counted.dedup_ratio,
-        counted.compression_ratio,
-        if counted.is_estimate { " (estimated from a sample)" } else { "" },
+        report.dedup_ratio,
+        report.compression_ratio,
+        if report.is_estimate { " (estimated from a sample)" } else { "" },
     ))?;
-    Ok(browsing::outcome_for_missing(counted.missing_chunks, context))
+    Ok(browsing::outcome_for_missing(report.missing_chunks, context))
 }

@@ -39,17 +39,17 @@ pub struct Args {
 /// The health that `status` and the monitors report, including installed tasks that will not start.
 pub(crate) fn health_report(context: &Context) -> Result<HealthReport, Failure> {
     let mut health = health::health_report(context, false)?;
-    schedule::refresh(&mut health.problems, context);
+    schedule::refresh_problems(&mut health.problems, context);
     Ok(health)
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let refresh_failure = if args.refresh { health::refresh(context)? } else { None };
     let mut health = health_report(context)?;
-    health.problems.extend(schedule::uninstalled(context));
+    health.problems.extend(schedule::uninstalled_problem(context));
     health.problems.extend(inventory::newly_uncovered(context, !context.output.json && !args.html));
     health::warn_if_no_rule(context, &health);
-    health.not_checked.extend(schedule::not_checked(context));
+    health.not_checked.extend(schedule::unchecked_record(context));
     for check in health.not_checked.iter().filter(|_| !context.output.json) {
         context.output.warning(&check.to_string());
     }

@@ -110,12 +110,12 @@ pub struct SystemShowArgs {
 }
 
 fn show(args: &SystemShowArgs, context: &Context) -> CommandResult {
-    let (mut state, what) = system_state::load(&args.state, &args.filter, context)?;
+    let (mut state, source_name) = system_state::load(&args.state, &args.filter, context)?;
     state.redact();
     if context.output.json {
         return context.output.document(&filter_sections(state.to_value()?, &args.section));
     }
-    let title = format!("{}: the state of {}", what, system_report::name(&state));
+    let title = format!("{}: the state of {}", source_name, system_report::machine_name(&state));
     let report = system_report::report(&state, title, &args.section);
     print_result(&report, args.format, context)
 }
@@ -126,9 +126,9 @@ fn filter_sections(document: Value, sections: &[SystemSection]) -> Value {
     if sections.is_empty() {
         return Value::Object(fields);
     }
-    let is_head = |name: &str| matches!(name, "schema" | "captured" | "tool" | "root");
+    let is_header_field = |name: &str| matches!(name, "schema" | "captured" | "tool" | "root");
     let is_wanted = |name: &str| sections.iter().any(|section| section.has_name(name));
     let kept: Map<String, Value> =
-        fields.into_iter().filter(|(name, _)| is_head(name) || is_wanted(name)).collect();
+        fields.into_iter().filter(|(name, _)| is_header_field(name) || is_wanted(name)).collect();
     Value::Object(kept)
 }

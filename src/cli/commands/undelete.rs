@@ -9,7 +9,7 @@ use engine::base::ids::SnapshotId;
 use engine::base::role::Role;
 use engine::repo::keys::revoke;
 use engine::repo::snapshot::{Snapshot, listing};
-use engine::repo::validity::decisions::{DecisionKind, decide};
+use engine::repo::validity::decisions::{DecisionKind, write_decision};
 use engine::repo::validity::visible::{UndeleteOutcome, Visibility};
 use engine::sys::process;
 use engine::text::format;
@@ -57,33 +57,50 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         }
         return list(context, forgotten);
     }
-    let mut chosen: Vec<&Snapshot> = Vec::new();
+    let mut selected: Vec<&Snapshot> = Vec::new();
     for name in &args.snapshots {
         let matches = |one: &&&Snapshot| one.id.to_string().starts_with(&name.to_ascii_lowercase());
-        let found: Vec<&&Snapshot> = forgotten.iter().filter(matches).collect();
-        match found[..] {
-            [one] => chosen.push(one),
+        let matching: Vec<&&Snapshot> = forgotten.iter().filter(matches).collect();
+        match matching[..] {
+            [one] => selected.push(one),
             [] => {
                 return Err(Failure::usage(format!("no forgotten snapshot begins with {name:?}"))
                     .hint("`lifeboat undelete` lists the snapshots that can be recovered"));
             }
-            _ => return Err(Failure::usage(format!("{name:?} matches several snapshots; specify more digits"))),
+            _ => {
+                return Err(Failure::usage(format!(
+                    "{name:?} matches several snapshots; specify more digits"
+                )));
+            }
         }
     }
-    let ids: Vec<SnapshotId> = chosen.iter().map(|snapshot| snapshot.id).collect();
-    decide(client, keyring, visibility.decisions.undo(DecisionKind::Forget, &ids), context.clock.now())?;
-    if chosen.iter().any(|one| visibility.can_accept(one)) {
+    let ids: Vec<SnapshotId> = selected.iter().map(|snapshot| snapshot.id).collect();
+    write_decision(
+        client,
+        keyring,
+        visibility.decisions.undo(DecisionKind::Forget, &ids),
+        context.clock.now(),
+    )?;
+    if selected.iter().any(|one| visibility.can_accept(one)) {
         let _lock = lock_epochs(&repository)?;
-        revoke::accept_snapshots(&repository, &chosen, &process::host_name(), context.clock.now())?;
+        revoke::accept_snapshots(&repository, &selected, &process::host_name(), context.clock.now())?;
     }
     // Check again after storing the decision: only now is it known whether a prune got there first.
-    let now = Visibility::read(client, keyring)?;
-    let of = |answer| {
-        chosen.iter().filter(|one| now.undelete_outcome(one) == answer).map(|one| one.id).collect::<Vec<_>>()
+    let new_visibility = Visibility::read(client, keyring)?;
+    let ids_with = |expected| {
+        selected
+            .iter()
+            .filter(|one| new_visibility.undelete_outcome(one) == expected)
+            .map(|one| one.id)
+            .collect::<Vec<_>>()
     };
     match print_result(
         context,
-        [&of(UndeleteOutcome::Restored), &of(UndeleteOutcome::Undecided), &of(UndeleteOutcome::TooLate)],
+        [
+            &ids_with(UndeleteOutcome::Restored),
+            &ids_with(UndeleteOutcome::Undecided),
+            &ids_with(UndeleteOutcome::TooLate),
+        ],
     )? {
         CommandOutcome::Done => Ok(replicas::finish(context, client)),
         outcome => Ok(outcome),
@@ -99,19 +116,19 @@ fn list(context: &Context, forgotten: Vec<&Snapshot>) -> CommandResult {
         return Ok(CommandOutcome::Done);
     }
     let mut table = TextTable::from_header("ID  TIME  HOST…  SOURCES…");
-    for one in forgotten {
-        table.row([
-            one.id.short(),
-            format::timestamp(one.time),
-            one.host.clone(),
-            format::paths(&one.sources),
+    for snapshot in forgotten {
+        table.add_row([
+            snapshot.id.short(),
+            format::timestamp(snapshot.time),
+            snapshot.host.clone(),
+            format::paths(&snapshot.sources),
         ]);
     }
     context.output.table(&table)
 }
 
-fn print_result(context: &Context, all: [&[SnapshotId]; 3]) -> CommandResult {
-    let [back, undecided, too_late] = all;
+fn print_result(context: &Context, ids_by_outcome: [&[SnapshotId]; 3]) -> CommandResult {
+    let [restored, undecided, too_late] = ids_by_outcome;
     let short = |ids: &[SnapshotId]| ids.iter().map(SnapshotId::short).collect::<Vec<_>>().join(", ");
     let outcome = match (too_late.is_empty(), undecided.is_empty()) {
         (false, _) => CommandOutcome::Reported(ErrorKind::Failed),
@@ -119,11 +136,11 @@ fn print_result(context: &Context, all: [&[SnapshotId]; 3]) -> CommandResult {
         (true, true) => CommandOutcome::Done,
     };
     if context.output.json {
-        context.output.document(&document(&[], all))?;
+        context.output.document(&document(&[], ids_by_outcome))?;
         return Ok(outcome);
     }
-    if !back.is_empty() && !context.output.quiet {
-        context.output.text(&format!("recovered: {}\n", short(back)))?;
+    if !restored.is_empty() && !context.output.quiet {
+        context.output.text(&format!("recovered: {}\n", short(restored)))?;
     }
     if !undecided.is_empty() {
         context.output.warn(&format!(

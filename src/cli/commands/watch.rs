@@ -120,20 +120,21 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         });
     }
     let interrupt = context.interrupt()?;
-    let service = SystemdNotifier::new(context.environment.path("NOTIFY_SOCKET"));
+    let systemd = SystemdNotifier::new(context.environment.path("NOTIFY_SOCKET"));
     let watchdog =
         context.environment.get("WATCHDOG_USEC").and_then(|text| text.to_str()?.parse::<u64>().ok());
-    let beat = watchdog.map_or(Duration::from_secs(1), |micros| Duration::from_micros(micros / 3));
-    service.ready();
-    let mut visited = (!has_channels).then(Instant::now);
+    let heartbeat_interval =
+        watchdog.map_or(Duration::from_secs(1), |micros| Duration::from_micros(micros / 3));
+    systemd.ready();
+    let mut last_query = (!has_channels).then(Instant::now);
     while !interrupt.is_set() {
-        let begun = Instant::now();
-        let is_due = visited.is_none_or(|visited| visited.elapsed() >= QUERY_INTERVAL);
-        visited = if is_due { Some(begun) } else { visited };
-        let visit = if is_due { health::sync_watched(context) } else { Ok(()) };
-        match visit.and_then(|()| check_objectives(args, context, &notifications)) {
+        let started = Instant::now();
+        let is_due = last_query.is_none_or(|visited| visited.elapsed() >= QUERY_INTERVAL);
+        last_query = if is_due { Some(started) } else { last_query };
+        let sync_result = if is_due { health::sync_watched(context) } else { Ok(()) };
+        match sync_result.and_then(|()| check_objectives(args, context, &notifications)) {
             Ok(document) => {
-                service.status(&format!(
+                systemd.status(&format!(
                     "{} watched, {} missed, {} to be delivered",
                     document.goals.len(),
                     document.alarms,
@@ -146,14 +147,14 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             // An error such as a full disk must not stop the watch.
             Err(failure) => context.output.warn(&escape::text(failure.message())),
         }
-        while begun.elapsed() < args.interval && !interrupt.is_set() {
-            service.keep_alive();
-            let left = args.interval.saturating_sub(begun.elapsed());
-            thread::sleep(left.min(beat).min(Duration::from_millis(500)));
+        while started.elapsed() < args.interval && !interrupt.is_set() {
+            systemd.keep_alive();
+            let remaining = args.interval.saturating_sub(started.elapsed());
+            thread::sleep(remaining.min(heartbeat_interval).min(Duration::from_millis(500)));
         }
-        service.keep_alive();
+        systemd.keep_alive();
     }
-    service.stopping();
+    systemd.stopping();
     Ok(CommandOutcome::Done)
 }
 
@@ -163,8 +164,8 @@ fn check_objectives(
     context: &Context,
     notifications: &Notifications,
 ) -> Result<WatchOutput, Failure> {
-    let (notifier, schedule) = (notifications.notifier()?, schedule::watch(context));
-    let (now, channels) = (notifier.now(), AlarmSync::open(context, notifications)?);
+    let (notifier, schedule) = (notifications.notifier()?, schedule::update_alarms(context));
+    let (now, alarm_sync) = (notifier.now(), AlarmSync::open(context, notifications)?);
     let mut health = health::health_report(context, true)?;
     let is_late = |goal: &&HealthGoal| goal.kind == "backup" && goal.is_alarming(now);
     if args.repository && health.goals().iter().any(is_late) {
@@ -173,11 +174,11 @@ fn check_objectives(
     }
     let goals: Vec<HealthGoal> = health.goals().into_iter().cloned().collect();
     health::warn_if_no_rule(context, &health);
-    channels.reconcile(&health)?;
+    alarm_sync.reconcile(&health)?;
     notifier.send_digest(&health.host, |open| digest(&health, open))?;
-    let budget = notifications.config.wait.max(Duration::from_secs(30));
-    let done = notifier.run(budget)?;
-    notify::warn(context, &done);
+    let budget = notifications.config.delivery_timeout.max(Duration::from_secs(30));
+    let report = notifier.run(budget)?;
+    notify::warn_of_delivery_errors(context, &report);
     Ok(WatchOutput {
         schema: "lifeboat.watch/1",
         alarms: goals.iter().filter(|goal| goal.is_alarming(now)).count() + usize::from(schedule.is_some()),
@@ -186,8 +187,8 @@ fn check_objectives(
         expectations: goals.iter().filter_map(|goal| recurring_goal_row(goal, now)).collect(),
         goals,
         problems: health.problems,
-        delivered: done.delivered,
-        pending: done.pending,
+        delivered: report.delivered,
+        pending: report.pending,
     })
 }
 
@@ -205,5 +206,5 @@ fn show(context: &Context, document: &WatchOutput) -> CommandResult {
     if problems.is_empty() && context.output.width.is_some() {
         context.output.note("All objectives are met.");
     }
-    context.output.text(&screen::problems(&problems, context.output.width, context.output.style))
+    context.output.text(&screen::format_problems(&problems, context.output.width, context.output.style))
 }

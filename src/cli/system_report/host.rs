@@ -7,7 +7,7 @@ use engine::text::report::{ReportDocument, SectionBody};
 use machine::model::SystemState;
 use machine::model::boot::Firmware;
 
-use crate::cli::system_report::{CellText, on_or_off, pairs, row, rows};
+use crate::cli::system_report::{CellText, add_pairs, add_table, on_or_off, row};
 
 pub(crate) fn host(state: &SystemState, report: &mut ReportDocument) {
     let host = &state.host;
@@ -25,7 +25,7 @@ pub(crate) fn host(state: &SystemState, report: &mut ReportDocument) {
         ("processors", &(hardware.processors != 0).then_some(hardware.processors)),
         ("memory", &memory),
     ];
-    pairs(report, "Host", facts);
+    add_pairs(report, "Host", facts);
 }
 
 pub(crate) fn boot(state: &SystemState, report: &mut ReportDocument) {
@@ -44,23 +44,23 @@ pub(crate) fn boot(state: &SystemState, report: &mut ReportDocument) {
         ("command line", &boot.command_line),
         ("initramfs tool", &tool.as_deref().map(str::trim)),
     ];
-    pairs(report, "Boot", facts);
+    add_pairs(report, "Boot", facts);
     let loaders = boot.loaders.iter().map(|one| {
-        let places: Vec<String> = one.disks.iter().chain(&one.efi_programs).cloned().collect();
-        row(&[&one.name, &one.platform, &one.version, &one.configuration, &places])
+        let locations: Vec<String> = one.disks.iter().chain(&one.efi_programs).cloned().collect();
+        row(&[&one.name, &one.platform, &one.version, &one.configuration, &locations])
     });
-    rows(report, "Boot loaders", &["LOADER", "PLATFORM", "VERSION", "CONFIGURATION", "ON"], loaders);
+    add_table(report, "Boot loaders", &["LOADER", "PLATFORM", "VERSION", "CONFIGURATION", "ON"], loaders);
     let kernels =
         boot.kernels.iter().map(|one| row(&[&one.release, &one.image, &one.initramfs, &one.has_modules]));
-    rows(report, "Kernels", &["RELEASE", "IMAGE", "INITIAL RAM DISK", "MODULES"], kernels);
+    add_table(report, "Kernels", &["RELEASE", "IMAGE", "INITIAL RAM DISK", "MODULES"], kernels);
     let entries = boot.efi.iter().flat_map(|efi| {
         efi.entries.iter().map(|entry| {
-            let place = efi.order.iter().position(|number| *number == entry.number);
-            let order = place.map(|place| place as u32 + 1);
+            let position = efi.order.iter().position(|number| *number == entry.number);
+            let order = position.map(|place| place as u32 + 1);
             row(&[&entry.number, &order, &entry.is_active, &entry.label, &entry.loader])
         })
     });
-    rows(report, "EFI boot entries", &["NUMBER", "ORDER", "ACTIVE", "LABEL", "PROGRAM"], entries);
+    add_table(report, "EFI boot entries", &["NUMBER", "ORDER", "ACTIVE", "LABEL", "PROGRAM"], entries);
 }
 
 pub(crate) fn network(state: &SystemState, report: &mut ReportDocument) {
@@ -73,19 +73,19 @@ pub(crate) fn network(state: &SystemState, report: &mut ReportDocument) {
         ("resolv.conf manager", &network.dns.manager),
         ("firewall manager", &network.firewall.managers),
     ];
-    pairs(report, "Network", facts);
+    add_pairs(report, "Network", facts);
     let interfaces = network.interfaces.iter().map(|one| {
         let addresses = one.addresses.iter().map(|address| format!("{}/{}", address.address, address.prefix));
         let kind = one.kind.as_ref().unwrap_or(&one.link_type);
         row(&[&one.name, kind, &one.state, &one.mac, &one.driver, &addresses.collect::<Vec<_>>()])
     });
-    rows(report, "Interfaces", &["NAME", "KIND", "STATE", "MAC", "DRIVER", "ADDRESSES"], interfaces);
+    add_table(report, "Interfaces", &["NAME", "KIND", "STATE", "MAC", "DRIVER", "ADDRESSES"], interfaces);
     let routes = network.routes.iter().map(|one| {
         row(&[&one.destination, &one.gateway, &one.interface, &one.table, &one.metric, &one.protocol])
     });
-    rows(report, "Routes", &["TO", "VIA", "INTERFACE", "TABLE", "METRIC", "BY"], routes);
+    add_table(report, "Routes", &["TO", "VIA", "INTERFACE", "TABLE", "METRIC", "BY"], routes);
     let hosts = network.hosts.iter().map(|one| row(&[&one.address, &one.names.join(" ")]));
-    rows(report, "/etc/hosts", &["ADDRESS", "NAMES"], hosts);
+    add_table(report, "/etc/hosts", &["ADDRESS", "NAMES"], hosts);
     let firewall = &network.firewall;
     for (heading, text) in [
         ("Firewall (nftables)", &firewall.nft),
@@ -102,7 +102,7 @@ pub(crate) fn network(state: &SystemState, report: &mut ReportDocument) {
 
 pub(crate) fn settings(state: &SystemState, report: &mut ReportDocument) {
     let settings = &state.settings;
-    let list = |map: &BTreeMap<String, String>| {
+    let format_map = |map: &BTreeMap<String, String>| {
         map.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
     };
     let selinux = settings.selinux.as_ref().map(|one| {
@@ -110,18 +110,18 @@ pub(crate) fn settings(state: &SystemState, report: &mut ReportDocument) {
         format!("{running}, {} in the file, policy {}", one.configured.cell_text(), one.policy.cell_text())
     });
     let facts: &[(&str, &dyn CellText)] = &[
-        ("locale", &list(&settings.locale)),
-        ("keyboard", &list(&settings.keyboard)),
+        ("locale", &format_map(&settings.locale)),
+        ("keyboard", &format_map(&settings.keyboard)),
         ("time zone", &settings.time_zone),
         ("SELinux", &selinux),
         ("AppArmor", &settings.apparmor.map(on_or_off)),
         ("modules at boot", &settings.modules.at_boot),
         ("blacklisted modules", &settings.modules.blacklisted),
     ];
-    pairs(report, "Settings", facts);
+    add_pairs(report, "Settings", facts);
     let sysctl = settings.sysctl.iter().map(|one| {
         let running = one.running.clone().filter(|running| *running != one.value);
         row(&[&one.key, &one.value, &running, &one.file])
     });
-    rows(report, "Kernel parameters", &["KEY", "VALUE", "RAN WITH", "FILE"], sysctl);
+    add_table(report, "Kernel parameters", &["KEY", "VALUE", "RAN WITH", "FILE"], sysctl);
 }

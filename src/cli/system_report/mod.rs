@@ -48,7 +48,7 @@ impl SystemSection {
 
 type SectionWriter = fn(&SystemState, &mut ReportDocument);
 
-pub(crate) fn name(state: &SystemState) -> String {
+pub(crate) fn machine_name(state: &SystemState) -> String {
     match state.host.name.as_str() {
         "" => "a machine without a name".to_owned(),
         name => name.to_owned(),
@@ -58,9 +58,9 @@ pub(crate) fn name(state: &SystemState) -> String {
 /// Builds a report of `sections`; an empty list selects all sections except `Files`.
 pub(crate) fn report(state: &SystemState, title: String, sections: &[SystemSection]) -> ReportDocument {
     let mut report = ReportDocument::new(title);
-    let mut about = vec![("captured".to_owned(), format::timestamp(state.captured))];
+    let mut overview = vec![("captured".to_owned(), format::timestamp(state.captured))];
     if state.root != "/" {
-        about.push(("root".to_owned(), state.root.clone()));
+        overview.push(("root".to_owned(), state.root.clone()));
     }
     let missing = state
         .collectors
@@ -68,9 +68,9 @@ pub(crate) fn report(state: &SystemState, title: String, sections: &[SystemSecti
         .filter(|one| matches!(one.outcome, CollectorOutcome::Failed | CollectorOutcome::TimedOut));
     let missing: Vec<&str> = missing.map(|one| one.name.as_str()).collect();
     if !missing.is_empty() {
-        about.push(("not captured".to_owned(), missing.join(", ")));
+        overview.push(("not captured".to_owned(), missing.join(", ")));
     }
-    report.continue_section(SectionBody::Pairs(about));
+    report.continue_section(SectionBody::Pairs(overview));
     let wants = |section: SystemSection| sections.is_empty() || sections.contains(&section);
     let writers: [(SystemSection, SectionWriter); 12] = [
         (SystemSection::Host, host::host),
@@ -137,13 +137,13 @@ impl<T: CellText> CellText for Option<T> {
 }
 
 /// Adds name-value pairs, skipping empty values.
-fn pairs(report: &mut ReportDocument, heading: &str, all: &[(&str, &dyn CellText)]) {
+fn add_pairs(report: &mut ReportDocument, heading: &str, all: &[(&str, &dyn CellText)]) {
     let all = all.iter().map(|(name, value)| ((*name).to_owned(), value.cell_text()));
     report.add(heading, SectionBody::Pairs(all.filter(|(_, value)| !value.is_empty()).collect()));
 }
 
 /// Adds a table, unless it has no rows.
-fn rows(
+fn add_table(
     report: &mut ReportDocument,
     heading: &str,
     titles: &[&'static str],
@@ -174,7 +174,7 @@ fn collectors(state: &SystemState, report: &mut ReportDocument) {
         };
         row(&[&one.name, &outcome, &format!("{} ms", one.milliseconds), &one.warnings.join("; ")])
     });
-    rows(report, "Capture results", &["COLLECTOR", "OUTCOME", "TIME", "WARNINGS"], collectors);
+    add_table(report, "Capture results", &["COLLECTOR", "OUTCOME", "TIME", "WARNINGS"], collectors);
 }
 
 fn files(state: &SystemState, report: &mut ReportDocument) {
@@ -186,5 +186,5 @@ fn files(state: &SystemState, report: &mut ReportDocument) {
         };
         row(&[&file.path, &format::size(file.size_bytes), &file.source, &remark])
     });
-    rows(report, "Captured files", &["FILE", "SIZE", "SOURCE", "REMARK"], files);
+    add_table(report, "Captured files", &["FILE", "SIZE", "SOURCE", "REMARK"], files);
 }

@@ -5,7 +5,7 @@ use machine::model::SystemState;
 use machine::model::accounts::PasswordState;
 use machine::model::packages::{PackageManager, PackageStatus};
 
-use crate::cli::system_report::{CellText, on_or_off, pairs, row, rows};
+use crate::cli::system_report::{CellText, add_pairs, add_table, on_or_off, row};
 
 pub(crate) fn packages(state: &SystemState, report: &mut ReportDocument) {
     let packages = &state.packages;
@@ -15,16 +15,16 @@ pub(crate) fn packages(state: &SystemState, report: &mut ReportDocument) {
         PackageManager::Pacman => "pacman",
         PackageManager::Unknown => "unknown",
     };
-    let manual = packages.installed.iter().filter(|one| one.is_manual == Some(true)).count();
+    let manual_count = packages.installed.iter().filter(|one| one.is_manual == Some(true)).count();
     let facts: &[(&str, &dyn CellText)] = &[
         ("manager", &manager),
         ("front end", &packages.front_end),
         ("architecture", &packages.architecture),
         ("foreign architectures", &packages.foreign_architectures),
-        ("installed", &format!("{}, {manual} of them installed manually", packages.installed.len())),
+        ("installed", &format!("{}, {manual_count} of them installed manually", packages.installed.len())),
         ("module streams", &packages.module_streams),
     ];
-    pairs(report, "Packages", facts);
+    add_pairs(report, "Packages", facts);
     let repositories = packages.repositories.iter().map(|one| {
         let what = one.suites.iter().chain(&one.components).cloned().collect::<Vec<_>>().join(" ");
         let what = if what.is_empty() { &one.id } else { &what };
@@ -32,8 +32,8 @@ pub(crate) fn packages(state: &SystemState, report: &mut ReportDocument) {
         row(&[&one.kind, &on_or_off(one.is_enabled), &one.urls.join(" "), what, &verified, &one.file])
     });
     let titles = ["KIND", "STATE", "ADDRESS", "WHAT", "VERIFIED", "FILE"];
-    rows(report, "Repositories", &titles, repositories);
-    rows(report, "Keys", &["FILE"], packages.keys.iter().map(|one| row(&[&one.path])));
+    add_table(report, "Repositories", &titles, repositories);
+    add_table(report, "Keys", &["FILE"], packages.keys.iter().map(|one| row(&[&one.path])));
     let installed = packages.installed.iter().map(|one| {
         let status = match one.status {
             PackageStatus::Installed => "",
@@ -43,7 +43,7 @@ pub(crate) fn packages(state: &SystemState, report: &mut ReportDocument) {
         row(&[&one.name, &one.version, &one.architecture, &one.is_manual, &one.is_held, &status])
     });
     let titles = ["PACKAGE", "VERSION", "ARCHITECTURE", "ASKED FOR", "HELD", "STATE"];
-    rows(report, "Installed packages", &titles, installed);
+    add_table(report, "Installed packages", &titles, installed);
 }
 
 /// Reports timers, and units that are enabled, masked, linked, or disabled despite their preset.
@@ -55,28 +55,28 @@ pub(crate) fn services(state: &SystemState, report: &mut ReportDocument) {
         ("failed", &services.failed),
         ("changed unit files", &services.local_files),
     ];
-    pairs(report, "Services", facts);
+    add_pairs(report, "Services", facts);
     let is_switched =
         |state: &str| state.starts_with("enabled") || state.starts_with("masked") || state == "linked";
     let units = services.units.iter().filter(|unit| {
         is_switched(&unit.state) || unit.preset.as_deref() == Some("enabled") && unit.state == "disabled"
     });
     let units = units.map(|unit| {
-        let ran = unit.is_active.map(|on| if on { "active" } else { "inactive" });
-        row(&[&unit.name, &unit.state, &unit.preset, &ran])
+        let active_state = unit.is_active.map(|on| if on { "active" } else { "inactive" });
+        row(&[&unit.name, &unit.state, &unit.preset, &active_state])
     });
-    rows(report, "Enabled, disabled and masked units", &["UNIT", "STATE", "PRESET", "RAN"], units);
+    add_table(report, "Enabled, disabled and masked units", &["UNIT", "STATE", "PRESET", "RAN"], units);
     let timers = services.timers.iter().map(|one| row(&[&one.name, &one.activates, &one.is_enabled]));
-    rows(report, "Timers", &["TIMER", "STARTS", "ENABLED"], timers);
+    add_table(report, "Timers", &["TIMER", "STARTS", "ENABLED"], timers);
 }
 
 pub(crate) fn schedules(state: &SystemState, report: &mut ReportDocument) {
     let entries = state.schedules.crontabs.iter().flat_map(|table| {
         table.entries.iter().map(|one| row(&[&one.when, &one.user, &one.command, &table.path]))
     });
-    rows(report, "Crontabs", &["WHEN", "USER", "COMMAND", "FILE"], entries);
+    add_table(report, "Crontabs", &["WHEN", "USER", "COMMAND", "FILE"], entries);
     let scripts = state.schedules.scripts.iter().map(|path| row(&[path]));
-    rows(report, "Periodic scripts", &["SCRIPT"], scripts);
+    add_table(report, "Periodic scripts", &["SCRIPT"], scripts);
 }
 
 pub(crate) fn accounts(state: &SystemState, report: &mut ReportDocument) {
@@ -90,9 +90,9 @@ pub(crate) fn accounts(state: &SystemState, report: &mut ReportDocument) {
         };
         row(&[&user.name, &user.uid, &user.gid, &password, &user.home, &user.shell, &user.gecos])
     });
-    rows(report, "Users", &["USER", "UID", "GID", "PASSWORD", "HOME", "SHELL", "NAME"], users);
+    add_table(report, "Users", &["USER", "UID", "GID", "PASSWORD", "HOME", "SHELL", "NAME"], users);
     let groups = state.accounts.groups.iter().map(|one| row(&[&one.name, &one.gid, &one.members]));
-    rows(report, "Groups", &["GROUP", "GID", "MEMBERS"], groups);
+    add_table(report, "Groups", &["GROUP", "GID", "MEMBERS"], groups);
 }
 
 pub(crate) fn containers(state: &SystemState, report: &mut ReportDocument) {
@@ -107,8 +107,8 @@ pub(crate) fn containers(state: &SystemState, report: &mut ReportDocument) {
             row(&[&one.name, &state, &one.image, &one.restart, &one.ports, &mounts, digest])
         });
         let titles = ["NAME", "STATE", "IMAGE", "RESTART", "PORTS", "MOUNTS", "DIGEST"];
-        rows(report, &heading("Containers"), &titles, containers);
+        add_table(report, &heading("Containers"), &titles, containers);
         let volumes = engine.volumes.iter().map(|one| row(&[&one.name, &one.driver, &one.path]));
-        rows(report, &heading("Volumes"), &["VOLUME", "DRIVER", "PATH"], volumes);
+        add_table(report, &heading("Volumes"), &["VOLUME", "DRIVER", "PATH"], volumes);
     }
 }

@@ -6,7 +6,7 @@ use machine::model::SystemState;
 use machine::model::storage::content::{DeviceContent, FileSystem};
 use machine::model::storage::{DeviceKind, StorageDevice, StorageLayout};
 
-use crate::cli::system_report::{row, rows};
+use crate::cli::system_report::{add_table, row};
 
 /// Maximum depth of the tree; no real device stack is deeper.
 const DEPTH_MAX: usize = 16;
@@ -17,7 +17,7 @@ pub(crate) fn storage(state: &SystemState, report: &mut ReportDocument) {
     let storage = &state.storage;
     let mut lines = Vec::new();
     for device in storage.devices.iter().filter(|device| device.parents.is_empty()) {
-        draw(storage, device, &mut Vec::new(), &mut lines);
+        draw_tree(storage, device, &mut Vec::new(), &mut lines);
     }
     if !lines.is_empty() {
         report.add("Storage", SectionBody::Lines(lines));
@@ -30,27 +30,32 @@ pub(crate) fn storage(state: &SystemState, report: &mut ReportDocument) {
         }
         _ => None,
     });
-    rows(report, "Disks", &["DISK", "SIZE", "MODEL", "SERIAL", "WWN", "BUS", "SECTORS"], disks);
+    add_table(report, "Disks", &["DISK", "SIZE", "MODEL", "SERIAL", "WWN", "BUS", "SECTORS"], disks);
     let groups = storage.volume_groups.iter().map(|one| {
         let (size, free) = (format::size(one.size_bytes), format::size(one.free_bytes));
         row(&[&one.name, &size, &free, &one.uuid, &one.devices])
     });
-    rows(report, "Volume groups", &["GROUP", "SIZE", "FREE", "UUID", "ON"], groups);
+    add_table(report, "Volume groups", &["GROUP", "SIZE", "FREE", "UUID", "ON"], groups);
     let mounts = storage.mounts.iter();
     let mounts = mounts.map(|one| row(&[&one.target, &one.fs_type, &one.source, &one.options.join(",")]));
-    rows(report, "Mounts", &["TARGET", "TYPE", "SOURCE", "OPTIONS"], mounts);
+    add_table(report, "Mounts", &["TARGET", "TYPE", "SOURCE", "OPTIONS"], mounts);
     let fstab = storage
         .fstab
         .iter()
         .map(|one| row(&[&one.target, &one.fs_type, &one.source, &one.options.join(","), &one.pass]));
-    rows(report, "fstab", &["TARGET", "TYPE", "SOURCE", "OPTIONS", "PASS"], fstab);
+    add_table(report, "fstab", &["TARGET", "TYPE", "SOURCE", "OPTIONS", "PASS"], fstab);
     let crypttab = storage.crypttab.iter();
     let crypttab = crypttab.map(|one| row(&[&one.name, &one.source, &one.key_file, &one.options.join(",")]));
-    rows(report, "crypttab", &["NAME", "SOURCE", "KEY FILE", "OPTIONS"], crypttab);
+    add_table(report, "crypttab", &["NAME", "SOURCE", "KEY FILE", "OPTIONS"], crypttab);
 }
 
 /// Draws a device and its descendants. `stems` says, for each level, whether more siblings follow.
-fn draw(storage: &StorageLayout, device: &StorageDevice, stems: &mut Vec<bool>, lines: &mut Vec<String>) {
+fn draw_tree(
+    storage: &StorageLayout,
+    device: &StorageDevice,
+    stems: &mut Vec<bool>,
+    lines: &mut Vec<String>,
+) {
     let mut line = String::new();
     if let Some((last, above)) = stems.split_last() {
         above.iter().for_each(|goes_on| line.push_str(if *goes_on { "│  " } else { "   " }));
@@ -67,7 +72,7 @@ fn draw(storage: &StorageLayout, device: &StorageDevice, stems: &mut Vec<bool>, 
             return;
         }
         stems.push(index + 1 < children.len());
-        draw(storage, child, stems, lines);
+        draw_tree(storage, child, stems, lines);
         stems.pop();
     }
 }
@@ -90,30 +95,32 @@ fn describe(storage: &StorageLayout, device: &StorageDevice) -> String {
         DeviceKind::Other { name } => name.clone(),
         DeviceKind::Unknown => "unknown".to_owned(),
     });
-    words.extend(device.content.as_ref().map(content));
-    let places: Vec<&str> = storage
+    words.extend(device.content.as_ref().map(describe_content));
+    let mount_points: Vec<&str> = storage
         .mounts
         .iter()
         .filter(|mount| mount.device.as_deref() == Some(device.key.as_str()))
         .map(|mount| mount.target.as_str())
         .collect();
-    if !places.is_empty() {
-        words.push(format!("at {}", places.join(", ")));
+    if !mount_points.is_empty() {
+        words.push(format!("at {}", mount_points.join(", ")));
     }
     words.join("  ")
 }
 
-fn content(content: &DeviceContent) -> String {
-    let with = |name: &str, uuid: &Option<String>, label: &Option<String>| {
+fn describe_content(content: &DeviceContent) -> String {
+    let with_ids = |name: &str, uuid: &Option<String>, label: &Option<String>| {
         let uuid = uuid.as_ref().map(|uuid| format!(" {uuid}")).unwrap_or_default();
         let label = label.as_ref().map(|label| format!(" {label:?}")).unwrap_or_default();
         format!("{name}{label}{uuid}")
     };
     match content {
-        DeviceContent::PartitionTable(table) => with(&format!("{} table", table.label), &table.uuid, &None),
+        DeviceContent::PartitionTable(table) => {
+            with_ids(&format!("{} table", table.label), &table.uuid, &None)
+        }
         DeviceContent::RaidMember { array } => format!("member of {array}"),
         DeviceContent::Luks(luks) => {
-            with(&format!("LUKS {}", luks.version), &Some(luks.uuid.clone()), &luks.label)
+            with_ids(&format!("LUKS {}", luks.version), &Some(luks.uuid.clone()), &luks.label)
         }
         DeviceContent::PhysicalVolume(one) => {
             format!("physical volume of {}", one.group.as_deref().unwrap_or("no group"))
@@ -121,9 +128,9 @@ fn content(content: &DeviceContent) -> String {
         DeviceContent::FileSystem(system) => {
             let FileSystem { fs_type, uuid, label, used_bytes, .. } = system;
             let used = used_bytes.map(|used| format!(", {} used", format::size(used))).unwrap_or_default();
-            format!("{}{used}", with(fs_type, uuid, label))
+            format!("{}{used}", with_ids(fs_type, uuid, label))
         }
-        DeviceContent::Swap(area) => with("swap", &area.uuid, &area.label),
-        DeviceContent::Other { name, uuid, label } => with(name, uuid, label),
+        DeviceContent::Swap(area) => with_ids("swap", &area.uuid, &area.label),
+        DeviceContent::Other { name, uuid, label } => with_ids(name, uuid, label),
     }
 }

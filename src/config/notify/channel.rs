@@ -70,7 +70,7 @@ pub struct ChannelSettings {
 
 impl ChannelSettings {
     /// All values that may name a file with a secret.
-    pub(crate) fn secrets(&mut self) -> impl Iterator<Item = &mut String> {
+    pub(crate) fn secrets_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let Self { url, key, token, password, topic, ack_topic, ack_token, proxy, .. } = self;
         [url, key, token, password, topic, ack_topic, ack_token, proxy].into_iter().flatten()
     }
@@ -103,7 +103,7 @@ impl SchemaValue for ChannelSettings {
 }
 
 const CHANNELS: &[TableVariant] = &[
-    variant("email", "Email via SMTP.", &[EMAIL, LOGIN]),
+    variant("email", "Email via SMTP.", &[EMAIL_FIELDS, LOGIN_FIELDS]),
     variant(
         "twilio",
         "Text messages via Twilio.",
@@ -115,9 +115,9 @@ const CHANNELS: &[TableVariant] = &[
             field("to", ValueKind::Texts, "Numbers for messages to the channel itself."),
         ]],
     ),
-    variant("slack", "A Slack channel.", &[WEBHOOK]),
-    variant("teams", "A Teams channel.", &[WEBHOOK]),
-    variant("discord", "A Discord channel.", &[WEBHOOK]),
+    variant("slack", "A Slack channel.", &[WEBHOOK_FIELDS]),
+    variant("teams", "A Teams channel.", &[WEBHOOK_FIELDS]),
+    variant("discord", "A Discord channel.", &[WEBHOOK_FIELDS]),
     variant(
         "telegram",
         "A Telegram bot.",
@@ -127,10 +127,14 @@ const CHANNELS: &[TableVariant] = &[
             field("chat", ValueKind::Text, "The chat for messages to the channel itself."),
         ]],
     ),
-    variant("pagerduty", "PagerDuty; `key` is the routing key.", &[INCIDENTS]),
-    variant("jsm", "Jira Service Management; `key` is the key of an API integration.", &[INCIDENTS]),
-    variant("opsgenie", "Opsgenie, which shuts down on 2027-04-05; `key` is the API key.", &[INCIDENTS]),
-    variant("ntfy", "An ntfy topic.", &[NTFY, LOGIN]),
+    variant("pagerduty", "PagerDuty; `key` is the routing key.", &[INCIDENT_FIELDS]),
+    variant("jsm", "Jira Service Management; `key` is the key of an API integration.", &[INCIDENT_FIELDS]),
+    variant(
+        "opsgenie",
+        "Opsgenie, which shuts down on 2027-04-05; `key` is the API key.",
+        &[INCIDENT_FIELDS],
+    ),
+    variant("ntfy", "An ntfy topic.", &[NTFY_FIELDS, LOGIN_FIELDS]),
     variant(
         "webhook",
         "A generic webhook; it receives the event as JSON (lifeboat-json(7)).",
@@ -158,37 +162,41 @@ const CHANNELS: &[TableVariant] = &[
         "A program; it receives the event as JSON (lifeboat-json(7)).",
         &[&[required("program", ValueKind::Texts, "The program and its arguments.")]],
     ),
-    variant("journald", "The systemd journal.", &[SOCKET]),
+    variant("journald", "The systemd journal.", &[SOCKET_FIELDS]),
     variant(
         "syslog",
         "The system log.",
-        &[SOCKET, &[field("facility", ValueKind::Word(FACILITIES), "The facility (default: `daemon`).")]],
+        &[
+            SOCKET_FIELDS,
+            &[field("facility", ValueKind::Word(FACILITIES), "The facility (default: `daemon`).")],
+        ],
     ),
 ];
 
-const WEBHOOK: &[SchemaField] = &[required("url", SECRET, "The webhook's URL, which is a secret.")];
-const SOCKET: &[SchemaField] = &[field("socket", ValueKind::Path, "The socket, if not the default one.")];
-const LOGIN: &[SchemaField] = &[
+const WEBHOOK_FIELDS: &[SchemaField] = &[required("url", SECRET, "The webhook's URL, which is a secret.")];
+const SOCKET_FIELDS: &[SchemaField] =
+    &[field("socket", ValueKind::Path, "The socket, if not the default one.")];
+const LOGIN_FIELDS: &[SchemaField] = &[
     field("user", ValueKind::Text, "The user to log in as."),
     field("password", SECRET, "That user's password."),
 ];
-const INCIDENTS: &[SchemaField] = &[
+const INCIDENT_FIELDS: &[SchemaField] = &[
     required("key", SECRET, "The key."),
     field("url", SERVER, "The server, if not the default one, such as the EU endpoint."),
 ];
 
-const EMAIL: &[SchemaField] = &[
+const EMAIL_FIELDS: &[SchemaField] = &[
     required("server", ValueKind::Text, "HOST or HOST:PORT."),
     required("from", ValueKind::Text, "The sender's address."),
     field(
         "tls",
-        ValueKind::Word(SmtpTls::WORDS),
+        ValueKind::Word(SmtpTls::NAMES),
         "`starttls` (the server must support it) or `tls`; `none` is allowed only for a server on this machine.",
     ),
     field("to", ValueKind::Texts, "Addresses for messages to the channel itself."),
 ];
 
-const NTFY: &[SchemaField] = &[
+const NTFY_FIELDS: &[SchemaField] = &[
     required("topic", SECRET_OR_TEXT, "The topic."),
     field("url", SERVER, "The server, if not ntfy.sh."),
     field("token", SECRET, "An access token."),

@@ -11,12 +11,12 @@ use toml::Spanned;
 use toml::de::DeTable;
 
 pub(crate) fn check(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
-    names(file, diagnostics);
+    check_unique_names(file, diagnostics);
     for (key, table) in named_tables(file, "channel") {
-        login(key, table, diagnostics);
+        check_login(key, table, diagnostics);
     }
     for (key, table) in named_tables(file, "contact") {
-        address(file, key, table, diagnostics);
+        check_contact_addresses(file, key, table, diagnostics);
     }
     for (key, table) in named_tables(file, "group") {
         if let Some(value) = table.get("rotate_every").filter(|_| !table.contains_key("rotate_from")) {
@@ -25,11 +25,11 @@ pub(crate) fn check(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
             diagnostics.push(Diagnostic::at(value.span(), message));
         }
     }
-    rules(file, diagnostics);
+    check_rules(file, diagnostics);
 }
 
 /// Contacts, groups and channels must have distinct names, because `to` can refer to any of them.
-fn names(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
+fn check_unique_names(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
     let mut seen = BTreeSet::new();
     for (key, _) in ["contact", "group", "channel"].iter().flat_map(|sort| named_tables(file, sort)) {
         if !seen.insert(key.get_ref().as_ref()) {
@@ -39,17 +39,17 @@ fn names(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
     }
 }
 
-fn login(key: &TomlKey<'_>, table: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
-    let has = |name: &str| table.contains_key(name);
-    if has("user") != has("password") {
-        let lacks = if has("user") { "password" } else { "user" };
-        let message = format!("[channel.{}] lacks the key `{lacks}`", key.get_ref());
+fn check_login(key: &TomlKey<'_>, table: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
+    let has_key = |name: &str| table.contains_key(name);
+    if has_key("user") != has_key("password") {
+        let missing_key = if has_key("user") { "password" } else { "user" };
+        let message = format!("[channel.{}] lacks the key `{missing_key}`", key.get_ref());
         diagnostics.push(Diagnostic::at(key.span(), message));
     }
-    let text = |name: &str| table.get(name).and_then(|value| value.get_ref().as_str());
-    let (host, _) = host_and_port(text("server").unwrap_or_default(), SmtpTls::None);
-    let is_here = matches!(host, "localhost" | "127.0.0.1" | "::1");
-    if text("tls") == Some("none") && has("password") && !is_here {
+    let string_value = |name: &str| table.get(name).and_then(|value| value.get_ref().as_str());
+    let (host, _) = host_and_port(string_value("server").unwrap_or_default(), SmtpTls::None);
+    let is_localhost = matches!(host, "localhost" | "127.0.0.1" | "::1");
+    if string_value("tls") == Some("none") && has_key("password") && !is_localhost {
         let span = table.get("tls").map_or(key.span(), Spanned::span);
         let message = "without TLS the password could be read in transit";
         diagnostics.push(Diagnostic::at(span, message).expected("starttls or tls"));
@@ -57,10 +57,16 @@ fn login(key: &TomlKey<'_>, table: &DeTable<'_>, diagnostics: &mut Vec<Diagnosti
 }
 
 /// Checks that a contact has the address that each of their channels needs.
-fn address(file: &DeTable<'_>, key: &TomlKey<'_>, contact: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
+fn check_contact_addresses(
+    file: &DeTable<'_>,
+    key: &TomlKey<'_>,
+    contact: &DeTable<'_>,
+    diagnostics: &mut Vec<Diagnostic>,
+) {
     for (channel, span) in spanned_strings(contact.get("channels")) {
-        let of = named_tables(file, "channel").into_iter().find(|(key, _)| key.get_ref().as_ref() == channel);
-        let address = match of.and_then(|(_, table)| table.get("type")?.get_ref().as_str()) {
+        let channel_entry =
+            named_tables(file, "channel").into_iter().find(|(key, _)| key.get_ref().as_ref() == channel);
+        let address = match channel_entry.and_then(|(_, table)| table.get("type")?.get_ref().as_str()) {
             Some("email") => "email",
             Some("twilio") => "phone",
             Some("telegram") => "telegram",
@@ -75,7 +81,7 @@ fn address(file: &DeTable<'_>, key: &TomlKey<'_>, contact: &DeTable<'_>, diagnos
     }
 }
 
-fn rules(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
+fn check_rules(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
     let notify = file.get("notify").and_then(|value| value.get_ref().as_table());
     let mut rules = listed_tables(notify.and_then(|notify| notify.get("rule")));
     for (_, table) in ["job", "repository"].iter().flat_map(|sort| named_tables(file, sort)) {

@@ -10,14 +10,13 @@ use monitoring::notify::template;
 use support::keys;
 use support::schema::ValueKind;
 
-const OUTCOMES: ValueKind = ValueKind::Words(EventOutcome::WORDS);
-const SEVERITY: ValueKind = ValueKind::Word(EventSeverity::WORDS);
-pub(crate) const AUDIENCE: ValueKind = ValueKind::Word(MessageAudience::WORDS);
+const OUTCOMES: ValueKind = ValueKind::Words(EventOutcome::NAMES);
+const SEVERITY: ValueKind = ValueKind::Word(EventSeverity::NAMES);
+pub(crate) const AUDIENCE: ValueKind = ValueKind::Word(MessageAudience::NAMES);
 const RECIPIENTS: ValueKind = ValueKind::Names(&["contact", "group", "channel"]);
-const ZONE: ValueKind =
-    ValueKind::Checked("an IANA time zone name, such as \"Europe/Berlin\"", |name| {
-        Zone::parse(name).map(drop).ok_or(format!("unknown time zone `{name}`"))
-    });
+const ZONE: ValueKind = ValueKind::Checked("an IANA time zone name, such as \"Europe/Berlin\"", |name| {
+    Zone::parse(name).map(drop).ok_or(format!("unknown time zone `{name}`"))
+});
 pub(crate) const TIME_OF_DAY: ValueKind =
     ValueKind::Checked("hours and minutes, such as \"07:00\"", |text| {
         parse_time_of_day(text).map(drop).ok_or(format!("`{text}` is not a time of day"))

@@ -14,13 +14,13 @@ use engine::sys::file::absolute;
 use serde::Deserialize;
 
 use crate::client::DumpSource;
-use crate::cluster::configuration::{lines, setting};
+use crate::cluster::configuration::{lines, parse_setting};
 use crate::manifest::layout::ClusterLayout;
 use crate::postgres::psql;
 
 /// The archiver's subdirectory of the data directory, and the server's `archive_command`.
 pub const DIRECTORY: &str = "lifeboat";
-const COMMAND: &str = "sh lifeboat/push %p";
+const ARCHIVE_COMMAND: &str = "sh lifeboat/push %p";
 /// The files in that subdirectory that contain the key and the store addresses.
 pub const KEY_FILE: &str = "key";
 pub const ADDRESSES_FILE: &str = "lifeboat.toml";
@@ -29,10 +29,10 @@ pub const POSITION_QUERY: &str = "SELECT to_json(pg_current_wal_insert_lsn()::te
 pub const FOREIGN_WAL_MESSAGE: &str = "the repository has another server's WAL for this timeline, as after a clone or a rollback of the \
     machine; `lifeboat man point-in-time` explains how to give this server a new timeline";
 /// `archive_timeout`: the longest time before an idle server archives a transaction.
-const TIMEOUT: &str = "60s";
+const ARCHIVE_TIMEOUT: &str = "60s";
 
 /// The query that returns an [`ArchiveSettings`].
-pub(crate) const QUERY: &str = "SELECT json_build_object('system', (SELECT system_identifier::text FROM pg_control_system()), \
+pub(crate) const SETTINGS_QUERY: &str = "SELECT json_build_object('system', (SELECT system_identifier::text FROM pg_control_system()), \
     'directory', s->'data_directory', 'wal_level', s->'wal_level', 'mode', s->'archive_mode', \
     'command', s->'archive_command', 'library', s->'archive_library', \
     'timeout_seconds', (s->>'archive_timeout')::int, 'is_standby', pg_is_in_recovery(), \
@@ -59,7 +59,7 @@ pub struct ArchiveSettings {
 impl ArchiveSettings {
     /// True if the server passes its WAL to a command that names Lifeboat. `/bin/true` is the usual way to switch
     /// archiving off without a restart.
-    pub fn is_on(&self) -> bool {
+    pub fn is_enabled(&self) -> bool {
         self.mode != "off"
             && self.library.as_deref().is_none_or(str::is_empty)
             && self.command.as_deref().is_none_or(|command| command.contains("lifeboat"))
@@ -67,30 +67,30 @@ impl ArchiveSettings {
 
     /// The command or library by which another program archives the log.
     pub fn other_archiver(&self) -> Option<&str> {
-        let is_other = |text: &&str| !["", "(disabled)", COMMAND].contains(text);
+        let is_other = |text: &&str| !["", "(disabled)", ARCHIVE_COMMAND].contains(text);
         self.library.iter().chain(&self.command).map(String::as_str).find(is_other)
     }
 
     /// The settings to change, each with its value.
-    pub fn changes(&self) -> Vec<(&'static str, &'static str)> {
+    pub fn required_changes(&self) -> Vec<(&'static str, &'static str)> {
         let changes = [
             (self.wal_level == "minimal", "wal_level", "replica"),
             (self.mode == "off", "archive_mode", "on"),
             (self.library.as_deref().is_some_and(|it| !it.is_empty()), "archive_library", ""),
-            (self.command.as_deref() != Some(COMMAND), "archive_command", COMMAND),
-            (self.timeout_seconds == 0, "archive_timeout", TIMEOUT),
+            (self.command.as_deref() != Some(ARCHIVE_COMMAND), "archive_command", ARCHIVE_COMMAND),
+            (self.timeout_seconds == 0, "archive_timeout", ARCHIVE_TIMEOUT),
         ];
         changes.into_iter().filter(|(is_due, ..)| *is_due).map(|(_, name, value)| (name, value)).collect()
     }
 }
 
-/// The statement that makes one of [`ArchiveSettings::changes`].
+/// The statement that makes one of [`ArchiveSettings::required_changes`].
 pub fn statement((name, value): (&str, &str)) -> String {
     format!("ALTER SYSTEM SET {name} = '{}';", value.replace('\'', "''"))
 }
 
 /// The address `url` of a store, as the server of `layout` needs it; `None` for a directory that it cannot see.
-pub fn address(url: &str, layout: &ClusterLayout) -> Option<String> {
+pub fn store_address(url: &str, layout: &ClusterLayout) -> Option<String> {
     directory_of(url).map_or(Some(url.to_owned()), |dir| {
         Some(layout.to_server_path(&absolute(dir))?.display().to_string())
     })
@@ -109,27 +109,29 @@ pub fn missing_store(text: &str, mut addresses: impl Iterator<Item = String>) ->
 }
 
 impl DumpSource {
-    pub fn sql(&self, statements: &str) -> Result<String, ContributeError> {
+    pub fn run_sql(&self, statements: &str) -> Result<String, ContributeError> {
         Ok(self.output_of(psql(&self.spec.server, "postgres"), statements)?.trim().to_owned())
     }
 
-    pub fn archiving(&self) -> Result<ArchiveSettings, ContributeError> {
-        let answer = self.sql(QUERY)?;
-        serde_json::from_str(&answer)
+    pub fn archive_settings(&self) -> Result<ArchiveSettings, ContributeError> {
+        let output = self.run_sql(SETTINGS_QUERY)?;
+        serde_json::from_str(&output)
             .map_err(|error| ContributeError(format!("unexpected output from psql: {error}")))
     }
 
     /// Creates a restore point, switches to a new segment, and returns the name of the finished segment.
     pub fn finish_segment(&self) -> Result<String, ContributeError> {
-        self.sql("SELECT pg_walfile_name(pg_switch_wal()) FROM pg_create_restore_point('lifeboat wal setup')")
+        self.run_sql(
+            "SELECT pg_walfile_name(pg_switch_wal()) FROM pg_create_restore_point('lifeboat wal setup')",
+        )
     }
 }
 
-/// Whether the settings in the data directory `data` keep its server from archiving with Lifeboat.
-pub fn is_turned_off(data: &Path) -> bool {
+/// Whether the settings in the data directory `data_dir` keep its server from archiving with Lifeboat.
+pub fn is_turned_off(data_dir: &Path) -> bool {
     // `wal setup` writes this file, and it overrides all others.
-    let text = fs::read(data.join("postgresql.auto.conf")).unwrap_or_default();
-    let settings: BTreeMap<String, String> = lines(&text).filter_map(setting).collect();
+    let text = fs::read(data_dir.join("postgresql.auto.conf")).unwrap_or_default();
+    let settings: BTreeMap<String, String> = lines(&text).filter_map(parse_setting).collect();
     settings.get("archive_mode").is_some_and(|mode| mode == "off")
         || settings.get("archive_command").is_some_and(|command| !command.contains("lifeboat"))
 }

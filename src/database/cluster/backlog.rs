@@ -18,12 +18,13 @@ pub fn should_drop(path: &Path, limit_bytes: u64) -> bool {
     let dropped = || {
         let (dir, name, bytes) = (path.parent()?, path.file_name()?.to_str()?, path.metadata().ok()?.len());
         let is_segment = |name: &str| matches!(WalFile::parse(name), Some(WalFile::Segment(_)));
-        let all = ready_files(dir).ok()?;
-        let first = all.iter().find(|name| is_segment(name))?;
+        let ready_names = ready_files(dir).ok()?;
+        let first_segment = ready_names.iter().find(|name| is_segment(name))?;
         // A small file, such as the label of a backup, would hold back the segments behind it.
-        let bytes = if is_segment(name) { bytes } else { dir.join(first).metadata().ok()?.len() };
-        let behind = all.iter().filter(|other| is_segment(other) && *other != name).count() as u64;
-        if behind.saturating_mul(bytes) < limit_bytes.max(1)
+        let bytes = if is_segment(name) { bytes } else { dir.join(first_segment).metadata().ok()?.len() };
+        let backlog_count =
+            ready_names.iter().filter(|other| is_segment(other) && *other != name).count() as u64;
+        if backlog_count.saturating_mul(bytes) < limit_bytes.max(1)
             || matches!(WalFile::parse(name)?, WalFile::History(_))
         {
             return None;

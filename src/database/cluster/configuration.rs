@@ -31,27 +31,27 @@ pub(crate) struct ClusterConfig {
 }
 
 /// The name, in lower case, and the value of the setting or directive in `line`.
-pub(crate) fn setting(line: &[u8]) -> Option<(String, String)> {
+pub(crate) fn parse_setting(line: &[u8]) -> Option<(String, String)> {
     let line = String::from_utf8_lossy(line);
     let line = line.trim_start();
     let (name, rest) = line.split_at(line.find(|c: char| !c.is_alphanumeric() && !"_.".contains(c))?);
     let rest = rest.trim_start().trim_start_matches('=').trim_start();
-    let mut letters = rest.chars().peekable();
-    let quote = letters.next_if(|first| matches!(first, '\'' | '"'));
+    let mut chars = rest.chars().peekable();
+    let quote = chars.next_if(|first| matches!(first, '\'' | '"'));
     let mut value = String::new();
-    while let Some(letter) = letters.next() {
-        match (letter, quote) {
-            ('\\', Some('\'')) => value.extend(letters.next()),
-            (_, Some(quote)) if letter == quote && letters.next_if_eq(&quote).is_none() => break,
-            (_, None) if letter.is_whitespace() || letter == '#' => break,
-            _ => value.push(letter),
+    while let Some(ch) = chars.next() {
+        match (ch, quote) {
+            ('\\', Some('\'')) => value.extend(chars.next()),
+            (_, Some(quote)) if ch == quote && chars.next_if_eq(&quote).is_none() => break,
+            (_, None) if ch.is_whitespace() || ch == '#' => break,
+            _ => value.push(ch),
         }
     }
     (!name.is_empty()).then(|| (name.to_lowercase(), value))
 }
 
 /// Formats a configuration line that sets `name` to `value`.
-pub fn line(name: &str, value: &str) -> String {
+pub fn format_setting(name: &str, value: &str) -> String {
     format!("{name} = '{}'\n", value.replace('\\', "\\\\").replace('\'', "''").replace('\n', "\\n"))
 }
 
@@ -70,15 +70,15 @@ fn may_escape(path: &str) -> bool {
 
 /// Comments out the settings in `text` that match `is_unwanted`.
 pub(crate) fn comment_out(text: &[u8], is_unwanted: impl Fn(&str, &str) -> bool) -> Vec<u8> {
-    let mut kept = Vec::new();
+    let mut output = Vec::new();
     for line in lines(text) {
-        let is_unwanted = setting(line).is_some_and(|(name, value)| is_unwanted(&name, &value));
-        push(&mut kept, if is_unwanted { "# of the original: " } else { "" }, line);
+        let is_unwanted = parse_setting(line).is_some_and(|(name, value)| is_unwanted(&name, &value));
+        push_line(&mut output, if is_unwanted { "# of the original: " } else { "" }, line);
     }
-    kept
+    output
 }
 
-fn push(text: &mut Vec<u8>, prefix: &str, line: &[u8]) {
+fn push_line(text: &mut Vec<u8>, prefix: &str, line: &[u8]) {
     text.extend([prefix.as_bytes(), line.strip_suffix(b"\n").unwrap_or(line), b"\n"].concat());
 }
 
@@ -87,17 +87,17 @@ fn referenced_lists(file: &Path, text: &[u8]) -> Vec<(String, PathBuf)> {
     let text = String::from_utf8_lossy(text);
     let rules = text.lines().filter_map(|line| line.split('#').next());
     let names = rules.flat_map(|rule| rule.split([' ', '\t', ','])).filter_map(|word| word.strip_prefix('@'));
-    names.map(|name| (name.to_owned(), beside(file, name))).collect()
+    names.map(|name| (name.to_owned(), sibling_path(file, name))).collect()
 }
 
 /// Renames the list `old` to `new` in `line`.
-fn renamed(line: &[u8], old: &str, new: &str) -> Vec<u8> {
-    let ends = |byte: &u8| b" \t,#\r\n".contains(byte);
+fn rename_list(line: &[u8], old: &str, new: &str) -> Vec<u8> {
+    let is_separator = |byte: &u8| b" \t,#\r\n".contains(byte);
     let word = |word: &[u8]| match word.strip_prefix(format!("@{old}").as_bytes()) {
-        Some(end) if end.iter().all(ends) => [b"@", new.as_bytes(), end].concat(),
+        Some(end) if end.iter().all(is_separator) => [b"@", new.as_bytes(), end].concat(),
         _ => word.to_vec(),
     };
-    line.split_inclusive(ends).flat_map(word).collect()
+    line.split_inclusive(is_separator).flat_map(word).collect()
 }
 
 /// A name in the data directory for the file at `path`.
@@ -106,7 +106,7 @@ fn flat_file_name(path: &Path) -> String {
     format!("list{}", path.to_string_lossy().chars().map(letter).collect::<String>())
 }
 
-fn beside(file: &Path, name: &str) -> PathBuf {
+fn sibling_path(file: &Path, name: &str) -> PathBuf {
     join_normalized(file.parent().unwrap_or(file), name)
 }
 
@@ -115,44 +115,53 @@ fn is_included(name: &str) -> bool {
 }
 
 impl ClusterConfig {
-    /// Reads the files at `paths`, everything they include, and the extra files `more`.
-    pub(crate) fn read(paths: ConfigurationPaths, more: Vec<PathBuf>, reader: &mut dyn ConfigReader) -> Self {
-        let companions = DEBIAN_FILES.map(|name| beside(&paths.main, name));
-        let mut waiting: Vec<PathBuf> = paths.by_setting().map(|(_, path)| path.to_owned()).into();
-        let mut found = Self { paths, files: BTreeMap::new() };
-        while let Some(file) = waiting.pop() {
-            let is_new = !found.files.contains_key(&file);
+    /// Reads the files at `paths`, everything they include, and the extra files `extra_files`.
+    pub(crate) fn read(
+        paths: ConfigurationPaths,
+        extra_files: Vec<PathBuf>,
+        reader: &mut dyn ConfigReader,
+    ) -> Self {
+        let companions = DEBIAN_FILES.map(|name| sibling_path(&paths.main, name));
+        let mut pending: Vec<PathBuf> = paths.by_setting().map(|(_, path)| path.to_owned()).into();
+        let mut config = Self { paths, files: BTreeMap::new() };
+        while let Some(file) = pending.pop() {
+            let is_new = !config.files.contains_key(&file);
             let Some(text) = is_new.then(|| reader.read(&file)).flatten() else { continue };
-            for (name, value) in lines(&text).filter_map(setting) {
-                let path = beside(&file, &value);
+            for (name, value) in lines(&text).filter_map(parse_setting) {
+                let path = sibling_path(&file, &value);
                 match name.as_str() {
-                    "include" | "include_if_exists" => waiting.push(path),
+                    "include" | "include_if_exists" => pending.push(path),
                     "include_dir" => {
                         let names = reader.list(&path).unwrap_or_default();
-                        waiting.extend(
+                        pending.extend(
                             names.iter().filter(|name| is_included(name)).map(|name| path.join(name)),
                         );
-                        found.paths.directories.push(path);
+                        config.paths.directories.push(path);
                     }
                     _ => {}
                 }
             }
-            waiting.extend(referenced_lists(&file, &text).into_iter().map(|(_, path)| path));
-            found.files.insert(file, text);
+            pending.extend(referenced_lists(&file, &text).into_iter().map(|(_, path)| path));
+            config.files.insert(file, text);
         }
-        found.files.extend(
-            companions.into_iter().chain(more).filter_map(|file| Some((file.clone(), reader.read(&file)?))),
+        config.files.extend(
+            companions
+                .into_iter()
+                .chain(extra_files)
+                .filter_map(|file| Some((file.clone(), reader.read(&file)?))),
         );
-        found
+        config
     }
 
-    /// The files that let a copy of the data directory `data` start on its own, keyed by their path in it. They refer to
+    /// The files that let a copy of the data directory `data_dir` start on its own, keyed by their path in it. They refer to
     /// no path of the original. Included files from outside the data directory are inlined.
-    pub(crate) fn self_contained_files(&self, data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    pub(crate) fn self_contained_files(&self, data_dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         let mut gathered = BTreeMap::new();
-        let usual = ConfigurationPaths::default_in(data);
-        for ((_, file), (_, place)) in self.paths.by_setting().into_iter().zip(usual.by_setting()) {
-            self.gather(file, place, data, 0, &mut gathered);
+        let default_paths = ConfigurationPaths::default_in(data_dir);
+        for ((_, file), (_, destination)) in
+            self.paths.by_setting().into_iter().zip(default_paths.by_setting())
+        {
+            self.gather(file, destination, data_dir, 0, &mut gathered);
         }
         gathered
     }
@@ -160,30 +169,32 @@ impl ClusterConfig {
     fn gather(
         &self,
         file: &Path,
-        place: &Path,
-        data: &Path,
+        destination: &Path,
+        data_dir: &Path,
         depth: usize,
-        into: &mut BTreeMap<PathBuf, Vec<u8>>,
+        gathered: &mut BTreeMap<PathBuf, Vec<u8>>,
     ) {
-        let (true, Ok(name)) = (self.files.contains_key(file), place.strip_prefix(data)) else { return };
-        let text = self.expanded(file, place, data, depth, into);
-        into.insert(name.to_owned(), comment_out(&text, is_original_path_setting));
+        let (true, Ok(name)) = (self.files.contains_key(file), destination.strip_prefix(data_dir)) else {
+            return;
+        };
+        let text = self.expand_includes(file, destination, data_dir, depth, gathered);
+        gathered.insert(name.to_owned(), comment_out(&text, is_original_path_setting));
     }
 
-    /// The text of `file` for its new location `place`. Includes are inlined unless both they and the file keep their paths.
-    fn expanded(
+    /// The text of `file` for its new location `destination`. Includes are inlined unless both they and the file keep their paths.
+    fn expand_includes(
         &self,
         file: &Path,
-        place: &Path,
-        data: &Path,
+        destination: &Path,
+        data_dir: &Path,
         depth: usize,
-        into: &mut BTreeMap<PathBuf, Vec<u8>>,
+        gathered: &mut BTreeMap<PathBuf, Vec<u8>>,
     ) -> Vec<u8> {
         let mut text = Vec::new();
         for line in lines(self.files.get(file).map_or(&[], Vec::as_slice)) {
-            let (name, value) = setting(line).unwrap_or_default();
-            let path = beside(file, &value);
-            let is_meant = |other: &&PathBuf| match name.as_str() {
+            let (name, value) = parse_setting(line).unwrap_or_default();
+            let path = sibling_path(file, &value);
+            let is_include_target = |other: &&PathBuf| match name.as_str() {
                 "include_dir" => {
                     other.parent() == Some(&path)
                         && is_included(&other.file_name().unwrap_or_default().to_string_lossy())
@@ -193,23 +204,23 @@ impl ClusterConfig {
             if !["include", "include_if_exists", "include_dir"].contains(&name.as_str()) {
                 let mut line = line.to_vec();
                 for (list, path) in referenced_lists(file, &line).into_iter().filter(|_| depth < DEPTH_MAX) {
-                    let stays = file == place && !may_escape(&list);
-                    let name = if stays { list.clone() } else { flat_file_name(&path) };
-                    self.gather(&path, &beside(place, &name), data, depth + 1, into);
+                    let keeps_path = file == destination && !may_escape(&list);
+                    let name = if keeps_path { list.clone() } else { flat_file_name(&path) };
+                    self.gather(&path, &sibling_path(destination, &name), data_dir, depth + 1, gathered);
                     if self.files.contains_key(&path) {
-                        line = renamed(&line, &list, &name);
+                        line = rename_list(&line, &list, &name);
                     }
                 }
-                push(&mut text, "", &line);
+                push_line(&mut text, "", &line);
                 continue;
             }
-            let both_stay = file == place && !may_escape(&value);
-            push(&mut text, if both_stay { "" } else { "# follows here: " }, line);
-            for other in self.files.keys().filter(is_meant).filter(|_| depth < DEPTH_MAX) {
-                if both_stay {
-                    self.gather(other, other, data, depth + 1, into);
+            let keeps_include = file == destination && !may_escape(&value);
+            push_line(&mut text, if keeps_include { "" } else { "# follows here: " }, line);
+            for included in self.files.keys().filter(is_include_target).filter(|_| depth < DEPTH_MAX) {
+                if keeps_include {
+                    self.gather(included, included, data_dir, depth + 1, gathered);
                 } else {
-                    text.extend(self.expanded(other, place, data, depth + 1, into));
+                    text.extend(self.expand_includes(included, destination, data_dir, depth + 1, gathered));
                 }
             }
         }
@@ -251,10 +262,13 @@ mod tests {
     #[test]
     fn settings_are_read_as_the_server_reads_them() {
         for (text, value) in [("A = 'x''y\\\\' # z", "x'y\\"), ("a=1#2", "1"), (" a\t\"b c\"", "b c")] {
-            assert_eq!(setting(text.as_bytes()), Some(("a".into(), value.into())), "{text}");
-            assert_eq!(setting(line("a", value).as_bytes()), Some(("a".into(), value.into())));
+            assert_eq!(parse_setting(text.as_bytes()), Some(("a".into(), value.into())), "{text}");
+            assert_eq!(
+                parse_setting(format_setting("a", value).as_bytes()),
+                Some(("a".into(), value.into()))
+            );
         }
-        assert_eq!(setting(b"# a = 1"), None);
+        assert_eq!(parse_setting(b"# a = 1"), None);
     }
 
     #[test]

@@ -15,14 +15,14 @@ impl DatabaseDriver for BaseBackupDriver {
     fn dump(
         &self,
         source: &DumpSource,
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        source.dump_cluster(into, sink)
+        source.dump_cluster(attachment, sink)
     }
 
-    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
-        restore.base_backup_actions()
+    fn load(&self, planner: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
+        planner.base_backup_actions()
     }
 
     fn properties(&self) -> EngineProperties {

@@ -37,28 +37,33 @@ impl<'a> ArchiverInstaller<'a> {
         let mut invocation = Invocation::new("ls", ["-dnL", "--"]).without_secrets();
         // The directory's group may differ from the server's.
         invocation.arguments.push(directory.join("postmaster.pid").into());
-        let answer = source.output_of(invocation, "")?;
-        let mut numbers = answer.split_whitespace().skip(2).map(|number| number.parse().ok());
+        let output = source.output_of(invocation, "")?;
+        let mut numbers = output.split_whitespace().skip(2).map(|number| number.parse().ok());
         let ids = numbers.next().flatten().zip(numbers.next().flatten());
         let (uid, gid) =
-            ids.ok_or_else(|| ContributeError(format!("unexpected output from ls: {answer:?}")))?;
+            ids.ok_or_else(|| ContributeError(format!("unexpected output from ls: {output:?}")))?;
         Ok(Self { source, directory, owner: AccountIds { uid, gid } })
     }
 
-    fn shell(&self, script: &str, words: &[&str], input: ChildInput<'_>) -> Result<Vec<u8>, ContributeError> {
+    fn run_script(
+        &self,
+        script: &str,
+        args: &[&str],
+        input: ChildInput<'_>,
+    ) -> Result<Vec<u8>, ContributeError> {
         let AccountIds { uid, gid } = self.owner;
         let script = format!("set -e; umask 077; cd -- \"$0\"\n{script}");
         let mut invocation = Invocation::new("/bin/sh", ["-c", &script]).without_secrets();
         invocation
             .arguments
-            .extend([self.directory.clone().into()].into_iter().chain(words.iter().map(Into::into)));
-        if let Some(found) = &self.source.spec.server.container {
-            invocation = ContainerExec { account: Some(format!("{uid}:{gid}")), ..found.exec.clone() }
+            .extend([self.directory.clone().into()].into_iter().chain(args.iter().map(Into::into)));
+        if let Some(container) = &self.source.spec.server.container {
+            invocation = ContainerExec { account: Some(format!("{uid}:{gid}")), ..container.exec.clone() }
                 .invocation(invocation);
         } else {
-            invocation = invocation.variable("PATH", "/usr/bin:/bin");
+            invocation = invocation.with_env("PATH", "/usr/bin:/bin");
             (invocation.user, invocation.clean_environment) =
-                ((uid != process::own_ids().0).then_some((uid, gid)), true);
+                ((uid != process::uid_and_gid().0).then_some((uid, gid)), true);
             invocation.environment.directory = Some("/".into());
         }
         let finished = invocation.run(input, Some(&self.source.interrupt));
@@ -70,7 +75,7 @@ impl<'a> ArchiverInstaller<'a> {
 
     /// Reads the file `name` in `directory`, if it exists.
     pub fn read(&self, directory: &str, name: &str) -> Option<Vec<u8>> {
-        self.shell(r#"cat -- "$1""#, &[&format!("{directory}/{name}")], ChildInput::Nothing).ok()
+        self.run_script(r#"cat -- "$1""#, &[&format!("{directory}/{name}")], ChildInput::Nothing).ok()
     }
 
     /// Writes one of the new files.
@@ -81,25 +86,25 @@ impl<'a> ArchiverInstaller<'a> {
         is_program: bool,
     ) -> Result<(), ContributeError> {
         let (path, mode) = (format!("{STAGING_DIR}/{name}"), if is_program { "700" } else { "600" });
-        self.shell(WRITE, &[&path, mode], ChildInput::Stream(&mut contents)).map(drop)
+        self.run_script(WRITE, &[&path, mode], ChildInput::Stream(&mut contents)).map(drop)
     }
 
     /// Runs the staged archive command as the server would, but without a WAL file.
     pub fn test_staged(&self) -> Result<(), ContributeError> {
-        self.shell(r#"exec sh "$1/push" --check"#, &[STAGING_DIR], ChildInput::Nothing).map(drop)
+        self.run_script(r#"exec sh "$1/push" --check"#, &[STAGING_DIR], ChildInput::Nothing).map(drop)
     }
 
     pub fn install(&self) -> Result<(), ContributeError> {
-        self.shell(INSTALL, &[STAGING_DIR, DIRECTORY, PREVIOUS_DIR], ChildInput::Nothing).map(drop)
+        self.run_script(INSTALL, &[STAGING_DIR, DIRECTORY, PREVIOUS_DIR], ChildInput::Nothing).map(drop)
     }
 
     /// Restores the files that `install` has replaced.
     pub fn revert(&self) -> Result<(), ContributeError> {
-        self.shell(INSTALL, &[PREVIOUS_DIR, DIRECTORY, STAGING_DIR], ChildInput::Nothing).map(drop)
+        self.run_script(INSTALL, &[PREVIOUS_DIR, DIRECTORY, STAGING_DIR], ChildInput::Nothing).map(drop)
     }
 
     /// Deletes the files that `install` has replaced.
     pub fn confirm(&self) -> Result<(), ContributeError> {
-        self.shell(r#"rm -rf -- "$1""#, &[PREVIOUS_DIR], ChildInput::Nothing).map(drop)
+        self.run_script(r#"rm -rf -- "$1""#, &[PREVIOUS_DIR], ChildInput::Nothing).map(drop)
     }
 }

@@ -22,10 +22,10 @@ impl LoadPlanner<'_> {
                 "--delta needs a file-level base backup, but this backup is a pg_basebackup tar archive",
             );
         }
-        let is_name = |name: &str| {
+        let is_valid_name = |name: &str| {
             !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "_.".contains(c))
         };
-        if let Some(name) = request.settings.keys().find(|name| !is_name(name)) {
+        if let Some(name) = request.settings.keys().find(|name| !is_valid_name(name)) {
             return invalid_request(format!("{name:?} is not a valid setting name"));
         }
         let purpose = match () {
@@ -38,7 +38,7 @@ impl LoadPlanner<'_> {
             }
             () => ClusterRole::Copy,
         };
-        let occupant = match () {
+        let existing_policy = match () {
             () if target.replace && request.is_delta => ExistingClusterPolicy::Overwrite,
             () if target.replace => ExistingClusterPolicy::SetAside,
             () if request.stop.is_some() || request.is_standby => ExistingClusterPolicy::SetAsideUnused,
@@ -49,7 +49,7 @@ impl LoadPlanner<'_> {
             entries: self.files(role).map(|file| format!("{}/{}", self.attachment.path, file.path)).collect(),
             snapshot: request.snapshot.clone(),
             directory: dir.to_owned(),
-            map: request.map.clone(),
+            map: request.directory_map.clone(),
             settings: request
                 .settings
                 .iter()
@@ -60,7 +60,7 @@ impl LoadPlanner<'_> {
                 .as_ref()
                 .map(|stop| WalReplay { stretch: stop.range.clone(), record: stop.record }),
             purpose,
-            occupant,
+            occupant: existing_policy,
             account: target.run_as.clone(),
             programs: target.bin_dir.clone(),
         };

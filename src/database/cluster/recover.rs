@@ -37,12 +37,12 @@ use crate::error::LoadError;
 
 /// Where a recovery takes its files from, and how it runs programs.
 pub struct RecoveryContext<'a> {
-    pub reading: BrowseContext<'a>,
+    pub browse: BrowseContext<'a>,
     pub snapshot: &'a Snapshot,
     pub dump: &'a Attachment,
     pub guards: RestoreGuards<'a>,
     pub trusts_removed_keys: bool,
-    pub prepare: &'a dyn Fn(&CommandLine) -> Result<Invocation, LoadError>,
+    pub prepare_command: &'a dyn Fn(&CommandLine) -> Result<Invocation, LoadError>,
 }
 
 /// The result of a completed recovery.
@@ -77,28 +77,29 @@ pub fn recover(
     recovery: &ClusterRecovery,
     context: &RecoveryContext<'_>,
 ) -> Result<RecoveredCluster, LoadError> {
-    let layout = fetch::layout(context)?;
+    let layout = fetch::read_layout(context)?;
     let mut server = RecoveryServer::choose(recovery, &layout, context)?;
     if recovery.replay.is_some() {
         server.find_programs()?;
     }
     let mut target = TargetCluster::claim(recovery, layout, server.owner, context)?;
-    let former = ReplacedCluster::read(&target);
-    let fetched: StagedBackup = fetch::files(&mut target, &mut server, context)?;
-    let replayed: ReplayOutcome = replay::replay(&mut target, &mut server, &fetched, context)?;
-    let mut config: AppliedConfig = settings::configure(&target, &fetched, &replayed, server.major, context)?;
+    let replaced_cluster = ReplacedCluster::read(&target);
+    let staged_backup: StagedBackup = fetch::stage_files(&mut target, &mut server, context)?;
+    let replay_outcome: ReplayOutcome = replay::replay(&mut target, &mut server, &staged_backup, context)?;
+    let mut config: AppliedConfig =
+        settings::configure(&target, &staged_backup, &replay_outcome, server.major, context)?;
     replaced::keep_logs(&target);
-    let mut kept: Vec<PathBuf> = swap::put_in_place(&mut target)?;
-    kept.extend(config.finish(&target)?);
-    let shown = |paths: Vec<PathBuf>| paths.iter().map(|path| path.display().to_string()).collect();
+    let mut kept_paths: Vec<PathBuf> = swap::swap_in(&mut target)?;
+    kept_paths.extend(config.finish(&target)?);
+    let display_paths = |paths: Vec<PathBuf>| paths.iter().map(|path| path.display().to_string()).collect();
     let recovered = RecoveredCluster {
-        places: shown(target.directories()),
-        kept: shown(kept),
-        remarks: former.losses(&target),
+        places: display_paths(target.directories()),
+        kept: display_paths(kept_paths),
+        remarks: replaced_cluster.describe_losses(&target),
         ..RecoveredCluster::default()
     };
     let mut recovered =
-        start::complete(recovered, &target, &mut server, config, (context.dump, replayed.has_run));
+        start::complete(recovered, &target, &mut server, config, (context.dump, replay_outcome.has_run));
     if target.is_delta() && !recovered.kept.is_empty() {
         recovered
             .remarks

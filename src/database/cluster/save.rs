@@ -22,7 +22,7 @@ use engine::sys::owner::AccountIds;
 use zeroize::Zeroizing;
 
 use crate::caveats;
-use crate::client::{DumpSource, file, io_context};
+use crate::client::{DumpSource, attached_file, io_context};
 use crate::cluster::CONFIG_ROLE;
 use crate::cluster::configuration::{ClusterConfig, ConfigReader};
 use crate::cluster::save::facts::ClusterFacts;
@@ -57,50 +57,52 @@ struct BaseBackupWriter<'a> {
 impl DumpSource {
     pub(crate) fn dump_cluster(
         &self,
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let mut session = self.long_lived_session("postgres")?;
         let facts = ClusterFacts::query(&mut session)?;
         let mut layout = facts.layout(self.spec.server.container.as_ref());
-        let here = local_data_directory(&mut session, &facts, &mut layout)?;
-        into.version = Some(facts.version.clone());
-        into.details.insert(base::SYSTEM.into(), facts.system.clone());
+        let local_data_dir = local_data_directory(&mut session, &facts, &mut layout)?;
+        attachment.version = Some(facts.version.clone());
+        attachment.details.insert(base::SYSTEM_ID_KEY.into(), facts.system.clone());
         let directory = layout.to_host_path(&layout.data).filter(|path| path.is_absolute());
-        into.details.extend(directory.map(|path| (base::DIRECTORY.to_owned(), path.display().to_string())));
-        self.record_unlogged_tables(into, sink)?;
+        attachment
+            .details
+            .extend(directory.map(|path| (base::DATA_DIRECTORY_KEY.to_owned(), path.display().to_string())));
+        self.record_unlogged_tables(attachment, sink)?;
 
         let slot = "SELECT slot_name FROM pg_create_physical_replication_slot('lifeboat_' || pg_backend_pid(), true, true)";
         let slot = session.try_query(slot)?;
         let mut writer = BaseBackupWriter { source: self, session, facts, layout, slot, key: None, sink };
         let (extent, DumpManifest { restore, databases, .. }) =
-            match here.as_deref().filter(|_| self.spec.server.options.is_empty()) {
+            match local_data_dir.as_deref().filter(|_| self.spec.server.options.is_empty()) {
                 Some(data) => writer.save_as_files(data)?,
-                None => writer.save_as_tar(into, here.is_some())?,
+                None => writer.save_as_tar(attachment, local_data_dir.is_some())?,
             };
-        let finished =
+        let finished_micros =
             writer.session.query("SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint")?;
-        into.details.insert(base::FINISHED.into(), finished);
-        into.position =
+        attachment.details.insert(base::FINISHED_KEY.into(), finished_micros);
+        attachment.position =
             extent.map(|WalExtent { start, end, timeline }| format!("{start} to {end}, timeline {timeline}"));
         if let Some(slot) = writer.slot.take() {
             writer.session.try_query(&format!("SELECT pg_drop_replication_slot('{slot}')"))?;
         }
-        writer.configuration(into)?;
-        if let Some(window) = self.spec.point_in_time {
-            into.details.insert(base::WINDOW.into(), window.as_secs().to_string());
-            writer.verify_archiving(into, extent, here.is_some())?;
+        writer.save_configuration(attachment)?;
+        if let Some(window) = self.spec.recovery_window {
+            attachment.details.insert(base::WINDOW_KEY.into(), window.as_secs().to_string());
+            writer.verify_archiving(attachment, extent, local_data_dir.is_some())?;
         }
         let BaseBackupWriter { session, layout, sink, .. } = writer;
         session.close()?;
 
-        DumpManifest { restore, databases, cluster: Some(layout), ..DumpManifest::of(into) }.put(sink)
+        DumpManifest { restore, databases, cluster: Some(layout), ..DumpManifest::of(attachment) }.put(sink)
     }
 
     /// Records a caveat that lists the unlogged tables, whose rows no base backup has.
     fn record_unlogged_tables(
         &self,
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let server = &self.spec.server;
@@ -112,13 +114,13 @@ impl DumpSource {
         let mut tables = Vec::new();
         for name in self.output_of(psql(server, "postgres"), databases)?.lines() {
             // A replication user may not have access to every database.
-            let found = self.output_of(psql(server, name), query);
-            let found =
-                found.unwrap_or_else(|_| format!("any such tables in {name} (this database cannot be queried)"));
-            tables.extend(found.lines().map(str::to_owned));
+            let output = self.output_of(psql(server, name), query);
+            let output = output
+                .unwrap_or_else(|_| format!("any such tables in {name} (this database cannot be queried)"));
+            tables.extend(output.lines().map(str::to_owned));
         }
-        let what = "unlogged tables are restored EMPTY (`method = \"dump\"` keeps their rows)";
-        caveats::record(into, sink, what, &tables);
+        let description = "unlogged tables are restored EMPTY (`method = \"dump\"` keeps their rows)";
+        caveats::record(attachment, sink, description, &tables);
         Ok(())
     }
 }
@@ -147,8 +149,10 @@ fn local_data_directory(
         return Ok(None);
     };
     let (name, path) = (Path::new("postmaster.pid"), data.join("postmaster.pid"));
-    let own = read_bounded(&path, PID_FILE_MAX_BYTES).ok();
-    let (true, Ok(stat)) = (own.is_some() && own == session.read(name), path.metadata()) else {
+    let local_pid_file = read_bounded(&path, PID_FILE_MAX_BYTES).ok();
+    let (true, Ok(stat)) =
+        (local_pid_file.is_some() && local_pid_file == session.read(name), path.metadata())
+    else {
         return Ok(None);
     };
     layout.owner = Some(AccountIds { uid: stat.uid(), gid: stat.gid() });
@@ -176,36 +180,36 @@ impl ConfigReader for PsqlSession {
 
 impl BaseBackupWriter<'_> {
     /// Saves the configuration files, and the certificates that they name outside the data directory.
-    fn configuration(&mut self, into: &mut Attachment) -> Result<(), ContributeError> {
+    fn save_configuration(&mut self, attachment: &mut Attachment) -> Result<(), ContributeError> {
         let layout = &self.layout;
         let Some(paths) = layout.configuration.clone().filter(|_| self.facts.is_superuser) else {
             // Debian names its clusters like `15/main`. Elsewhere the files are usually in the tar.
-            let is_apart = layout.setting("cluster_name").is_some_and(|name| name.contains('/'));
-            let what = "the configuration in /etc/postgresql is not saved, because this role is not a superuser and \
+            let has_debian_layout = layout.setting("cluster_name").is_some_and(|name| name.contains('/'));
+            let description = "the configuration in /etc/postgresql is not saved, because this role is not a superuser and \
                         cannot read it";
             caveats::record(
-                into,
+                attachment,
                 self.sink,
-                what,
-                &Vec::from_iter(is_apart.then(|| self.facts.role.clone())),
+                description,
+                &Vec::from_iter(has_debian_layout.then(|| self.facts.role.clone())),
             );
             self.layout.configuration = None;
             return Ok(());
         };
         let certificates = layout.certificates().map(|(_, path)| path).collect();
-        let found = ClusterConfig::read(paths, certificates, &mut self.session);
-        if !found.files.contains_key(&found.paths.main) {
-            let (name, path) = (&self.source.spec.name, found.paths.main.display());
+        let config = ClusterConfig::read(paths, certificates, &mut self.session);
+        if !config.files.contains_key(&config.paths.main) {
+            let (name, path) = (&self.source.spec.name, config.paths.main.display());
             self.sink.report_omission(&format!(
                 "database {name}: the server can no longer read its configuration file {path}"
             ));
         }
-        for (path, text) in &found.files {
+        for (path, text) in &config.files {
             let path = path.display().to_string();
-            let stored = file(format!("{CONFIG_ROLE}{path}"), CONFIG_ROLE, &path);
+            let stored = attached_file(format!("{CONFIG_ROLE}{path}"), CONFIG_ROLE, &path);
             self.sink.put(stored, &mut text.as_slice()).map_err(io_context(&path))?;
         }
-        self.layout.configuration = Some(found.paths);
+        self.layout.configuration = Some(config.paths);
         Ok(())
     }
 }

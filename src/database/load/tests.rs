@@ -127,7 +127,7 @@ fn the_views_of_two_databases_are_never_replaced_at_once() {
     let files = ["blog", "shop"].map(|name| [("tables.sql", "dump", name), ("views.sql", "programs", name)]);
     let target = LoadTarget { replace: true, ..LoadTarget::default() };
     let made = actions(&attachment("mariadb", &files.concat(), &[]), None, &target).unwrap();
-    for task in [LoadTask::Trial, LoadTask::StoredPrograms] {
+    for task in [LoadTask::TrialCreate, LoadTask::StoredPrograms] {
         let [first, second] = ["blog", "shop"].map(|name| task(name.into()).id("main"));
         let second = made.iter().find(|action| action.id == second).unwrap();
         assert!(second.after.contains(&first), "{:?}", second.after);

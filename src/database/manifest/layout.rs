@@ -8,8 +8,8 @@ use machine::container::exec::DatabaseContainer;
 use serde::{Deserialize, Serialize};
 
 /// The directories of a base backup that hold the data directory and the tablespaces.
-pub(crate) const DATA: &str = "data";
-pub(crate) const TABLESPACES: &str = "tablespaces";
+pub(crate) const DATA_DIR: &str = "data";
+pub(crate) const TABLESPACES_DIR: &str = "tablespaces";
 /// Every base backup tool skips names with this prefix, which the server uses for temporary files.
 pub(crate) const EXCLUDED_PREFIX: &str = "pgsql_tmp";
 
@@ -84,11 +84,11 @@ impl ClusterLayout {
 
     /// The TLS files outside the data directory, each with its setting.
     pub(crate) fn certificates(&self) -> impl Iterator<Item = (&str, PathBuf)> {
-        let named = self
+        let configured_files = self
             .settings
             .iter()
             .filter(|(name, _)| name.starts_with("ssl_") && self.setting("ssl") == Some("on"));
-        named
+        configured_files
             .map(|(name, path)| (name.as_str(), join_normalized(&self.data, path)))
             .filter(|(_, path)| !path.starts_with(&self.data))
     }
@@ -109,9 +109,10 @@ impl ClusterLayout {
 
     /// The directories that a server of this cluster writes to, as host paths.
     pub(crate) fn directories(&self) -> Vec<PathBuf> {
-        let spaces = self.tablespaces.iter().map(|space| space.location.join(&self.version_directory));
-        let all = [self.data.clone()].into_iter().chain(self.log.clone()).chain(spaces);
-        all.filter(|path| path.is_absolute()).filter_map(|path| self.to_host_path(&path)).collect()
+        let tablespace_dirs =
+            self.tablespaces.iter().map(|space| space.location.join(&self.version_directory));
+        let server_dirs = [self.data.clone()].into_iter().chain(self.log.clone()).chain(tablespace_dirs);
+        server_dirs.filter(|path| path.is_absolute()).filter_map(|path| self.to_host_path(&path)).collect()
     }
 }
 
@@ -120,19 +121,19 @@ pub(crate) fn remap_path<'a>(
     path: &Path,
     moves: impl Iterator<Item = (&'a PathBuf, &'a PathBuf)>,
 ) -> Option<PathBuf> {
-    let holders = moves.filter_map(|(from, to)| Some((path.strip_prefix(from).ok()?, to)));
-    let (rest, to) = holders.min_by_key(|(rest, _)| rest.as_os_str().len())?;
+    let candidates = moves.filter_map(|(from, to)| Some((path.strip_prefix(from).ok()?, to)));
+    let (rest, to) = candidates.min_by_key(|(rest, _)| rest.as_os_str().len())?;
     Some(to.components().chain(rest.components()).collect())
 }
 
 /// `path` as seen from `directory`, without `.` and `..`.
 pub fn join_normalized(directory: &Path, path: impl AsRef<Path>) -> PathBuf {
-    let mut whole = PathBuf::new();
+    let mut normalized = PathBuf::new();
     for name in directory.join(path).components() {
         match name {
-            Component::ParentDir => drop(whole.pop()),
-            name => whole.push(name),
+            Component::ParentDir => drop(normalized.pop()),
+            name => normalized.push(name),
         }
     }
-    whole
+    normalized
 }

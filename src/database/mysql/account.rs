@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::mysql::privileges::is_like;
+use crate::mysql::privileges::matches_like;
 use crate::mysql::quoted;
 
 /// A user with its host, or a role of MariaDB, whose host is empty.
@@ -23,14 +23,14 @@ impl MysqlAccount {
     /// Parses a comma-separated list of accounts, and returns it with the remaining text.
     pub(crate) fn parse_list(text: &str) -> Option<(Vec<Self>, &str)> {
         let (first, mut rest) = Self::parse_prefix(text)?;
-        let mut all = vec![first];
+        let mut accounts = vec![first];
         while let Some((next, after)) =
             rest.strip_prefix(',').and_then(|after| Self::parse_prefix(after.trim_start()))
         {
-            all.push(next);
+            accounts.push(next);
             rest = after;
         }
-        Some((all, rest))
+        Some((accounts, rest))
     }
 
     pub(crate) fn is_role(&self) -> bool {
@@ -78,12 +78,12 @@ impl<'a> GrantStatement<'a> {
         // A column name may contain " ON " too.
         rest.match_indices(" ON ").find_map(|(at, word)| {
             let kinds = ["FUNCTION ", "PROCEDURE ", "PACKAGE BODY ", "PACKAGE "];
-            let place = &rest[at + word.len()..];
-            let place = kinds.iter().find_map(|kind| place.strip_prefix(kind)).unwrap_or(place);
-            let (database, place) = parse_name_or_wildcard(place)?;
-            let (object, place) = parse_name_or_wildcard(place.strip_prefix('.')?)?;
+            let target = &rest[at + word.len()..];
+            let target = kinds.iter().find_map(|kind| target.strip_prefix(kind)).unwrap_or(target);
+            let (database, remainder) = parse_name_or_wildcard(target)?;
+            let (object, remainder) = parse_name_or_wildcard(remainder.strip_prefix('.')?)?;
             let (account, _) = MysqlAccount::parse_prefix(
-                place.strip_prefix(" TO ").or_else(|| place.strip_prefix(" FROM "))?,
+                remainder.strip_prefix(" TO ").or_else(|| remainder.strip_prefix(" FROM "))?,
             )?;
             Some(Self { privileges: &rest[..at], database, object, account })
         })
@@ -91,14 +91,14 @@ impl<'a> GrantStatement<'a> {
 
     /// Whether it names `database`, and no other.
     pub(crate) fn is_exactly_on(&self, database: &str) -> bool {
-        let is_it =
+        let is_exact_match =
             |name: &String| name == database || self.object.is_none() && name.replace("\\_", "_") == database;
-        self.database.as_ref().is_some_and(is_it)
+        self.database.as_ref().is_some_and(is_exact_match)
     }
 
     /// Whether its pattern matches `database`, perhaps among others.
     pub(crate) fn matches(&self, database: &str) -> bool {
-        self.object.is_none() && self.database.as_ref().is_some_and(|pattern| is_like(database, pattern))
+        self.object.is_none() && self.database.as_ref().is_some_and(|pattern| matches_like(database, pattern))
     }
 }
 

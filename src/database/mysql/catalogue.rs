@@ -12,7 +12,7 @@ pub(crate) fn name_equals(column: &str, name: &str) -> String {
 }
 
 /// An SQL expression that quotes the value of `column` as an identifier.
-pub(crate) fn identifier(column: &str) -> String {
+pub(crate) fn quote_identifier_sql(column: &str) -> String {
     format!("CONCAT('`', REPLACE({column}, '`', '``'), '`')")
 }
 
@@ -20,9 +20,10 @@ pub(crate) fn identifier(column: &str) -> String {
 /// expression. These keys still reference the old table after it was renamed. The default rule is omitted, because
 /// MariaDB would record it as a different rule. The server would replace an index that it has made for a key, under the
 /// key's name, unless that index has been renamed once.
-pub(crate) fn foreign_keys(condition: &str, target: &str) -> String {
-    let usual = "IF(@@version LIKE '%MariaDB%', 'RESTRICT', 'NO ACTION')";
-    let list = |column: &str| format!("GROUP_CONCAT({} ORDER BY ordinal_position)", identifier(column));
+pub(crate) fn retarget_foreign_keys_query(condition: &str, target: &str) -> String {
+    let default_rule = "IF(@@version LIKE '%MariaDB%', 'RESTRICT', 'NO ACTION')";
+    let list =
+        |column: &str| format!("GROUP_CONCAT({} ORDER BY ordinal_position)", quote_identifier_sql(column));
     format!(
         "SET SESSION group_concat_max_len = 1073741824; \
          SELECT CONCAT('SET FOREIGN_KEY_CHECKS = 0; ALTER TABLE ', {schema}, '.', {table}, \
@@ -32,18 +33,18 @@ pub(crate) fn foreign_keys(condition: &str, target: &str) -> String {
          AND seq_in_index = 1 AND non_unique AND index_type = 'BTREE'), ''), '; ALTER TABLE ', {schema}, '.', {table}, \
          ' ADD CONSTRAINT ', {key}, ' FOREIGN KEY (', \
          {columns}, ') REFERENCES ', {target}, ' (', {referenced_columns}, ')', \
-         IF(delete_rule = {usual}, '', CONCAT(' ON DELETE ', delete_rule)), \
-         IF(update_rule = {usual}, '', CONCAT(' ON UPDATE ', update_rule)), ';') \
+         IF(delete_rule = {default_rule}, '', CONCAT(' ON DELETE ', delete_rule)), \
+         IF(update_rule = {default_rule}, '', CONCAT(' ON UPDATE ', update_rule)), ';') \
          FROM information_schema.key_column_usage \
          JOIN information_schema.referential_constraints \
          USING (constraint_schema, constraint_name, table_name) \
          WHERE {condition} \
          GROUP BY table_schema, table_name, constraint_name, \
          key_column_usage.referenced_table_name, delete_rule, update_rule",
-        schema = identifier("table_schema"),
-        table = identifier("table_name"),
-        index = identifier("index_name"),
-        key = identifier("constraint_name"),
+        schema = quote_identifier_sql("table_schema"),
+        table = quote_identifier_sql("table_name"),
+        index = quote_identifier_sql("index_name"),
+        key = quote_identifier_sql("constraint_name"),
         columns = list("column_name"),
         referenced_columns = list("referenced_column_name"),
     )

@@ -6,7 +6,7 @@ use engine::base::error_kind::chain;
 use engine::base::monitor::Interrupt;
 use engine::sys::child_session::ChildSession;
 use engine::sys::command::{ChildInput, Invocation};
-use engine::sys::process::cpus;
+use engine::sys::process::cpu_count;
 
 use crate::mysql::session::{self, MysqlSession};
 
@@ -17,7 +17,7 @@ pub(crate) const PERMISSIVE_SETTINGS: &str = "SET sql_mode = ''; SET autocommit 
     SET system_versioning_alter_history = KEEP; SET sql_require_primary_key = 0; \
     SET sql_generate_invisible_primary_key = 0; SET restrict_fk_on_non_standard_key = 0;\n";
 /// The last statement of every load. Its output proves that the client reached the end.
-pub(crate) const END: &str = "\nSELECT '--lifeboat-end--';\n";
+pub(crate) const END_STATEMENT: &str = "\nSELECT '--lifeboat-end--';\n";
 /// Prefixes the rows of our own queries, among whatever else the client prints.
 pub(crate) const MARKER_PREFIX: &str = "--lifeboat-";
 const FORCE_OPTIONS: [&str; 6] =
@@ -33,14 +33,14 @@ pub(crate) struct ClientRunner<'a> {
 }
 
 impl ClientRunner<'_> {
-    fn with(self, options: &[&str]) -> Invocation {
+    fn with_options(self, options: &[&str]) -> Invocation {
         let mut invocation = self.invocation.clone();
         invocation.arguments.extend(options.iter().map(Into::into));
         invocation
     }
 
     pub(crate) fn batch<'r>(self, requests: impl IntoIterator<Item = &'r str>) -> io::Result<MysqlSession> {
-        let client = ChildSession::start(&self.with(&session::OPTIONS), self.interrupt);
+        let client = ChildSession::start(&self.with_options(&session::OPTIONS), self.interrupt);
         MysqlSession::batch(client.map_err(|error| io::Error::other(chain(&error)))?, requests)
     }
 
@@ -54,46 +54,47 @@ impl ClientRunner<'_> {
     }
 
     /// The number of connections to use. Half of an account's limit is left to its application.
-    pub(crate) fn connection_count(self, asked: Option<u16>) -> io::Result<usize> {
-        if asked == Some(1) {
+    pub(crate) fn connection_count(self, requested: Option<u16>) -> io::Result<usize> {
+        if requested == Some(1) {
             return Ok(1);
         }
-        let most = asked.map_or(cpus().min(JOBS_MAX), usize::from).max(1);
-        let half = self.query(
+        let max_count = requested.map_or(cpu_count().min(JOBS_MAX), usize::from).max(1);
+        let half_limit = self.query(
             "SELECT IF(@@max_user_connections > 0, @@max_user_connections, @@max_connections) DIV 2",
         )?;
-        Ok(half.concat().concat().parse().unwrap_or(1).clamp(1, most))
+        Ok(half_limit.concat().concat().parse().unwrap_or(1).clamp(1, max_count))
     }
 
-    /// Runs all of `sql`, continuing after errors, and passes errors and markers to `each` as they come.
+    /// Runs all of `sql`, continuing after errors, and passes errors and markers to `on_line` as they come.
     /// Fails unless the end is reached.
     pub(crate) fn run_forced(
         self,
         database: Option<&str>,
         sql: impl Read + Send,
-        mut each: impl FnMut(&str) + Send,
+        mut on_line: impl FnMut(&str) + Send,
     ) -> io::Result<()> {
-        let (mut invocation, mut last) = (self.with(&FORCE_OPTIONS), String::new());
+        let (mut invocation, mut last_line) = (self.with_options(&FORCE_OPTIONS), String::new());
         invocation.arguments.extend(database.map(|name| format!("--database={name}").into()));
-        let mut reader = |printed: &mut dyn Read| {
-            for line in BufReader::new(printed).split(b'\n').map_while(Result::ok) {
-                last = String::from_utf8_lossy(&line[..line.len().min(LINE_MAX_BYTES)]).into_owned();
-                if last.starts_with(MARKER_PREFIX)
-                    || last.starts_with("ERROR") && !last.contains(") at line 1: ")
+        let mut reader = |stdout: &mut dyn Read| {
+            for line in BufReader::new(stdout).split(b'\n').map_while(Result::ok) {
+                last_line = String::from_utf8_lossy(&line[..line.len().min(LINE_MAX_BYTES)]).into_owned();
+                if last_line.starts_with(MARKER_PREFIX)
+                    || last_line.starts_with("ERROR") && !last_line.contains(") at line 1: ")
                 {
-                    each(&last);
+                    on_line(&last_line);
                 }
             }
         };
-        let mut framed = PERMISSIVE_SETTINGS.as_bytes().chain(sql).chain(END.as_bytes());
+        let mut framed = PERMISSIVE_SETTINGS.as_bytes().chain(sql).chain(END_STATEMENT.as_bytes());
         let finished =
             invocation.run_into(ChildInput::Stream(&mut framed), Some(self.interrupt), Some(&mut reader));
         let finished = finished.map_err(|error| io::Error::other(chain(&error)))?;
-        if finished.is_success() && last == "--lifeboat-end--" {
+        if finished.is_success() && last_line == "--lifeboat-end--" {
             return Ok(());
         }
-        let why = if last.starts_with("ERROR") { last } else { format!("it {}", finished.describe()) };
-        Err(io::Error::other(format!("the client exited early: {why}")))
+        let reason =
+            if last_line.starts_with("ERROR") { last_line } else { format!("it {}", finished.describe()) };
+        Err(io::Error::other(format!("the client exited early: {reason}")))
     }
 
     /// The errors and markers from `run_forced`.

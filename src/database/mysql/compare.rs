@@ -17,7 +17,9 @@ use machine::action::task::{FailureCause, MISMATCH_HEADING};
 
 use crate::mysql::clients::ClientRunner;
 use crate::mysql::literal;
-use crate::mysql::script::{DumpItem, DumpReader, EXACT_MARKER, HISTORY_PREFIX, InsertStatement, value};
+use crate::mysql::script::{
+    DumpItem, DumpReader, EXACT_MARKER, HISTORY_PREFIX, InsertStatement, parse_literal,
+};
 use crate::mysql::session::select_statement;
 use crate::mysql::staging::LOADED_MARKER;
 use crate::mysql::staging::StagedNames as _;
@@ -32,7 +34,7 @@ const REJECTED: &str = "rejected";
 const BATCH_BYTES: usize = 32 << 10;
 
 /// A table with this many statements in the dump is read over its own connection, in parallel with the dump.
-const LARGE_STATEMENTS: usize = 4;
+const LARGE_TABLE_MIN_STATEMENTS: usize = 4;
 
 /// The differences, if there are any, with the most serious cause.
 pub(crate) type CompareResult = Result<(), (FailureCause, String)>;
@@ -44,17 +46,17 @@ pub(crate) fn compare(
     staging: &TableStaging,
 ) -> io::Result<CompareResult> {
     let (scope, mut remaining) = (&staging.scope, tables(clients, staging.database())?);
-    let errors = remaining.remove(&staging.name_of(LOADED_MARKER)).map(|marker| marker.comment);
+    let errors = remaining.remove(&staging.staged_name(LOADED_MARKER)).map(|marker| marker.comment);
     let in_place = TableStaging { staged: scope.to.clone(), is_within: false, ..staging.clone() };
     let staging = if errors.is_some() { staging } else { &in_place };
     if errors.is_none() {
         remaining = tables(clients, &scope.to)?;
     }
-    let mut reading = TableComparer {
+    let mut comparer = TableComparer {
         folds_case: clients.query("SELECT @@lower_case_table_names")?.concat().concat() != "0",
         clients,
         staging,
-        zone: "",
+        set_time_zone: "",
         requests: Vec::new(),
         remaining,
         is_exact: false,
@@ -62,30 +64,35 @@ pub(crate) fn compare(
         loaded: DatabaseChecksums::default(),
         remarks: Vec::new(),
     };
-    reading.read_both(DumpReader::new(dump))?;
-    let TableComparer { remaining, dumped, loaded, mut remarks, .. } = reading;
-    let others = remaining.keys().filter(|name| {
-        scope.is_whole() && !staging.is_within && !is_temporary(name) && !staging.omitted.contains(name)
+    comparer.read_both(DumpReader::new(dump))?;
+    let TableComparer { remaining, dumped, loaded, mut remarks, .. } = comparer;
+    let extra_tables = remaining.keys().filter(|name| {
+        scope.includes_all_tables()
+            && !staging.is_within
+            && !is_temporary(name)
+            && !staging.omitted.contains(name)
     });
-    remarks.extend(others.map(|name| format!("table {name}: not in the dump")));
+    remarks.extend(extra_tables.map(|name| format!("table {name}: not in the dump")));
     let mut comparison = ChecksumComparison::new(dumped, &DatabaseChecksums::default());
-    comparison.add_reading(&loaded);
+    comparison.add_pass(&loaded);
     let load_errors = errors.as_deref().filter(|errors| !errors.is_empty() && *errors != REJECTED);
-    let (cause, first) = match comparison.finish() {
+    let (cause, summary) = match comparison.finish() {
         Err((cause, differences)) => (cause, Some(differences)),
         Ok(()) if !remarks.is_empty() => (FailureCause::Differs, Some(MISMATCH_HEADING.to_owned())),
         Ok(()) if load_errors.is_some() => (FailureCause::StatementsFailed, None),
         Ok(()) => return Ok(Ok(())),
     };
     if errors.as_deref() == Some("") {
-        clients.query(&format!("ALTER TABLE {} COMMENT '{REJECTED}'", staging.path_of(LOADED_MARKER)))?;
+        clients
+            .query(&format!("ALTER TABLE {} COMMENT '{REJECTED}'", staging.qualified_name(LOADED_MARKER)))?;
     }
     let load_errors = load_errors.map(|errors| format!("the load reported:\n{errors}"));
-    let how = if staging.is_within { ", with _lifeboat_ in their names" } else { "" };
-    let kept = errors
+    let naming_note = if staging.is_within { ", with _lifeboat_ in their names" } else { "" };
+    let location_note = errors
         .is_some()
-        .then(|| format!("the tables were loaded into the database {}{how}", staging.database()));
-    let lines: Vec<String> = first.into_iter().chain(remarks).chain(load_errors).chain(kept).collect();
+        .then(|| format!("the tables were loaded into the database {}{naming_note}", staging.database()));
+    let lines: Vec<String> =
+        summary.into_iter().chain(remarks).chain(load_errors).chain(location_note).collect();
     Ok(Err((cause, lines.join("\n"))))
 }
 
@@ -111,21 +118,22 @@ struct DumpedTable {
     /// The columns that are compared.
     columns: Vec<ColumnDefinition>,
     has_history: bool,
-    statements: usize,
-    sum: RowHasher,
+    statement_count: usize,
+    hasher: RowHasher,
 }
 
 impl DumpedTable {
     fn add(&mut self, statement: &[u8]) -> io::Result<()> {
         let mut insert = InsertStatement::parse(statement)?;
-        let (all, mut row) = (insert.columns(&self.table), Vec::new());
+        let (insert_columns, mut row) = (insert.columns(&self.table), Vec::new());
         while insert.next_row(&mut row)? {
-            for (column, literal) in all.iter().zip(&row).filter(|(column, _)| !column.is_computed) {
-                self.sum.value(column.kind, value(literal).as_deref());
+            for (column, literal) in insert_columns.iter().zip(&row).filter(|(column, _)| !column.is_computed)
+            {
+                self.hasher.add_value(column.kind, parse_literal(literal).as_deref());
             }
-            self.sum.end_row();
+            self.hasher.end_row();
         }
-        self.columns = all.into_iter().filter(|column| !column.is_computed).collect();
+        self.columns = insert_columns.into_iter().filter(|column| !column.is_computed).collect();
         Ok(())
     }
 }
@@ -143,7 +151,7 @@ struct TableComparer<'a> {
     clients: ClientRunner<'a>,
     staging: &'a TableStaging,
     /// The statement that sets the dump's time zone, if it has one.
-    zone: &'static str,
+    set_time_zone: &'static str,
     /// The queries that have not been sent yet.
     requests: Vec<ChecksumQuery>,
     /// The tables that have not been compared yet.
@@ -159,26 +167,28 @@ struct TableComparer<'a> {
 impl TableComparer<'_> {
     fn read_both(&mut self, script: DumpReader<impl BufRead>) -> io::Result<()> {
         let (clients, staging) = (self.clients, self.staging);
-        let count = clients.connection_count(staging.jobs)?;
+        let connection_count = clients.connection_count(staging.jobs)?;
         thread::scope(|threads| {
-            let (large, waiting) = unbounded::<ChecksumQuery>();
-            let answer = move |request: ChecksumQuery| {
+            let (large_sender, large_receiver) = unbounded::<ChecksumQuery>();
+            let run_request = move |request: ChecksumQuery| {
                 query_checksums(clients, std::slice::from_ref(&request)).map_err(|_| request)
             };
-            let readers: Vec<_> = (1..count)
-                .map(|_| waiting.clone())
-                .map(|waiting| threads.spawn(move || waiting.into_iter().map(answer).collect::<Vec<_>>()))
+            let readers: Vec<_> = (1..connection_count)
+                .map(|_| large_receiver.clone())
+                .map(|waiting| {
+                    threads.spawn(move || waiting.into_iter().map(run_request).collect::<Vec<_>>())
+                })
                 .collect();
-            self.read(script, &staging.scope, (count > 1).then_some(large))?;
-            let mut all: Vec<_> = waiting.into_iter().map(answer).collect();
-            all.extend(
+            self.read(script, &staging.scope, (connection_count > 1).then_some(large_sender))?;
+            let mut results: Vec<_> = large_receiver.into_iter().map(run_request).collect();
+            results.extend(
                 readers
                     .into_iter()
                     .flat_map(|one| one.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))),
             );
-            for answer in all {
+            for result in results {
                 // The server may have refused one more connection.
-                self.loaded.merge(answer.or_else(|request| query_checksums(clients, &[request]))?);
+                self.loaded.merge(result.or_else(|request| query_checksums(clients, &[request]))?);
             }
             Ok(())
         })
@@ -188,31 +198,30 @@ impl TableComparer<'_> {
         &mut self,
         mut script: DumpReader<impl BufRead>,
         scope: &LoadScope,
-        large: Option<Sender<ChecksumQuery>>,
+        large_sender: Option<Sender<ChecksumQuery>>,
     ) -> io::Result<()> {
-        let mut open: Option<DumpedTable> = None;
-        while let Some(piece) = script.advance()? {
-            match (piece, &mut open) {
+        let mut current_table: Option<DumpedTable> = None;
+        while let Some(item) = script.advance()? {
+            match (item, &mut current_table) {
                 (DumpItem::Table(table), open) => {
-                    open.take().map_or(Ok(()), |dumped| self.table(&dumped))?;
+                    open.take().map_or(Ok(()), |dumped| self.add_table(&dumped))?;
                     let dumped = DumpedTable {
                         table,
                         columns: Vec::new(),
                         has_history: false,
-                        statements: 0,
-                        sum: RowHasher::default(),
+                        statement_count: 0,
+                        hasher: RowHasher::default(),
                     };
                     *open = scope.includes_table(&dumped.table.name).then_some(dumped);
                 }
                 (DumpItem::Insert, Some(dumped)) => {
                     dumped.add(&script.text)?;
-                    dumped.statements += 1;
-                    if let Some(large) = large
-                        .as_ref()
-                        .filter(|_| dumped.statements == LARGE_STATEMENTS && !dumped.table.is_indirect())
-                    {
+                    dumped.statement_count += 1;
+                    if let Some(large_sender) = large_sender.as_ref().filter(|_| {
+                        dumped.statement_count == LARGE_TABLE_MIN_STATEMENTS && !dumped.table.is_indirect()
+                    }) {
                         // The receiver outlives this function.
-                        let _ = self.request_for(dumped).map(|request| large.send(request));
+                        let _ = self.request_for(dumped).map(|request| large_sender.send(request));
                     }
                 }
                 (DumpItem::Insert, None) => {}
@@ -221,22 +230,22 @@ impl TableComparer<'_> {
                 }
                 (DumpItem::Line, _) if script.text == EXACT_MARKER.as_bytes() => self.is_exact = true,
                 (DumpItem::Line, _) if script.text.starts_with(b"/*!40103 SET TIME_ZONE='+00:00'") => {
-                    self.zone = "SET time_zone = '+00:00'; ";
+                    self.set_time_zone = "SET time_zone = '+00:00'; ";
                 }
                 (DumpItem::Line, _) => {
                     if let Some((name, next)) =
                         sequence_value(&script).filter(|(name, _)| scope.includes_table(name))
                     {
-                        self.sequence(name, next)?;
+                        self.add_sequence(name, next)?;
                     }
                 }
             }
         }
-        open.map_or(Ok(()), |dumped| self.table(&dumped))?;
+        current_table.map_or(Ok(()), |dumped| self.add_table(&dumped))?;
         self.flush_requests()
     }
 
-    fn request(&mut self, request: ChecksumQuery) -> io::Result<()> {
+    fn queue_request(&mut self, request: ChecksumQuery) -> io::Result<()> {
         if self.requests.iter().chain([&request]).map(|one| one.text.len()).sum::<usize>() > BATCH_BYTES {
             self.flush_requests()?;
         }
@@ -252,44 +261,46 @@ impl TableComparer<'_> {
     }
 
     /// Removes `name` from the server's remaining tables, and returns it.
-    fn find(&mut self, name: &str) -> Option<ServerTable> {
-        let name = &self.staging.name_of(name);
+    fn take_table(&mut self, name: &str) -> Option<ServerTable> {
+        let name = &self.staging.staged_name(name);
         let folded = self.folds_case.then(|| name.to_lowercase());
         self.remaining.remove(name).or_else(|| self.remaining.remove(&folded?))
     }
 
-    fn sequence(&mut self, name: String, next: i128) -> io::Result<()> {
-        if self.find(&name).is_some() {
-            let text = format!("SELECT next_not_cached_value FROM {}", self.staging.path_of(&name));
-            self.request(ChecksumQuery { name: name.clone(), text, columns: None })?;
+    fn add_sequence(&mut self, name: String, next: i128) -> io::Result<()> {
+        if self.take_table(&name).is_some() {
+            let text = format!("SELECT next_not_cached_value FROM {}", self.staging.qualified_name(&name));
+            self.queue_request(ChecksumQuery { name: name.clone(), text, columns: None })?;
         }
         self.dumped.sequences.insert(name, next.to_string());
         Ok(())
     }
 
-    fn table(&mut self, dumped: &DumpedTable) -> io::Result<()> {
-        self.dumped.tables.insert(dumped.table.name.clone(), dumped.sum.total);
-        self.request_for(dumped).map_or(Ok(()), |request| self.request(request))
+    fn add_table(&mut self, dumped: &DumpedTable) -> io::Result<()> {
+        self.dumped.tables.insert(dumped.table.name.clone(), dumped.hasher.total);
+        self.request_for(dumped).map_or(Ok(()), |request| self.queue_request(request))
     }
 
     /// `None` if the server lacks the table, keeps its rows elsewhere, or has been asked for it before.
     fn request_for(&mut self, dumped: &DumpedTable) -> Option<ChecksumQuery> {
         let TableDefinition { name, engine, .. } = &dumped.table;
-        let found = self.find(name)?;
+        let found = self.take_table(name)?;
         let is_indirect = dumped.table.is_indirect();
-        let is_same = engine.is_empty() || engine.eq_ignore_ascii_case(&found.engine);
-        if !(is_same || is_indirect && self.staging.is_rehearsal) {
+        let is_same_engine = engine.is_empty() || engine.eq_ignore_ascii_case(&found.engine);
+        if !(is_same_engine || is_indirect && self.staging.is_rehearsal) {
             let found = found.engine;
-            self.remarks
-                .push(format!("table {name}: the server does not provide {engine}, and uses {found} instead"));
+            self.remarks.push(format!(
+                "table {name}: the server does not provide {engine}, and uses {found} instead"
+            ));
         }
         if is_indirect {
-            self.loaded.tables.insert(name.clone(), dumped.sum.total);
+            self.loaded.tables.insert(name.clone(), dumped.hasher.total);
             return None;
         }
-        let all = if dumped.has_history { " FOR SYSTEM_TIME ALL" } else { "" };
-        let from = self.staging.path_of(name) + all;
-        let text = format!("{}{}", self.zone, select_statement(&dumped.columns, &from, self.is_exact));
+        let history_clause = if dumped.has_history { " FOR SYSTEM_TIME ALL" } else { "" };
+        let from = self.staging.qualified_name(name) + history_clause;
+        let text =
+            format!("{}{}", self.set_time_zone, select_statement(&dumped.columns, &from, self.is_exact));
         Some(ChecksumQuery { name: name.clone(), text, columns: Some(dumped.columns.clone()) })
     }
 }
@@ -302,12 +313,12 @@ fn query_checksums(clients: ClientRunner<'_>, requests: &[ChecksumQuery]) -> io:
             loaded.sequences.insert(name.clone(), session.read_result()?.concat().concat());
             continue;
         };
-        let mut sum = RowHasher::default();
+        let mut hasher = RowHasher::default();
         while let Some(row) = session.next_row(columns.len())? {
-            columns.iter().zip(&row).for_each(|(column, it)| sum.value(column.kind, it.as_deref()));
-            sum.end_row();
+            columns.iter().zip(&row).for_each(|(column, it)| hasher.add_value(column.kind, it.as_deref()));
+            hasher.end_row();
         }
-        loaded.tables.insert(name.clone(), sum.total);
+        loaded.tables.insert(name.clone(), hasher.total);
     }
     Ok(loaded)
 }
@@ -321,10 +332,11 @@ struct RowHasher {
 }
 
 impl RowHasher {
-    fn value(&mut self, kind: ColumnKind, value: Option<&[u8]>) {
+    fn add_value(&mut self, kind: ColumnKind, value: Option<&[u8]>) {
         let Some(bytes) = value else { return self.row.push(0) };
         let start = self.row.len();
-        let real = matches!(kind, ColumnKind::Float | ColumnKind::Double).then(|| number(bytes)).flatten();
+        let real =
+            matches!(kind, ColumnKind::Float | ColumnKind::Double).then(|| parse_number(bytes)).flatten();
         match (kind, real) {
             // Servers differ in when they print an exponent, and in whether they keep the sign of zero.
             (_, Some(real)) => self.row.extend_from_slice(&(real + 0.0).to_le_bytes()),
@@ -341,7 +353,7 @@ impl RowHasher {
     }
 }
 
-fn number(text: &[u8]) -> Option<f64> {
+fn parse_number(text: &[u8]) -> Option<f64> {
     std::str::from_utf8(text).ok()?.parse().ok()
 }
 
@@ -349,7 +361,7 @@ fn number(text: &[u8]) -> Option<f64> {
 /// double, not always the nearest one, so `2.50` comes back as `2.5` and the last digits may change.
 fn push_json(out: &mut Vec<u8>, json: &[u8]) {
     /// More digits than a whole number is sure to keep.
-    const LONG: usize = 20;
+    const LONG_NUMBER_DIGITS: usize = 20;
     let (mut at, mut is_quoted) = (0, false);
     while let Some(&byte) = json.get(at) {
         is_quoted ^= byte == b'"';
@@ -360,8 +372,9 @@ fn push_json(out: &mut Vec<u8>, json: &[u8]) {
             _ => 1,
         };
         let text = &json[at..at + len];
-        let is_fraction = is_number && (len >= LONG || text.iter().any(|it| b".eE".contains(it)));
-        match is_fraction.then(|| number(text)).flatten() {
+        let is_fraction =
+            is_number && (len >= LONG_NUMBER_DIGITS || text.iter().any(|it| b".eE".contains(it)));
+        match is_fraction.then(|| parse_number(text)).flatten() {
             Some(fraction) => out.extend_from_slice(&(fraction as f32 + 0.0).to_le_bytes()),
             None => out.extend_from_slice(text),
         }

@@ -39,10 +39,10 @@ impl ServerControl for MysqlDriver {
             port: 3306,
             unit: self.0.name(),
             data_root: "/var/lib/mysql",
-            is_table: "/[.](frm|ibd|sdi)$/ && $(NF - 1) !~ /^(mysql|sys|performance_schema)$/",
-            programs,
-            socket: "/mysqld.sock",
-            start: &[START],
+            table_path_condition: "/[.](frm|ibd|sdi)$/ && $(NF - 1) !~ /^(mysql|sys|performance_schema)$/",
+            required_programs: programs,
+            socket_suffix: "/mysqld.sock",
+            start_script: &[START],
         }
     }
 
@@ -56,12 +56,12 @@ impl ServerControl for MysqlDriver {
     }
 
     fn is_installed_in(&self, dir: &Path) -> bool {
-        let all = |names: &[&str]| names.iter().all(|name| dir.join(name).is_file());
-        all(&["mariadbd", "mariadb-install-db", "mariadb"]) || all(&["mysqld", "mysql"])
+        let has_all = |names: &[&str]| names.iter().all(|name| dir.join(name).is_file());
+        has_all(&["mariadbd", "mariadb-install-db", "mariadb"]) || has_all(&["mysqld", "mysql"])
     }
 
-    fn find(&self, _: Option<u32>) -> Option<Option<String>> {
-        let all = |names: &[&str]| names.iter().all(|name| find_program(name).is_some());
+    fn find_bin_dir(&self, _: Option<u32>) -> Option<Option<String>> {
+        let has_all = |names: &[&str]| names.iter().all(|name| find_program(name).is_some());
         if self.0 == DatabaseEngine::Mysql {
             // MariaDB also installs a `mysqld`, but cannot read every MySQL dump.
             let is_mariadb = |path: &Path| path.canonicalize().is_ok_and(|path| path.ends_with("mariadbd"));
@@ -69,36 +69,36 @@ impl ServerControl for MysqlDriver {
             let dir = server.parent().filter(|dir| self.is_installed_in(dir));
             return match dir {
                 Some(dir) => Some(Some(dir.to_string_lossy().into_owned())),
-                None => all(&["mysql"]).then_some(None),
+                None => has_all(&["mysql"]).then_some(None),
             };
         }
-        let is_there = all(&["mariadbd", "mariadb-install-db"]) || all(&["mysqld"]);
-        (is_there && all(&["mariadb"])).then_some(None)
+        let is_installed = has_all(&["mariadbd", "mariadb-install-db"]) || has_all(&["mysqld"]);
+        (is_installed && has_all(&["mariadb"])).then_some(None)
     }
 
-    fn has_database_command(&self, restore: &LoadPlanner<'_>, database: &str) -> CommandLine {
-        restore.mysql_has_database(database)
+    fn has_database_command(&self, planner: &LoadPlanner<'_>, database: &str) -> CommandLine {
+        planner.mysql_has_database(database)
     }
 
-    fn ping(&self, socket: &str, _: &str) -> CommandLine {
+    fn ping_command(&self, socket: &str, _: &str) -> CommandLine {
         CommandLine::new([self.0.name(), "--no-defaults", "-uroot", "-S", socket, "-e", "SELECT 1"])
     }
 
-    fn how_to_start<'m>(&self, _: &'m str) -> (Option<String>, Option<&'m str>) {
+    fn start_hint<'m>(&self, _: &'m str) -> (Option<String>, Option<&'m str>) {
         (Some(start_command(self.0.name(), Path::new("/"))), None)
     }
 
-    fn start_if_empty(&self, message: &str) -> Option<String> {
+    fn start_command_if_empty(&self, message: &str) -> Option<String> {
         (self.0 == DatabaseEngine::Mariadb && message.contains("/run/mysqld/mysqld.sock'"))
-            .then(empty_mariadb)?
+            .then(start_command_if_empty_mariadb)?
     }
 
-    fn launch<'a>(&self, _: &'a Attachment, place: &str) -> ServerLaunch<'a> {
+    fn launch<'a>(&self, _: &'a Attachment, socket_dir: &str) -> ServerLaunch<'a> {
         ServerLaunch {
             script: include_str!("resident.sh"),
             arguments: Vec::new(),
-            signal: "TERM",
-            socket: format!("{place}/socket"),
+            stop_signal: "TERM",
+            socket: format!("{socket_dir}/socket"),
             port: None,
             user: "root",
             login: Some((ROOT_LOGIN, self.0.name())),
@@ -106,16 +106,16 @@ impl ServerControl for MysqlDriver {
     }
 }
 
-fn empty_mariadb() -> Option<String> {
+fn start_command_if_empty_mariadb() -> Option<String> {
     let options = Invocation::new("/usr/sbin/mariadbd", ["--print-defaults"]).without_secrets();
     let options = options.run(ChildInput::Nothing, None).ok()?.text();
     let data = options.split_whitespace().rev().find_map(|option| option.strip_prefix("--datadir="));
     let data = Path::new(data.unwrap_or("/var/lib/mysql"));
     let mut entries = fs::read_dir(data).into_iter().flatten().flatten().map(|entry| entry.path());
     let create = if data.join("mysql").exists() {
-        let is_own =
+        let is_system_entry =
             |path: &Path| !path.is_dir() || MARIADB_SYSTEM_DIRS.iter().any(|own| path.ends_with(own));
-        entries.all(|path| is_own(&path)).then_some("")
+        entries.all(|path| is_system_entry(&path)).then_some("")
     } else {
         let is_empty = entries.all(|path| path.ends_with("lost+found"));
         is_empty.then_some("mariadb-install-db --user=mysql --skip-test-db && ")
@@ -124,18 +124,18 @@ fn empty_mariadb() -> Option<String> {
 }
 
 fn start_command(engine: &str, root: &Path) -> String {
-    let is_there = |path: &str| root.join(path).exists();
-    if !["usr/sbin/mariadbd", "usr/sbin/mysqld", "usr/libexec/mariadbd"].iter().any(|path| is_there(path)) {
-        return if is_there("etc/debian_version") {
+    let exists = |path: &str| root.join(path).exists();
+    if !["usr/sbin/mariadbd", "usr/sbin/mysqld", "usr/libexec/mariadbd"].iter().any(|path| exists(path)) {
+        return if exists("etc/debian_version") {
             format!("apt-get install {engine}-server")
         } else {
             format!("install the {engine} server, then run `systemctl start {engine}`")
         };
     }
-    let has_script_only = !is_there("run/systemd/system") && is_there(&format!("etc/init.d/{engine}"));
+    let has_script_only = !exists("run/systemd/system") && exists(&format!("etc/init.d/{engine}"));
     let start =
         if has_script_only { format!("service {engine} start") } else { format!("systemctl start {engine}") };
-    if is_there("var/lib/mysql/mysql") || !is_there("usr/bin/mariadb-install-db") {
+    if exists("var/lib/mysql/mysql") || !exists("usr/bin/mariadb-install-db") {
         start
     } else {
         format!("mariadb-install-db --user=mysql && {start}")

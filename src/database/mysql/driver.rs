@@ -8,7 +8,7 @@ use crate::client::DumpSource;
 use crate::driver::{
     ConnectionProbe, DatabaseDriver, EngineProperties, RestoreCapability, ServerControl, SqlQuery,
 };
-use crate::mysql::MYSQL_TABLES;
+use crate::mysql::MYSQL_TABLE_COUNT_QUERY;
 use crate::mysql::daemon::MysqlDriver;
 use crate::restore::{LoadPlanner, LoadRequestError};
 
@@ -16,14 +16,14 @@ impl DatabaseDriver for MysqlDriver {
     fn dump(
         &self,
         source: &DumpSource,
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        source.dump_mysql(into, sink)
+        source.dump_mysql(attachment, sink)
     }
 
-    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
-        restore.mysql_actions()
+    fn load(&self, planner: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
+        planner.mysql_actions()
     }
 
     fn properties(&self) -> EngineProperties {
@@ -43,9 +43,9 @@ impl DatabaseDriver for MysqlDriver {
             clients,
             password_variable: Some("MYSQL_PWD"),
             default_databases: &[],
-            table_count: MYSQL_TABLES,
+            table_count_query: MYSQL_TABLE_COUNT_QUERY,
             dialect: Some((DatabaseEngine::Mysql, "1")),
-            half_loaded: Some(
+            partial_load_state: Some(
                 "the database may now have the dump's tables, but lack triggers, views or routines",
             ),
             probe: Some(ConnectionProbe {
@@ -54,7 +54,7 @@ impl DatabaseDriver for MysqlDriver {
                 flags: ["-S", "-P"],
                 query: &["-NBe", "SELECT 1"],
                 expected_output: "1",
-                other_user: None,
+                fallback_user: None,
             }),
         }
     }
@@ -64,15 +64,15 @@ impl DatabaseDriver for MysqlDriver {
     }
 
     fn query_command(&self, query: &SqlQuery<'_>) -> Option<CommandLine> {
-        let mut words = vec![self.0.name().to_owned()];
-        words.extend(query.is_temporary_server.then(|| "--no-defaults".to_owned()));
-        words.extend(["--batch", "--skip-column-names", "--execute", query.sql].map(str::to_owned));
+        let mut argv = vec![self.0.name().to_owned()];
+        argv.extend(query.is_temporary_server.then(|| "--no-defaults".to_owned()));
+        argv.extend(["--batch", "--skip-column-names", "--execute", query.sql].map(str::to_owned));
         let flag = |host: &str| if host.starts_with('/') { "--socket" } else { "--host" };
-        words.extend(query.host.map(|host| format!("{}={host}", flag(host))));
-        words.extend(query.user.map(|user| format!("--user={user}")));
-        words.extend(query.port.filter(|_| !query.is_temporary_server).map(|port| format!("--port={port}")));
-        words.extend(query.database.map(str::to_owned));
-        Some(CommandLine::new(words))
+        argv.extend(query.host.map(|host| format!("{}={host}", flag(host))));
+        argv.extend(query.user.map(|user| format!("--user={user}")));
+        argv.extend(query.port.filter(|_| !query.is_temporary_server).map(|port| format!("--port={port}")));
+        argv.extend(query.database.map(str::to_owned));
+        Some(CommandLine::new(argv))
     }
 
     fn administrator_hint(&self, dump: &Attachment, message: &str) -> Option<String> {

@@ -12,7 +12,7 @@ use engine::text::escape;
 use machine::action::dump_filter::{DumpFilter, TableStaging};
 use machine::action::task::REMARK_PREFIX;
 
-use crate::mysql::clients::{ClientRunner, END, PERMISSIVE_SETTINGS};
+use crate::mysql::clients::{ClientRunner, END_STATEMENT, PERMISSIVE_SETTINGS};
 use crate::mysql::compare::{CompareResult, compare};
 use crate::mysql::in_database::InDatabaseLoad;
 use crate::mysql::{definers, grants, needed_users, parallel_load, stored_programs, tables, trial};
@@ -20,29 +20,29 @@ use crate::mysql::{definers, grants, needed_users, parallel_load, stored_program
 /// Runs `client` on `dump`. Differences are reported as a script would report them. `accounts` is what earlier commands
 /// have printed as `StdoutHandling::Accounts`.
 pub fn run(
-    through: &DumpFilter,
+    filter: &DumpFilter,
     dump: &mut (dyn Read + Send),
     accounts: &str,
     client: &Invocation,
     interrupt: &Interrupt,
 ) -> SysResult<CommandOutput> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut dump = BufReader::with_capacity(256 << 10, dump);
     let load = |sql: &mut (dyn Read + Send)| {
-        let mut framed = PERMISSIVE_SETTINGS.as_bytes().chain(sql).chain(END.as_bytes());
+        let mut framed = PERMISSIVE_SETTINGS.as_bytes().chain(sql).chain(END_STATEMENT.as_bytes());
         client.run(ChildInput::Stream(&mut framed), Some(interrupt))
     };
-    let mut whole = || {
+    let mut read_all = || {
         let mut text = Vec::new();
         let read = dump.read_to_end(&mut text);
         read.map(|_| text).map_err(|error| SysError::new("read", "the dump", error))
     };
     let clients = ClientRunner { invocation: client, interrupt };
-    let to_output = |verdict| Ok(report(verdict, begun, interrupt));
-    match through {
+    let to_output = |verdict| Ok(report(verdict, started, interrupt));
+    match filter {
         DumpFilter::Tables(scope) => {
             let staging = TableStaging { scope: scope.clone(), ..TableStaging::default() };
-            load(&mut tables::prepared(dump, &staging))
+            load(&mut tables::load_sql(dump, &staging))
         }
         DumpFilter::Load(staging) => {
             let cleared =
@@ -52,18 +52,18 @@ pub fn run(
         DumpFilter::SwapWithin { staging, replaced } => {
             to_output(InDatabaseLoad { clients, staging }.swap(replaced).map(Ok))
         }
-        DumpFilter::Users { without } => match grants::grant(&whole()?, without, clients) {
+        DumpFilter::Users { without } => match grants::apply_grants(&read_all()?, without, clients) {
             Ok(remark) => to_output(Ok(Ok(()))).map(|finished| with_remark(finished, remark)),
             Err(error) => to_output(Err(error)),
         },
         DumpFilter::Definers(scope) => {
             let stdout =
-                Vec::from_iter(stored_programs::definers(&stored_programs::prepared(&whole()?, scope)))
+                Vec::from_iter(stored_programs::definers(&stored_programs::load_sql(&read_all()?, scope)))
                     .join(&b'\n');
-            Ok(CommandOutput { stdout, ..report(Ok(Ok(())), begun, interrupt) })
+            Ok(CommandOutput { stdout, ..report(Ok(Ok(())), started, interrupt) })
         }
         DumpFilter::NeededUsers { scopes, origin } => {
-            let users = whole()?;
+            let users = read_all()?;
             match needed_users::restore(&String::from_utf8_lossy(&users), (scopes, accounts), origin, clients)
             {
                 Ok(remarks) => {
@@ -74,26 +74,30 @@ pub fn run(
         }
         DumpFilter::NeededRoles => to_output(Err(io::Error::other("only PostgreSQL has a roles file"))),
         DumpFilter::Programs(scope) => {
-            let dump = whole()?;
-            let finished = create(&stored_programs::prepared(&dump, scope), |mut sql| load(&mut sql))?;
+            let dump = read_all()?;
+            let finished =
+                create_programs(&stored_programs::load_sql(&dump, scope), |mut sql| load(&mut sql))?;
             Ok(with_remark(finished, stored_programs::disabled_events_remark(&dump, scope)))
         }
-        DumpFilter::StandIns => load(&mut stored_programs::stand_ins(&whole()?).as_slice()),
-        DumpFilter::Grants(scope) => load(&mut stored_programs::grants(&whole()?, scope).as_slice()),
-        DumpFilter::Trial(trial) => to_output(trial::run_trial(trial, &whole()?, clients)),
+        DumpFilter::StandIns => load(&mut stored_programs::stand_in_sql(&read_all()?).as_slice()),
+        DumpFilter::Grants(scope) => load(&mut stored_programs::grants(&read_all()?, scope).as_slice()),
+        DumpFilter::Trial(trial) => to_output(trial::run_trial(trial, &read_all()?, clients)),
         DumpFilter::TrialWithin(staging) => {
-            to_output(trial::run_trial_in_live_database(staging, &whole()?, clients))
+            to_output(trial::run_trial_in_live_database(staging, &read_all()?, clients))
         }
         DumpFilter::Comparison(staging) => to_output(compare(dump, clients, staging)),
     }
 }
 
 /// Creates stored programs. If the account may not set a program's definer, it becomes the definer itself.
-fn create(sql: &[u8], load: impl Fn(&[u8]) -> SysResult<CommandOutput>) -> SysResult<CommandOutput> {
+fn create_programs(sql: &[u8], load: impl Fn(&[u8]) -> SysResult<CommandOutput>) -> SysResult<CommandOutput> {
     let mut refused = Vec::new();
     for clause in stored_programs::definers(sql) {
         refused.extend(
-            load(&definers::probe(clause))?.stderr_tail.contains(definers::DEFINER_DENIED).then_some(clause),
+            load(&definers::probe_statements(clause))?
+                .stderr_tail
+                .contains(definers::DEFINER_DENIED)
+                .then_some(clause),
         );
     }
     let sql = stored_programs::without_definers(sql, |clause| refused.contains(&clause));
@@ -117,8 +121,8 @@ fn with_remark(mut finished: CommandOutput, remark: Option<String>) -> CommandOu
     finished
 }
 
-fn report(verdict: io::Result<CompareResult>, begun: Instant, interrupt: &Interrupt) -> CommandOutput {
-    let (status, stderr) = match verdict {
+fn report(result: io::Result<CompareResult>, started: Instant, interrupt: &Interrupt) -> CommandOutput {
+    let (status, stderr) = match result {
         Ok(Ok(())) => (0, String::new()),
         Ok(Err((cause, differences))) => (cause.status(), differences),
         Err(error) => (1, error.to_string()),
@@ -129,6 +133,6 @@ fn report(verdict: io::Result<CompareResult>, begun: Instant, interrupt: &Interr
         stdout: Vec::new(),
         is_stdout_truncated: false,
         stderr_tail: escape::lines(&stderr).to_string(),
-        elapsed: begun.elapsed(),
+        elapsed: started.elapsed(),
     }
 }

@@ -25,23 +25,23 @@ pub(crate) struct ConsistentRead {
 }
 
 impl ConsistentRead {
-    pub(crate) fn begin(mut session: MysqlSession, version: &str, has_log: bool) -> io::Result<Self> {
+    pub(crate) fn begin(mut session: MysqlSession, version: &str, has_binlog: bool) -> io::Result<Self> {
         let is_mariadb = version.contains("MariaDB");
         // Only MariaDB knows the position of a snapshot. MySQL's writers wait until it has been read.
-        let locks = has_log && !is_mariadb;
+        let needs_lock = has_binlog && !is_mariadb;
         session.query("SET time_zone = '+00:00'; SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")?;
         let loads_history =
             !session.query("SHOW VARIABLES LIKE 'system_versioning_insert_history'")?.is_empty();
-        if locks {
+        if needs_lock {
             session.query("FLUSH LOCAL TABLES; FLUSH TABLES WITH READ LOCK")?;
         }
         session.query("START TRANSACTION WITH CONSISTENT SNAPSHOT")?;
-        let position = match (has_log, is_mariadb) {
+        let position = match (has_binlog, is_mariadb) {
             (false, _) => String::new(),
             (true, true) => mariadb_position(&mut session)?,
             (true, false) => mysql_position(&mut session)?,
         };
-        session.query(if locks { "UNLOCK TABLES; SAVEPOINT one" } else { "SAVEPOINT one" })?;
+        session.query(if needs_lock { "UNLOCK TABLES; SAVEPOINT one" } else { "SAVEPOINT one" })?;
         Ok(Self { session, position, loads_history })
     }
 
@@ -50,13 +50,13 @@ impl ConsistentRead {
         let mut script = DumpReader::new(io::Cursor::new(definitions));
         let (mut database, mut rows) = (None::<String>, None::<RowStream>);
         GeneratorReader::new(move |out: &mut Vec<u8>| {
-            if let Some(open) = &rows {
-                if !self.more_rows(open, out)? {
+            if let Some(stream) = &rows {
+                if !self.write_insert(stream, out)? {
                     rows = None;
                 }
                 return Ok(true);
             }
-            let Some(piece) = script.advance()? else { return Ok(false) };
+            let Some(item) = script.advance()? else { return Ok(false) };
             if let Some((name, _)) = script.name_after("USE ") {
                 if database.is_none() {
                     out.extend_from_slice([EXACT_MARKER, &self.position, "\n"].concat().as_bytes());
@@ -64,7 +64,7 @@ impl ConsistentRead {
                 database = Some(quoted(&name));
             }
             out.extend_from_slice(&script.text);
-            if let (DumpItem::Table(table), Some(database)) = (piece, &database)
+            if let (DumpItem::Table(table), Some(database)) = (item, &database)
                 && !table.is_indirect()
             {
                 rows = Some(self.begin_rows(database, &table, out)?);
@@ -88,32 +88,32 @@ impl ConsistentRead {
         }
         let name = quoted(&table.name);
         let names: Vec<String> = columns.iter().map(|column| quoted(&column.name)).collect();
-        let mut before = "/*!50503 SET character_set_client = utf8mb4 */;\n".to_owned();
-        let mut after = format!("/*!40000 ALTER TABLE {name} ENABLE KEYS */;\nUNLOCK TABLES;\n");
+        let mut prologue = "/*!50503 SET character_set_client = utf8mb4 */;\n".to_owned();
+        let mut epilogue = format!("/*!40000 ALTER TABLE {name} ENABLE KEYS */;\nUNLOCK TABLES;\n");
         if has_history {
             let setting = "@@session.system_versioning_insert_history";
-            before += &format!("{HISTORY_PREFIX}{setting}, {setting}=1 */;\n");
-            after += &format!("/*M!101100 SET {setting}=@old_system_versioning_insert_history */;\n");
+            prologue += &format!("{HISTORY_PREFIX}{setting}, {setting}=1 */;\n");
+            epilogue += &format!("/*M!101100 SET {setting}=@old_system_versioning_insert_history */;\n");
         }
-        before += &format!("LOCK TABLES {name} WRITE;\n/*!40000 ALTER TABLE {name} DISABLE KEYS */;\n");
-        out.extend_from_slice(before.as_bytes());
+        prologue += &format!("LOCK TABLES {name} WRITE;\n/*!40000 ALTER TABLE {name} DISABLE KEYS */;\n");
+        out.extend_from_slice(prologue.as_bytes());
         let from = format!("{database}.{name}");
-        let all = if has_history { " FOR SYSTEM_TIME ALL" } else { "" };
-        self.session.send(&select_statement(&columns, &format!("{from}{all}"), true))?;
+        let history_clause = if has_history { " FOR SYSTEM_TIME ALL" } else { "" };
+        self.session.send(&select_statement(&columns, &format!("{from}{history_clause}"), true))?;
         Ok(RowStream {
             head: format!("INSERT INTO {name} ({}) VALUES\n", names.join(", ")),
             from,
             columns,
-            after,
+            epilogue,
         })
     }
 
     /// Writes one statement. Returns false if it has the table's last rows.
-    fn more_rows(&mut self, rows: &RowStream, out: &mut Vec<u8>) -> io::Result<bool> {
-        let named = |error: io::Error| io::Error::other(format!("cannot read {}: {error}", rows.from));
+    fn write_insert(&mut self, rows: &RowStream, out: &mut Vec<u8>) -> io::Result<bool> {
+        let read_error = |error: io::Error| io::Error::other(format!("cannot read {}: {error}", rows.from));
         let mut has_more = true;
         while out.len() < STATEMENT_BYTES {
-            let Some(row) = self.session.next_row(rows.columns.len()).map_err(named)? else {
+            let Some(row) = self.session.next_row(rows.columns.len()).map_err(read_error)? else {
                 has_more = false;
                 break;
             };
@@ -131,7 +131,7 @@ impl ConsistentRead {
             out.extend_from_slice(b";\n");
         }
         if !has_more {
-            out.extend_from_slice(rows.after.as_bytes());
+            out.extend_from_slice(rows.epilogue.as_bytes());
             // Release the table, or a statement that alters it would wait for the whole dump.
             self.session.query("ROLLBACK TO SAVEPOINT one")?;
         }
@@ -146,7 +146,7 @@ struct RowStream {
     /// The start of each statement.
     head: String,
     /// The statements after the last row.
-    after: String,
+    epilogue: String,
 }
 
 fn push_value(out: &mut Vec<u8>, column: &ColumnDefinition, value: Option<&[u8]>) {
@@ -174,12 +174,12 @@ fn field(rows: &[Vec<String>], row: usize, column: usize) -> &str {
 fn mariadb_position(session: &mut MysqlSession) -> io::Result<String> {
     let status = session
         .query("SHOW STATUS LIKE 'binlog_snapshot_file'; SHOW STATUS LIKE 'binlog_snapshot_position'")?;
-    let (mut file, at) = (Vec::new(), field(&status, 1, 1));
+    let (mut file, offset) = (Vec::new(), field(&status, 1, 1));
     push_string(&mut file, field(&status, 0, 1).as_bytes());
     let file = String::from_utf8_lossy(&file);
-    let gtid = session.query(&format!("SELECT COALESCE(BINLOG_GTID_POS({file}, {at}), '')"))?;
+    let gtid = session.query(&format!("SELECT COALESCE(BINLOG_GTID_POS({file}, {offset}), '')"))?;
     Ok(format!(
-        "-- CHANGE MASTER TO MASTER_LOG_FILE={file}, MASTER_LOG_POS={at};\n\
+        "-- CHANGE MASTER TO MASTER_LOG_FILE={file}, MASTER_LOG_POS={offset};\n\
          -- SET GLOBAL gtid_slave_pos='{}';\n",
         field(&gtid, 0, 0)
     ))
@@ -188,12 +188,13 @@ fn mariadb_position(session: &mut MysqlSession) -> io::Result<String> {
 fn mysql_position(session: &mut MysqlSession) -> io::Result<String> {
     // The statement has had another name since version 8.2.
     let version = session.query("SELECT 0 /*!80200 + 1 */")?;
-    let is_new = field(&version, 0, 0) == "1";
-    let status = session.query(if is_new { "SHOW BINARY LOG STATUS" } else { "SHOW MASTER STATUS" })?;
-    let (file, at) = (field(&status, 0, 0), field(&status, 0, 1));
+    let has_new_syntax = field(&version, 0, 0) == "1";
+    let status =
+        session.query(if has_new_syntax { "SHOW BINARY LOG STATUS" } else { "SHOW MASTER STATUS" })?;
+    let (file, offset) = (field(&status, 0, 0), field(&status, 0, 1));
     let gtid = match field(&status, 0, 4) {
         "" => String::new(),
         set => format!("/* SET @@GLOBAL.GTID_PURGED='+{set}';*/\n"),
     };
-    Ok(format!("{gtid}-- CHANGE REPLICATION SOURCE TO SOURCE_LOG_FILE='{file}', SOURCE_LOG_POS={at};\n"))
+    Ok(format!("{gtid}-- CHANGE REPLICATION SOURCE TO SOURCE_LOG_FILE='{file}', SOURCE_LOG_POS={offset};\n"))
 }

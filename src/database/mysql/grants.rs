@@ -22,47 +22,47 @@ const SYSTEM_ACCOUNTS: [&str; 6] = [
     "azure_superuser",
 ];
 
-pub(crate) const MAY_NOT_CREATE: &str =
+pub(crate) const CANNOT_CREATE_USERS_REMARK: &str =
     "the restoring account may not create users, so the dump's users and grants are not restored";
 
-/// Lines that contain one of `without` are left out. Returns a remark if this account may not create users.
-pub(crate) fn grant(
+/// Lines that contain one of `excluded` are left out. Returns a remark if this account may not create users.
+pub(crate) fn apply_grants(
     dump: &[u8],
-    without: &[String],
+    excluded: &[String],
     clients: ClientRunner<'_>,
 ) -> io::Result<Option<String>> {
     let text = String::from_utf8_lossy(dump);
     let lines: Vec<&str> =
-        text.lines().filter(|line| !without.iter().any(|part| line.contains(part))).collect();
-    let mut held: BTreeMap<&str, Option<String>> = BTreeMap::new();
+        text.lines().filter(|line| !excluded.iter().any(|part| line.contains(part))).collect();
+    let mut grants_by_user: BTreeMap<&str, Option<String>> = BTreeMap::new();
     let statement_of = |error: &str| {
         let number: usize = error.split_once(" at line ")?.1.split(':').next()?.parse().ok()?;
         // The client has counted the load's own first line.
         Some(lines.get(number.checked_sub(2)?)?.trim_end_matches(';'))
     };
-    let mut is_needless = |error: &str| {
+    let mut is_ignorable = |error: &str| {
         let statement = statement_of(error)?;
         let user = grantee(statement)?;
-        let grants = held.entry(user).or_insert_with(|| {
+        let grants = grants_by_user.entry(user).or_insert_with(|| {
             clients
                 .query(&format!("SHOW GRANTS FOR {user}"))
                 .ok()
                 .map(|rows| without_logins(&rows.concat().join("\n")))
         });
-        let is_held = grants
+        let is_already_granted = grants
             .as_ref()
             .is_some_and(|all| !statement.starts_with("GRANT ") || all.lines().any(|line| line == statement));
-        Some(is_held || SYSTEM_ACCOUNTS.iter().any(|name| user[1..].starts_with(name)))
+        Some(is_already_granted || SYSTEM_ACCOUNTS.iter().any(|name| user[1..].starts_with(name)))
     };
     let mut errors = clients.forced_output(lines.join("\n").as_bytes())?;
     errors.retain(|line| {
         error_code(line).is_some_and(|code| !HARMLESS_ERRORS.contains(&code))
-            && is_needless(line) != Some(true)
+            && is_ignorable(line) != Some(true)
     });
     if !errors.is_empty()
         && grant_scope(&clients.query("SHOW GRANTS")?.concat(), &["CREATE USER"], "").is_none()
     {
-        return Ok(Some(MAY_NOT_CREATE.into()));
+        return Ok(Some(CANNOT_CREATE_USERS_REMARK.into()));
     }
     for error in &mut errors {
         let user = statement_of(error).and_then(grantee);

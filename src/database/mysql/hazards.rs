@@ -10,11 +10,11 @@ use crate::client::DumpSource;
 use crate::mysql::schema::MysqlSchema;
 use crate::mysql::split::DumpMetadata;
 use crate::mysql::table::{is_indirect, quoted};
-use crate::mysql::{client_of, fields, literal};
+use crate::mysql::{client_invocation, fields, literal};
 use crate::spec::is_temporary;
 
 /// Time limit for opening every table, which waits for locks as the dump itself would.
-const PROBE_LIMIT: Duration = Duration::from_secs(6 * 3600);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 /// The server's error for a table that has been dropped since it was listed.
 const NO_SUCH_TABLE: &str = "1146";
 
@@ -30,7 +30,7 @@ pub(crate) struct LossyColumns {
 }
 
 impl LossyColumns {
-    pub(crate) fn is_any(&self) -> bool {
+    pub(crate) fn has_any(&self) -> bool {
         self.has_transaction_history || !self.rounded.is_empty() || !self.converted.is_empty()
     }
 }
@@ -42,35 +42,42 @@ fn list(schemas: &[MysqlSchema]) -> String {
 
 /// The text before and after a table's name in an omission message. Stored dumps have no other record of omitted
 /// tables.
-const OMITTED: (&str, &str) = ("the table ", " is not dumped, because ");
+const OMISSION_AFFIXES: (&str, &str) = ("the table ", " is not dumped, because ");
 
-fn omission(table: &str, why: &str) -> String {
-    [OMITTED.0, table, OMITTED.1, why].concat()
+fn omission_message(table: &str, reason: &str) -> String {
+    [OMISSION_AFFIXES.0, table, OMISSION_AFFIXES.1, reason].concat()
 }
 
 /// The key prefix of the detail with the tables of a database that the job's options have left out, one on each line.
-const IGNORED: &str = "ignored in ";
+const IGNORED_KEY_PREFIX: &str = "ignored in ";
 
 pub(super) fn record_ignored(
     schemas: &[MysqlSchema],
     dumped: &BTreeMap<String, DumpMetadata>,
-    into: &mut Attachment,
+    attachment: &mut Attachment,
 ) {
     for (schema, dumped) in schemas.iter().filter_map(|schema| Some((schema, dumped.get(&schema.name)?))) {
-        let all = schema.tables.iter().chain(&schema.ignored).map(String::as_str);
-        let lacking: Vec<&str> = all.filter(|table| !dumped.rows.contains_key(*table)).collect();
-        into.details
-            .extend((!lacking.is_empty()).then(|| (format!("{IGNORED}{}", schema.name), lacking.join("\n"))));
+        let tables = schema.tables.iter().chain(&schema.ignored).map(String::as_str);
+        let missing: Vec<&str> = tables.filter(|table| !dumped.rows.contains_key(*table)).collect();
+        attachment.details.extend(
+            (!missing.is_empty())
+                .then(|| (format!("{IGNORED_KEY_PREFIX}{}", schema.name), missing.join("\n"))),
+        );
     }
 }
 
 /// The tables of `database` that its backup has not dumped.
 pub(crate) fn omitted_tables<'a>(dump: &'a Attachment, database: &'a str) -> impl Iterator<Item = &'a str> {
-    let ignored = dump.details.get(&format!("{IGNORED}{database}")).into_iter().flat_map(|all| all.lines());
+    let ignored =
+        dump.details.get(&format!("{IGNORED_KEY_PREFIX}{database}")).into_iter().flat_map(|all| all.lines());
     dump.omissions
         .iter()
         .filter_map(move |text| {
-            text.strip_prefix(OMITTED.0)?.split_once(OMITTED.1)?.0.strip_prefix(database)?.strip_prefix('.')
+            text.strip_prefix(OMISSION_AFFIXES.0)?
+                .split_once(OMISSION_AFFIXES.1)?
+                .0
+                .strip_prefix(database)?
+                .strip_prefix('.')
         })
         .chain(ignored)
 }
@@ -83,23 +90,23 @@ pub(super) fn report_name_collisions(
     dumped: &BTreeMap<String, DumpMetadata>,
     sink: &mut dyn AttachmentSink,
 ) {
-    let is_alike = |one: &str, other: &str| {
+    let is_similar = |one: &str, other: &str| {
         one.chars().count() == other.chars().count()
             && one
                 .chars()
                 .zip(other.chars())
                 .all(|(a, b)| a.eq_ignore_ascii_case(&b) || !a.is_ascii() || !b.is_ascii())
     };
-    let left_out: Vec<String> =
-        schemas.iter().flat_map(|it| it.left_out().map(move |name| format!("{}.{name}", it.name))).collect();
+    let excluded: Vec<String> =
+        schemas.iter().flat_map(|it| it.excluded().map(move |name| format!("{}.{name}", it.name))).collect();
     for schema in schemas {
         let is_missing = |table: &&String| {
             !schema.unreadable.contains(table)
                 && dumped.get(&schema.name).is_some_and(|it| !it.rows.contains_key(*table))
         };
         for table in schema.tables.iter().filter(is_missing).map(|table| format!("{}.{table}", schema.name)) {
-            if let Some(similar) = left_out.iter().find(|name| is_alike(name, &table)) {
-                sink.report_omission(&omission(
+            if let Some(similar) = excluded.iter().find(|name| is_similar(name, &table)) {
+                sink.report_omission(&omission_message(
                     &table,
                     &format!("the dump program confuses it with {similar}; rename one of them"),
                 ));
@@ -118,15 +125,16 @@ impl DumpSource {
     ) -> Result<(), ContributeError> {
         let query = "SELECT table_schema, table_name, engine FROM information_schema.tables \
              WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND table_schema IN";
-        let listed = self.rows(client, &format!("{query} ({}) ORDER BY 1, 2", list(schemas)))?;
+        let listed = self.query_rows(client, &format!("{query} ({}) ORDER BY 1, 2", list(schemas)))?;
         let is_ignored = |row: &[String]| {
             let name = format!("{}.{}", row[0], row[1]);
             self.spec.server.options.iter().any(|it| it.rsplit('=').next() == Some(name.as_str()))
         };
         for schema in schemas.iter_mut() {
-            let own = listed.iter().filter(|row| row.len() == 3 && row[0] == schema.name);
-            schema.ignored = own.clone().filter(|row| is_ignored(row)).map(|row| row[1].clone()).collect();
-            (schema.temporary, schema.tables) = own
+            let schema_rows = listed.iter().filter(|row| row.len() == 3 && row[0] == schema.name);
+            schema.ignored =
+                schema_rows.clone().filter(|row| is_ignored(row)).map(|row| row[1].clone()).collect();
+            (schema.temporary, schema.tables) = schema_rows
                 .filter(|row| !is_ignored(row))
                 .map(|row| row[1].clone())
                 .partition(|name| is_temporary(name));
@@ -141,18 +149,18 @@ impl DumpSource {
             )
         };
         let probes: String = listed.iter().filter(is_read).map(probe).collect();
-        let mut invocation = client_of(&self.spec.server, client);
+        let mut invocation = client_invocation(&self.spec.server, client);
         invocation.arguments.push("--force".into());
-        let answer =
-            self.output_of(invocation.with_timeout(self.spec.time_limit.unwrap_or(PROBE_LIMIT)), &probes)?;
+        let output =
+            self.output_of(invocation.with_timeout(self.spec.timeout.unwrap_or(PROBE_TIMEOUT)), &probes)?;
         let mut probed = None;
-        for row in answer.lines().map(fields) {
+        for row in output.lines().map(fields) {
             match &row[..] {
                 [database, table] => probed = Some((database.clone(), table.clone())),
                 [_, code, why] if code != NO_SUCH_TABLE => {
                     let Some((database, table)) = probed.take() else { continue };
                     let Some(schema) = schemas.iter_mut().find(|it| it.name == database) else { continue };
-                    sink.report_omission(&omission(
+                    sink.report_omission(&omission_message(
                         &format!("{database}.{table}"),
                         &format!("it cannot be read: {why}"),
                     ));
@@ -175,10 +183,10 @@ impl DumpSource {
              /*M!100304 OR data_type = 'bigint' AND generation_expression = 'ROW START' */) \
              AND table_schema IN";
         let mut lossy = LossyColumns::default();
-        for row in self.rows(client, &format!("{query} ({}) ORDER BY 1, 2, 3", list(schemas)))? {
+        for row in self.query_rows(client, &format!("{query} ({}) ORDER BY 1, 2, 3", list(schemas)))? {
             let [database, table, column, kind] = &row[..] else { continue };
             let is_dumped =
-                |schema: &MysqlSchema| schema.name == *database && schema.left_out().all(|it| it != table);
+                |schema: &MysqlSchema| schema.name == *database && schema.excluded().all(|it| it != table);
             match kind.as_str() {
                 _ if !schemas.iter().any(is_dumped) => {}
                 "bigint" => lossy.has_transaction_history = true,
@@ -197,7 +205,7 @@ impl DumpSource {
     ) -> Result<Vec<String>, ContributeError> {
         let query = "SELECT CONCAT(table_schema, '.', table_name, ' (', column_name, ')') FROM information_schema.columns \
              WHERE extra LIKE '% GENERATED%' AND table_schema IN";
-        Ok(self.rows(client, &format!("{query} ({}) ORDER BY 1", list(schemas)))?.concat())
+        Ok(self.query_rows(client, &format!("{query} ({}) ORDER BY 1", list(schemas)))?.concat())
     }
 
     /// Names MySQL's read-only databases. A load that restored the flag could not be repeated or replaced.
@@ -205,14 +213,19 @@ impl DumpSource {
         &self,
         client: &str,
         schemas: &[MysqlSchema],
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         let query = "SELECT '' FROM DUAL WHERE FALSE /*!80022 UNION SELECT schema_name \
              FROM information_schema.schemata_extensions WHERE options LIKE '%READ ONLY=1%' */";
-        let mut names = self.rows(client, query)?.concat();
+        let mut names = self.query_rows(client, query)?.concat();
         names.retain(|name| schemas.iter().any(|schema| schema.name == *name));
-        caveats::record(into, sink, "these databases are read-only, but are restored as writable", &names);
+        caveats::record(
+            attachment,
+            sink,
+            "these databases are read-only, but are restored as writable",
+            &names,
+        );
         Ok(())
     }
 
@@ -221,7 +234,7 @@ impl DumpSource {
         &self,
         client: &str,
         schemas: &[MysqlSchema],
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         if self.spec.databases.is_empty() && self.spec.exclude.is_empty() {
@@ -234,11 +247,12 @@ impl DumpSource {
              ({0}, 'information_schema', 'mysql', 'performance_schema', 'sys') ORDER BY 1, 2, 3",
             list(schemas)
         );
-        let rows = self.rows(client, &query)?;
-        let named = |row: &Vec<String>| format!("{}.{} ({})", row[0], row[1], row[2]);
-        let views: Vec<String> = rows.iter().filter(|row| row.len() == 3).map(named).collect();
-        let what = "these views can be restored only if a database that is not in this dump exists on the server";
-        caveats::record(into, sink, what, &views);
+        let rows = self.query_rows(client, &query)?;
+        let describe = |row: &Vec<String>| format!("{}.{} ({})", row[0], row[1], row[2]);
+        let views: Vec<String> = rows.iter().filter(|row| row.len() == 3).map(describe).collect();
+        let description =
+            "these views can be restored only if a database that is not in this dump exists on the server";
+        caveats::record(attachment, sink, description, &views);
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use std::io;
 
 use machine::action::dump_filter::TableStaging;
 
-use crate::mysql::catalogue::{foreign_keys, name_equals};
+use crate::mysql::catalogue::{name_equals, retarget_foreign_keys_query};
 use crate::mysql::clients::ClientRunner;
 use crate::mysql::staging::StagedNames as _;
 use crate::mysql::staging::{LOADED_MARKER, PLACED_MARKER, TEMPORARY_PATTERN, old_name};
@@ -27,16 +27,22 @@ impl InDatabaseLoad<'_> {
         self.drop_all(&format!("table_name REGEXP {TEMPORARY_PATTERN}"))
     }
 
-    /// `replaced` is the condition for the live tables that are replaced.
-    pub(crate) fn swap(&self, replaced: &str) -> io::Result<()> {
-        let [loaded, placed] = [LOADED_MARKER, PLACED_MARKER].map(|marker| self.staging.name_of(marker));
+    /// `replaced_condition` is the condition for the live tables that are replaced.
+    pub(crate) fn swap(&self, replaced_condition: &str) -> io::Result<()> {
+        let [loaded, placed] = [LOADED_MARKER, PLACED_MARKER].map(|marker| self.staging.staged_name(marker));
         if self.tables("TRUE")?.contains(&loaded) {
-            let new = self.pairs(&format!("SELECT name, text FROM {loaded} WHERE is_table"))?;
-            let in_the_way: String =
-                new.iter().map(|(_, name)| format!(" OR {}", name_equals("table_name", name))).collect();
-            let old = self.tables(&format!("{replaced} AND (table_type <> 'VIEW'{in_the_way})"))?;
-            let moves =
-                old.iter().map(|name| (name.clone(), old_name(name))).chain(new).chain([(loaded, placed)]);
+            let new_tables = self.query_pairs(&format!("SELECT name, text FROM {loaded} WHERE is_table"))?;
+            let conflict_conditions: String = new_tables
+                .iter()
+                .map(|(_, name)| format!(" OR {}", name_equals("table_name", name)))
+                .collect();
+            let old_tables = self
+                .tables(&format!("{replaced_condition} AND (table_type <> 'VIEW'{conflict_conditions})"))?;
+            let moves = old_tables
+                .iter()
+                .map(|name| (name.clone(), old_name(name)))
+                .chain(new_tables)
+                .chain([(loaded, placed)]);
             let moves: Vec<String> =
                 moves.map(|(from, to)| format!("{} TO {}", quoted(&from), quoted(&to))).collect();
             self.query(&format!("RENAME TABLE {}", moves.join(", ")))?;
@@ -47,33 +53,37 @@ impl InDatabaseLoad<'_> {
     fn finish_swap(&self) -> io::Result<()> {
         let (tables, database) = (self.tables("TRUE")?, self.staging.database());
         for marker in tables.iter().filter(|name| name.starts_with(PLACED_MARKER) && is_temporary(name)) {
-            let outside = format!(
+            let reference_condition = format!(
                 "{} AND table_name NOT REGEXP {TEMPORARY_PATTERN}",
                 name_equals("referenced_table_schema", database)
             );
-            let referenced = format!(
-                "SELECT referenced_table_name FROM information_schema.key_column_usage WHERE {outside}"
+            let referenced_query = format!(
+                "SELECT referenced_table_name FROM information_schema.key_column_usage WHERE {reference_condition}"
             );
-            let referenced = self.query(&referenced)?.concat();
+            let referenced = self.query(&referenced_query)?.concat();
             for table in tables.iter().filter(|table| referenced.contains(&old_name(table))) {
-                let condition =
-                    format!("{outside} AND key_column_usage.referenced_table_name = '{}'", old_name(table));
+                let condition = format!(
+                    "{reference_condition} AND key_column_usage.referenced_table_name = '{}'",
+                    old_name(table)
+                );
                 let target = literal(&format!("{}.{}", quoted(database), quoted(table)));
-                self.run(self.query(&foreign_keys(&condition, &target))?.concat().into_iter())?;
+                self.run(
+                    self.query(&retarget_foreign_keys_query(&condition, &target))?.concat().into_iter(),
+                )?;
             }
             self.drop_all("table_name REGEXP '_lifeboat_x[0-9a-f]{8}$'")?;
-            let names = format!(
+            let constraints_query = format!(
                 "SELECT constraint_name FROM information_schema.table_constraints WHERE {}",
                 name_equals("table_schema", database)
             );
-            let (names, later) = (
-                self.query(&names)?.concat(),
-                self.pairs(&format!("SELECT name, text FROM {} WHERE NOT is_table", quoted(marker)))?,
+            let (constraints, deferred) = (
+                self.query(&constraints_query)?.concat(),
+                self.query_pairs(&format!("SELECT name, text FROM {} WHERE NOT is_table", quoted(marker)))?,
             );
             self.run(
-                later
+                deferred
                     .into_iter()
-                    .filter(|(name, _)| names.contains(name))
+                    .filter(|(name, _)| constraints.contains(name))
                     .map(|(_, statement)| statement + ";"),
             )?;
         }
@@ -81,24 +91,24 @@ impl InDatabaseLoad<'_> {
     }
 
     fn drop_all(&self, condition: &str) -> io::Result<()> {
-        let there = name_equals("table_schema", self.staging.database());
-        let found = self.pairs(&format!(
-            "SELECT IF(table_type = 'VIEW', 'VIEW', 'TABLE'), table_name FROM information_schema.tables WHERE {there} AND {condition} \
+        let in_database = name_equals("table_schema", self.staging.database());
+        let objects = self.query_pairs(&format!(
+            "SELECT IF(table_type = 'VIEW', 'VIEW', 'TABLE'), table_name FROM information_schema.tables WHERE {in_database} AND {condition} \
              ORDER BY table_name NOT LIKE 'lifeboat%'"
         ))?;
-        self.run(found.into_iter().map(|(kind, name)| format!("DROP {kind} {};", quoted(&name))))
+        self.run(objects.into_iter().map(|(kind, name)| format!("DROP {kind} {};", quoted(&name))))
     }
 
     fn tables(&self, condition: &str) -> io::Result<Vec<String>> {
-        let there = name_equals("table_schema", self.staging.database());
+        let in_database = name_equals("table_schema", self.staging.database());
         Ok(self
             .query(&format!(
-                "SELECT table_name FROM information_schema.tables WHERE {there} AND {condition}"
+                "SELECT table_name FROM information_schema.tables WHERE {in_database} AND {condition}"
             ))?
             .concat())
     }
 
-    fn pairs(&self, query: &str) -> io::Result<Vec<(String, String)>> {
+    fn query_pairs(&self, query: &str) -> io::Result<Vec<(String, String)>> {
         Ok(self
             .query(query)?
             .into_iter()
@@ -117,8 +127,9 @@ impl InDatabaseLoad<'_> {
             let sql = format!(
                 "SET foreign_key_checks = 0, sql_mode = 'ALLOW_INVALID_DATES,NO_AUTO_VALUE_ON_ZERO';\n{statements}"
             );
-            let note = |line: &str| errors.extend(line.starts_with("ERROR").then(|| line.to_owned()));
-            self.clients.run_forced(Some(self.staging.database()), sql.as_bytes(), note)?;
+            let collect_error =
+                |line: &str| errors.extend(line.starts_with("ERROR").then(|| line.to_owned()));
+            self.clients.run_forced(Some(self.staging.database()), sql.as_bytes(), collect_error)?;
         }
         if errors.is_empty() { Ok(()) } else { Err(io::Error::other(errors.join("\n"))) }
     }

@@ -23,7 +23,7 @@ use machine::action::task::{EXIT_STATUS_VARIABLES, FailureCause, LoadTask};
 use machine::action::{CommandLine, ConditionalBranch, DoneCheck, PlanAction, StdinSource};
 use machine::script;
 
-use crate::mysql::catalogue::{identifier, name_equals};
+use crate::mysql::catalogue::{name_equals, quote_identifier_sql};
 use crate::mysql::hazards::omitted_tables;
 use crate::mysql::privileges::was_hidden;
 use crate::mysql::staging::StagedNames as _;
@@ -36,14 +36,14 @@ use crate::restore::{LoadPlanner, LoadRequestError, StagingNames};
 const RUN_GENERATED: &str = script!("load/generated.sh");
 
 /// Fails if a query returns the names of any databases.
-const NONE_EXISTS: &str = script!("load/none_exists.sh");
+const FAIL_IF_ANY_EXISTS: &str = script!("load/none_exists.sh");
 
 /// Fails if a query returns the names of any triggers.
 const UNSAVED_TRIGGERS: &str = script!("load/unsaved.sh");
 
 /// Runs all statements, whichever fail, and keeps the first errors in `$errors`. Fails unless the last
 /// statement was reached. The client also prints each failed statement, which may be of any size.
-const FORCED: &str = script!("load/forced.sh");
+const RUN_FORCED: &str = script!("load/forced.sh");
 
 /// Runs the statements that a query returns. Objects that only MySQL's system users may drop remain; the trial
 /// creation has reported them.
@@ -55,55 +55,64 @@ const CLIENT: &str = script!("load/client.sh");
 /// Prints which of two lines of input the account may not run.
 const PROBE_PRIVILEGES: &str = script!("load/way.sh");
 
-/// Follows `FORCED`, and exits with `$status` if there were errors.
-const REPORT: &str = script!("load/report.sh");
+/// Follows `RUN_FORCED`, and exits with `$status` if there were errors.
+const REPORT_ERRORS: &str = script!("load/report.sh");
 
 impl LoadPlanner<'_> {
     pub(crate) fn mysql_actions(&self) -> Result<Vec<PlanAction>, LoadRequestError> {
         let dumps = self.chosen_dumps()?;
         let stages: Vec<StagingNames> = dumps.iter().map(|file| self.staging_names(&file.subject)).collect();
         let mut actions = vec![self.mysql_preflight(&stages)];
-        let waits = self.target.replace && !stages.is_empty();
-        let (mut trials, mut places) = (Vec::new(), Vec::new());
+        let needs_wait = self.target.replace && !stages.is_empty();
+        let (mut trials, mut finalize_actions) = (Vec::new(), Vec::new());
         for (file, stage) in dumps.iter().zip(&stages) {
             actions.push(self.mysql_load(file, stage));
             // The views of one database may refer to those of another.
             let stand_ins =
                 if stages.len() > 1 { self.mysql_trial(stage, &stages, true) } else { Vec::new() };
             actions.push(self.mysql_compare(file, stage, stand_ins));
-            let (mut last, trial) =
+            let (mut last_task, trial) =
                 (LoadTask::Verify(stage.source.clone()), self.mysql_trial(stage, &stages, false));
             if !trial.is_empty() || self.unsaved_triggers_guard(stage).is_some() {
                 let title = format!("create the {} of {} on trial", self.mysql_program_kinds(), stage.name);
-                let verify = std::mem::replace(&mut last, LoadTask::Trial(stage.source.clone()));
-                let through = DumpFilter::TrialWithin(self.staging(stage, true));
-                let [trial, within] = [trial, self.mysql_program_files(stage, CLIENT, &through)]
+                let verify = std::mem::replace(&mut last_task, LoadTask::TrialCreate(stage.source.clone()));
+                let filter = DumpFilter::TrialWithin(self.staging(stage, true));
+                let [trial, in_database_trial] = [trial, self.mysql_program_files(stage, CLIENT, &filter)]
                     .map(|commands| commands.into_iter().chain(self.unsaved_triggers_guard(stage)).collect());
-                let other_way = self.in_database_branch(stage, None, within);
-                trials.push(PlanAction { other_way, ..self.action(last.clone(), title, &[verify], trial) });
+                let other_way = self.in_database_branch(stage, None, in_database_trial);
+                trials.push(PlanAction {
+                    other_way,
+                    ..self.action(last_task.clone(), title, &[verify], trial)
+                });
             }
-            let needs: Vec<LoadTask> = [last].into_iter().chain(waits.then_some(LoadTask::Wait)).collect();
-            places.push(self.mysql_finalize(file, stage, &needs, stages.len() > 1));
+            let needs: Vec<LoadTask> =
+                [last_task].into_iter().chain(needs_wait.then_some(LoadTask::Wait)).collect();
+            finalize_actions.push(self.mysql_finalize(file, stage, &needs, stages.len() > 1));
         }
         // Load all databases before moving any, so that an interrupted run can reuse what it has loaded. Trials
         // run one at a time, because each replaces views that the others may refer to.
         let ids = |actions: &[PlanAction]| actions.iter().map(|action| action.id.clone()).collect();
-        for action in trials.into_iter().chain(waits.then(|| self.mysql_wait(&stages))) {
+        for action in trials.into_iter().chain(needs_wait.then(|| self.mysql_wait(&stages))) {
             actions.push(PlanAction { after: ids(&actions), ..action });
         }
-        let loads: Vec<String> = ids(&actions);
-        actions.extend(places.into_iter().map(|place| PlanAction { after: loads.clone(), ..place }));
+        let load_ids: Vec<String> = ids(&actions);
+        actions.extend(
+            finalize_actions.into_iter().map(|place| PlanAction { after: load_ids.clone(), ..place }),
+        );
         // Grants run twice: views need their definers' privileges, and routine grants need the routines.
         let users = self.files("globals").next().and_then(|file| self.mysql_users(file, &stages));
         let grant = |task: LoadTask, title: &str, actions: &[PlanAction]| {
-            let made = |users: &Vec<CommandLine>| {
+            let make_action = |users: &Vec<CommandLine>| {
                 self.action(task, title.into(), &[LoadTask::Preflight], users.clone())
             };
-            users.as_ref().map(|users| PlanAction { after: ids(actions), ..made(users) })
+            users.as_ref().map(|users| PlanAction { after: ids(actions), ..make_action(users) })
         };
         let is_whole = self.target.tables.is_empty();
-        let title =
-            if is_whole { "create users, and grant their privileges" } else { "grant privileges on the tables" };
+        let title = if is_whole {
+            "create users, and grant their privileges"
+        } else {
+            "grant privileges on the tables"
+        };
         actions.extend(grant(LoadTask::Users, title, &actions));
         // One at a time, like the trials.
         for stage in &stages {
@@ -118,22 +127,23 @@ impl LoadPlanner<'_> {
     /// The script for statements that follow the move. Their errors do not stop the move, so they count as acceptable
     /// only if the user passed `--accept`.
     fn reporting_script(&self) -> String {
-        let status = if self.target.accept { FailureCause::StatementsFailed.status() } else { 1 };
-        format!("status={status}{FORCED}{REPORT}")
+        let status = if self.target.accept_errors { FailureCause::StatementsFailed.status() } else { 1 };
+        format!("status={status}{RUN_FORCED}{REPORT_ERRORS}")
     }
 
     fn scope(&self, stage: &StagingNames) -> LoadScope {
         LoadScope { from: stage.source.clone(), to: stage.name.clone(), tables: self.target.tables.clone() }
     }
 
-    fn staging(&self, stage: &StagingNames, is_within: bool) -> TableStaging {
-        let is_shared = self.files("dump").any(|file| file.subject == stage.source && self.is_parallel(file));
-        let jobs = if is_shared { self.target.jobs } else { Some(1) };
+    fn staging(&self, stage: &StagingNames, is_in_database: bool) -> TableStaging {
+        let is_parallel =
+            self.files("dump").any(|file| file.subject == stage.source && self.is_parallel(file));
+        let jobs = if is_parallel { self.target.jobs } else { Some(1) };
         TableStaging {
             scope: self.scope(stage),
             staged: stage.loaded.clone(),
             is_rehearsal: self.target.is_drill(),
-            is_within,
+            is_within: is_in_database,
             jobs,
             omitted: omitted_tables(self.attachment, &stage.source).map(str::to_owned).collect(),
         }
@@ -147,21 +157,24 @@ impl LoadPlanner<'_> {
         check: Option<DoneCheck>,
         commands: Vec<CommandLine>,
     ) -> Option<Box<ConditionalBranch>> {
-        let [loaded, old, own] =
+        let [loaded, old, live] =
             [&stage.loaded, &stage.old, &stage.name].map(|name| format!("{}.lifeboat_absent", quoted(name)));
         let probes =
-            StdinSource::Text(format!("RENAME TABLE {loaded} TO {old};\nRENAME TABLE {own} TO {own};\n"));
-        let question = DoneCheck::Prints {
+            StdinSource::Text(format!("RENAME TABLE {loaded} TO {old};\nRENAME TABLE {live} TO {live};\n"));
+        let probe_check = DoneCheck::Prints {
             command: self.with_client(PROBE_PRIVILEGES, &[], None, probes),
             text: "1".into(),
         };
         let condition = format!("the account may not create the database {}", stage.loaded);
         (!self.target.is_temporary_server)
-            .then(|| Box::new(ConditionalBranch { condition, question, check, commands }))
+            .then(|| Box::new(ConditionalBranch { condition, question: probe_check, check, commands }))
     }
 
-    fn filtered_client(&self, file: &AttachedFile, through: DumpFilter) -> CommandLine {
-        CommandLine { through: Some(through), ..self.with_client(CLIENT, &[], None, self.entry(&file.path)) }
+    fn filtered_client(&self, file: &AttachedFile, filter: DumpFilter) -> CommandLine {
+        CommandLine {
+            through: Some(filter),
+            ..self.with_client(CLIENT, &[], None, self.stdin_from(&file.path))
+        }
     }
 
     /// A check that the SQL `condition` holds.
@@ -173,25 +186,26 @@ impl LoadPlanner<'_> {
     }
 
     /// A condition that `column` names one of the tables to restore.
-    fn is_chosen(&self, column: &str) -> String {
-        let each: Vec<String> = self.target.tables.iter().map(|table| name_equals(column, table)).collect();
-        if each.is_empty() {
+    fn chosen_condition(&self, column: &str) -> String {
+        let conditions: Vec<String> =
+            self.target.tables.iter().map(|table| name_equals(column, table)).collect();
+        if conditions.is_empty() {
             format!("{column} NOT REGEXP {TEMPORARY_PATTERN}")
         } else {
-            format!("({})", each.join(" OR "))
+            format!("({})", conditions.join(" OR "))
         }
     }
 
     /// A condition that the final database has any of the tables to restore.
-    fn is_live(&self, stage: &StagingNames) -> String {
-        has_table(&stage.name, &self.is_chosen("table_name"))
+    fn live_condition(&self, stage: &StagingNames) -> String {
+        has_table_condition(&stage.name, &self.chosen_condition("table_name"))
     }
 
     /// A condition that `column` names a live table that is replaced. A table that was not dumped is kept, because
     /// it may be the only copy.
-    fn is_replaced(&self, stage: &StagingNames, column: &str) -> String {
+    fn replaced_condition(&self, stage: &StagingNames, column: &str) -> String {
         let kept = omitted_tables(self.attachment, &stage.source);
-        kept.fold(self.is_chosen(column), |so_far, table| {
+        kept.fold(self.chosen_condition(column), |so_far, table| {
             format!("{so_far} AND NOT {}", name_equals(column, table))
         })
     }
@@ -201,7 +215,8 @@ impl LoadPlanner<'_> {
         let target = self.target;
         // `--no-defaults` and `--defaults-extra-file` must come first. This machine's option files do not
         // apply to a temporary server.
-        let own = if target.is_temporary_server { vec!["--no-defaults".to_owned()] } else { Vec::new() };
+        let server_options =
+            if target.is_temporary_server { vec!["--no-defaults".to_owned()] } else { Vec::new() };
         let flags = target.flags(&[
             ("--defaults-extra-file", &target.credentials_file),
             ("--socket", &target.socket),
@@ -216,21 +231,21 @@ impl LoadPlanner<'_> {
         } else {
             "mariadb"
         };
-        let plain = ["--default-character-set=utf8mb4", "--batch", "--raw", "--skip-column-names"];
-        target.command(program, own.iter().chain(&flags).map(String::as_str).chain(plain))
+        let output_options = ["--default-character-set=utf8mb4", "--batch", "--raw", "--skip-column-names"];
+        target.command(program, server_options.iter().chain(&flags).map(String::as_str).chain(output_options))
     }
 
     /// A shell script with the client as its last arguments.
     fn with_client(
         &self,
         script: &str,
-        words: &[&str],
+        args: &[&str],
         database: Option<&str>,
         stdin: StdinSource,
     ) -> CommandLine {
         let client = self.mysql_client(database);
-        let words: Vec<&str> = words.iter().copied().chain(client.argv.iter().map(String::as_str)).collect();
-        CommandLine { user: client.user, env: client.env, stdin, ..self.target.script(script, &words) }
+        let args: Vec<&str> = args.iter().copied().chain(client.argv.iter().map(String::as_str)).collect();
+        CommandLine { user: client.user, env: client.env, stdin, ..self.target.script(script, &args) }
     }
 
     /// Fails if a database that must not be replaced has tables, unless an earlier attempt has moved them
@@ -238,26 +253,26 @@ impl LoadPlanner<'_> {
     fn mysql_preflight(&self, stages: &[StagingNames]) -> PlanAction {
         let inspect = |stage: &StagingNames| {
             let name = literal(&stage.name);
-            let [placed, placed_within] =
-                [false, true].map(|is_within| has_marker(&self.staging(stage, is_within), PLACED_MARKER, ""));
-            let shown = if self.target.tables.is_empty() {
+            let [placed, placed_within] = [false, true]
+                .map(|is_within| has_marker_condition(&self.staging(stage, is_within), PLACED_MARKER, ""));
+            let name_expression = if self.target.tables.is_empty() {
                 name.clone()
             } else {
                 format!("CONCAT({name}, '.', table_name)")
             };
             format!(
-                "SELECT DISTINCT {shown} FROM information_schema.tables WHERE table_schema = {name} AND {} \
+                "SELECT DISTINCT {name_expression} FROM information_schema.tables WHERE table_schema = {name} AND {} \
                  AND NOT {placed} AND NOT {placed_within};\n",
-                self.is_chosen("table_name")
+                self.chosen_condition("table_name")
             )
         };
-        let queries = if self.target.replace || self.target.resumes {
+        let queries = if self.target.replace || self.target.is_resuming {
             "SELECT '' FROM DUAL WHERE FALSE;\n".to_owned()
         } else {
             stages.iter().map(inspect).collect()
         };
         let inspect = self.with_client(
-            &[EXIT_STATUS_VARIABLES, NONE_EXISTS].concat(),
+            &[EXIT_STATUS_VARIABLES, FAIL_IF_ANY_EXISTS].concat(),
             &[],
             None,
             StdinSource::Text(queries),
@@ -288,18 +303,22 @@ impl LoadPlanner<'_> {
             load(false),
         ];
         // A load that was rejected is repeated, since its cause may have been removed.
-        let without_errors = if self.target.accept { "" } else { " AND table_comment = ''" };
+        let without_errors = if self.target.accept_errors { "" } else { " AND table_comment = ''" };
         // Reload if the tables were moved into place but their database has since been dropped. A replacement
         // always does, because those tables have been in use since.
-        let (resumes, keeps, live) = (self.target.resumes, !self.target.replace, self.is_live(stage));
-        let check = |is_within| {
-            let staging = self.staging(stage, is_within);
-            let (loaded, placed) = (
-                has_marker(&staging, LOADED_MARKER, without_errors),
-                has_marker(&staging, PLACED_MARKER, ""),
-            );
-            Some(self.sql_check(&format!("{loaded} OR ({resumes} OR {keeps} AND {placed}) AND {live}")))
-        };
+        let (resumes, keeps_existing, live) =
+            (self.target.is_resuming, !self.target.replace, self.live_condition(stage));
+        let check =
+            |is_within| {
+                let staging = self.staging(stage, is_within);
+                let (loaded, placed) = (
+                    has_marker_condition(&staging, LOADED_MARKER, without_errors),
+                    has_marker_condition(&staging, PLACED_MARKER, ""),
+                );
+                Some(self.sql_check(&format!(
+                    "{loaded} OR ({resumes} OR {keeps_existing} AND {placed}) AND {live}"
+                )))
+            };
         let title = format!("load the tables of {name}");
         PlanAction {
             check: check(false),
@@ -308,7 +327,12 @@ impl LoadPlanner<'_> {
         }
     }
 
-    fn mysql_compare(&self, file: &AttachedFile, stage: &StagingNames, then: Vec<CommandLine>) -> PlanAction {
+    fn mysql_compare(
+        &self,
+        file: &AttachedFile,
+        stage: &StagingNames,
+        follow_up: Vec<CommandLine>,
+    ) -> PlanAction {
         let (task, load) = (LoadTask::Verify(stage.source.clone()), LoadTask::Load(stage.source.clone()));
         let title = format!("compare the tables of {} with their dump", stage.name);
         let inspect = |is_within| {
@@ -316,13 +340,14 @@ impl LoadPlanner<'_> {
         };
         // Skip the comparison if the tables have already been moved into place.
         let check = |is_within| {
-            (!self.target.resumes)
-                .then(|| self.sql_check(&has_marker(&self.staging(stage, is_within), PLACED_MARKER, "")))
+            (!self.target.is_resuming).then(|| {
+                self.sql_check(&has_marker_condition(&self.staging(stage, is_within), PLACED_MARKER, ""))
+            })
         };
         PlanAction {
             check: check(false),
             other_way: self.in_database_branch(stage, check(true), inspect(true)),
-            ..self.action(task, title, &[load], [inspect(false), then].concat())
+            ..self.action(task, title, &[load], [inspect(false), follow_up].concat())
         }
     }
 
@@ -330,10 +355,10 @@ impl LoadPlanner<'_> {
     fn mysql_trial(
         &self,
         stage: &StagingNames,
-        all: &[StagingNames],
+        all_stages: &[StagingNames],
         only_stand_ins: bool,
     ) -> Vec<CommandLine> {
-        let staged = all.iter().map(|one| (one.source.clone(), one.loaded.clone())).collect();
+        let staged = all_stages.iter().map(|one| (one.source.clone(), one.loaded.clone())).collect();
         let through = DumpFilter::Trial(ProgramTrial { scope: self.scope(stage), staged, only_stand_ins });
         self.files("programs")
             .filter(|file| self.target.replace && file.subject == stage.source)
@@ -343,10 +368,13 @@ impl LoadPlanner<'_> {
 
     /// The command that guards live triggers against a dump that was made without any.
     fn unsaved_triggers_guard(&self, stage: &StagingNames) -> Option<CommandLine> {
-        let (there, replaced) =
-            (name_equals("trigger_schema", &stage.name), self.is_replaced(stage, "event_object_table"));
-        let query =
-            format!("SELECT trigger_name FROM information_schema.triggers WHERE {there} AND {replaced};\n");
+        let (in_database, replaced) = (
+            name_equals("trigger_schema", &stage.name),
+            self.replaced_condition(stage, "event_object_table"),
+        );
+        let query = format!(
+            "SELECT trigger_name FROM information_schema.triggers WHERE {in_database} AND {replaced};\n"
+        );
         (self.target.replace && was_hidden(self.attachment, &stage.source, "triggers")).then(|| {
             self.with_client(
                 &[EXIT_STATUS_VARIABLES, UNSAVED_TRIGGERS].concat(),
@@ -364,12 +392,13 @@ impl LoadPlanner<'_> {
     /// Drops the views, routines and events that were left when the old tables were moved away. Those that the job could not see stay.
     fn mysql_drop_old_programs(&self, stage: &StagingNames) -> CommandLine {
         let schema = literal(&quoted(&stage.name));
-        let drop = |kind: &str, column: &str, from: &str, place: &str| {
-            let (name_of, there) = (identifier(column), name_equals(place, &stage.name));
-            let stays = was_hidden(self.attachment, &stage.source, from);
+        let drop = |kind: &str, column: &str, from: &str, schema_column: &str| {
+            let (name_of, in_database) =
+                (quote_identifier_sql(column), name_equals(schema_column, &stage.name));
+            let is_kept = was_hidden(self.attachment, &stage.source, from);
             format!(
                 "SELECT CONCAT('DROP ', {kind}, ' IF EXISTS ', {schema}, '.', {name_of}, ';') FROM \
-                     information_schema.{from} WHERE {there} AND NOT {stays}"
+                     information_schema.{from} WHERE {in_database} AND NOT {is_kept}"
             )
         };
         let query = [
@@ -380,16 +409,16 @@ impl LoadPlanner<'_> {
         self.with_client(DROP, &[], None, StdinSource::Text(query.join(" UNION ALL ")))
     }
 
-    /// Commands that pass the views, routines, triggers and events of a database `through` to `script`.
+    /// Commands that pass the views, routines, triggers and events of a database `filter` to `script`.
     fn mysql_program_files(
         &self,
         stage: &StagingNames,
         script: &str,
-        through: &DumpFilter,
+        filter: &DumpFilter,
     ) -> Vec<CommandLine> {
         let command = |file: &AttachedFile| CommandLine {
-            through: Some(through.clone()),
-            ..self.with_client(script, &[], Some(&stage.name), self.entry(&file.path))
+            through: Some(filter.clone()),
+            ..self.with_client(script, &[], Some(&stage.name), self.stdin_from(&file.path))
         };
         self.files("programs").filter(|file| file.subject == stage.source).map(command).collect()
     }
@@ -397,16 +426,17 @@ impl LoadPlanner<'_> {
     /// Creates everything that refers to tables, and removes the temporary objects of the load.
     fn mysql_programs(&self, stage: &StagingNames) -> PlanAction {
         let scope = self.scope(stage);
-        let what = self.mysql_program_kinds();
+        let program_kinds = self.mysql_program_kinds();
         let mut commands = Vec::from_iter(
-            (self.target.replace && scope.is_whole()).then(|| self.mysql_drop_old_programs(stage)),
+            (self.target.replace && scope.includes_all_tables()).then(|| self.mysql_drop_old_programs(stage)),
         );
         commands.extend(self.mysql_program_files(
             stage,
             &self.reporting_script(),
             &DumpFilter::Programs(scope),
         ));
-        let unmark = format!("DROP TABLE IF EXISTS {};\n", self.staging(stage, true).path_of(PLACED_MARKER));
+        let unmark =
+            format!("DROP TABLE IF EXISTS {};\n", self.staging(stage, true).qualified_name(PLACED_MARKER));
         let other_way = self.in_database_branch(
             stage,
             None,
@@ -416,7 +446,7 @@ impl LoadPlanner<'_> {
         commands.push(self.mysql_client(None).with_stdin(format!(
             "SET FOREIGN_KEY_CHECKS = 0;\nDROP DATABASE IF EXISTS {old};\nDROP DATABASE IF EXISTS {loaded};\n"
         )));
-        let title = format!("create the {what} of {}", stage.name);
+        let title = format!("create the {program_kinds} of {}", stage.name);
         let needs = [LoadTask::Finalize(stage.source.clone())];
         PlanAction {
             other_way,
@@ -426,13 +456,16 @@ impl LoadPlanner<'_> {
 }
 
 /// A condition that `database` has a table that meets `condition`.
-fn has_table(database: &str, condition: &str) -> String {
+fn has_table_condition(database: &str, condition: &str) -> String {
     format!(
         "EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = {} AND {condition})",
         literal(database)
     )
 }
 
-fn has_marker(staging: &TableStaging, marker: &str, more: &str) -> String {
-    has_table(staging.database(), &format!("table_name = '{}'{more}", staging.name_of(marker)))
+fn has_marker_condition(staging: &TableStaging, marker: &str, extra_condition: &str) -> String {
+    has_table_condition(
+        staging.database(),
+        &format!("table_name = '{}'{extra_condition}", staging.staged_name(marker)),
+    )
 }

@@ -16,7 +16,7 @@ use crate::mysql::clients::ClientRunner;
 use crate::mysql::{grants, quoted};
 
 /// The detail of a dump with the result of [`server_id_query`].
-pub(crate) const SERVER_ID: &str = "server_id";
+pub(crate) const SERVER_ID_KEY: &str = "server_id";
 
 /// What a definer may use of its global privileges inside one database.
 const DATABASE_PRIVILEGES: [&str; 15] = [
@@ -62,31 +62,33 @@ pub(crate) fn restore(
     }
     let id = clients.query(server_id_query(clients.is_mariadb()?))?.concat().concat();
     let is_own_server = origin.id.as_ref().map_or(origin.is_assumed, |own| *own == id);
-    let Ok(present) = accounts(clients) else { return Ok(vec![grants::MAY_NOT_CREATE.into()]) };
-    let sql = selection.statements(&present, is_own_server);
-    let mut remarks = Vec::from_iter(grants::grant(sql.join("\n").as_bytes(), &[], clients)?);
-    let now = accounts(clients)?;
+    let Ok(existing) = accounts(clients) else { return Ok(vec![grants::CANNOT_CREATE_USERS_REMARK.into()]) };
+    let sql = selection.statements(&existing, is_own_server);
+    let mut remarks = Vec::from_iter(grants::apply_grants(sql.join("\n").as_bytes(), &[], clients)?);
+    let current_accounts = accounts(clients)?;
     let mut remark = |text: &str, accounts: Vec<&MysqlAccount>| {
         let names = Vec::from_iter(accounts.iter().map(|account| account.to_string().replace('`', "")));
         remarks.extend((!names.is_empty()).then(|| format!("{text}: {}", names.join(", "))));
     };
     let created = selection.needed();
-    let created = Vec::from_iter(created.iter().filter(|one| now.contains(one) && !present.contains(one)));
+    let created = Vec::from_iter(
+        created.iter().filter(|one| current_accounts.contains(one) && !existing.contains(one)),
+    );
     if is_own_server {
         remark(
             "the dump needs these definers, so they were created, locked and without their passwords",
             created,
         );
-        let shadowing = selection.definers.iter().filter(|one| would_shadow(one, &present));
+        let shadowing = selection.definers.iter().filter(|one| would_shadow(one, &existing));
         remark(
             "these definers were not created, because the server would confuse them with an existing account of the same \
              name; their stored programs may not run",
             shadowing.collect(),
         );
-        let dropped = selection.grantees();
+        let grantees = selection.grantees();
         remark(
             "these accounts were dropped since the backup, and stay dropped",
-            dropped.difference(&now).collect(),
+            grantees.difference(&current_accounts).collect(),
         );
     } else {
         remark("these accounts were recreated from the backup, with their passwords", created);
@@ -119,28 +121,29 @@ impl AccountSelection<'_> {
     /// Whether `grant` is on a chosen database or table, and on nothing else.
     fn is_on_chosen(&self, grant: &GrantStatement<'_>) -> bool {
         let is_within = |scope: &LoadScope| {
-            scope.is_whole() || grant.object.as_ref().is_some_and(|name| scope.includes_table(name))
+            scope.includes_all_tables()
+                || grant.object.as_ref().is_some_and(|name| scope.includes_table(name))
         };
         self.scopes.iter().any(|scope| grant.is_exactly_on(&scope.from) && is_within(scope))
     }
 
     fn is_by_pattern(&self, grant: &GrantStatement<'_>) -> bool {
-        self.scopes.iter().any(|scope| scope.is_whole() && grant.matches(&scope.from))
+        self.scopes.iter().any(|scope| scope.includes_all_tables() && grant.matches(&scope.from))
     }
 
     /// The accounts with grants on what is chosen. An anonymous one would let anybody in.
     fn grantees(&self) -> BTreeSet<MysqlAccount> {
         let grants =
             self.dump.lines().filter(|line| line.starts_with("GRANT ")).filter_map(GrantStatement::parse);
-        let own = grants.filter(|grant| self.is_on_chosen(grant) || self.is_by_pattern(grant));
-        own.map(|grant| grant.account).filter(|account| !account.user.is_empty()).collect()
+        let relevant = grants.filter(|grant| self.is_on_chosen(grant) || self.is_by_pattern(grant));
+        relevant.map(|grant| grant.account).filter(|account| !account.user.is_empty()).collect()
     }
 
     fn needed(&self) -> BTreeSet<MysqlAccount> {
         let mut needed = self.grantees();
         // Whoever has created a role holds it in order to administer it.
-        let usable = self.dump.lines().filter(|line| !line.contains(" WITH ADMIN OPTION"));
-        let mut memberships: Vec<_> = usable.filter_map(membership).collect();
+        let usable_lines = self.dump.lines().filter(|line| !line.contains(" WITH ADMIN OPTION"));
+        let mut memberships: Vec<_> = usable_lines.filter_map(membership).collect();
         while let Some(at) =
             memberships.iter().position(|(roles, _)| roles.iter().any(|role| needed.contains(role)))
         {
@@ -150,44 +153,51 @@ impl AccountSelection<'_> {
         needed
     }
 
-    /// The SQL for a server that has the accounts `present`.
-    fn statements(&self, present: &BTreeSet<MysqlAccount>, is_own_server: bool) -> Vec<String> {
+    /// The SQL for a server that has the accounts `existing`.
+    fn statements(&self, existing: &BTreeSet<MysqlAccount>, is_own_server: bool) -> Vec<String> {
         let mut needed = if is_own_server { self.definers.clone() } else { self.needed() };
-        needed.retain(|account| !is_own_server || !would_shadow(account, present));
+        needed.retain(|account| !is_own_server || !would_shadow(account, existing));
         let mut sql = vec!["SET NAMES utf8mb4;".to_owned()];
-        let mut new = BTreeSet::new();
-        for (account, line) in self.dump.lines().filter_map(|line| Some((created_by(line)?, line))) {
-            if needed.contains(&account) && !present.contains(&account) && new.insert(account.clone()) {
+        let mut new_accounts = BTreeSet::new();
+        for (account, line) in self.dump.lines().filter_map(|line| Some((created_account(line)?, line))) {
+            if needed.contains(&account)
+                && !existing.contains(&account)
+                && new_accounts.insert(account.clone())
+            {
                 sql.push(if is_own_server || account.is_role() {
-                    without_login(&account)
+                    create_locked_sql(&account)
                 } else {
                     line.to_owned()
                 });
             }
         }
         // MariaDB would create the missing account of a grant, without a password.
-        let is_there = |account: &MysqlAccount| new.contains(account) || present.contains(account);
+        let will_exist =
+            |account: &MysqlAccount| new_accounts.contains(account) || existing.contains(account);
         for line in self.dump.lines() {
-            if let Some(grant) = GrantStatement::parse(line).filter(|grant| is_there(&grant.account)) {
+            if let Some(grant) = GrantStatement::parse(line).filter(|grant| will_exist(&grant.account)) {
                 let is_revoke = line.starts_with("REVOKE ");
-                let is_wide = grant.database.is_none() || is_revoke || self.is_by_pattern(&grant);
+                let is_broad = grant.database.is_none() || is_revoke || self.is_by_pattern(&grant);
                 if self.is_on_chosen(&grant) && !is_revoke
-                    || is_wide && new.contains(&grant.account) && !is_own_server
+                    || is_broad && new_accounts.contains(&grant.account) && !is_own_server
                 {
                     sql.push(line.to_owned());
-                } else if is_wide && !is_revoke && new.contains(&grant.account) {
-                    sql.extend(self.narrowed(&grant));
+                } else if is_broad && !is_revoke && new_accounts.contains(&grant.account) {
+                    sql.extend(self.narrow_grant(&grant));
                 }
             } else if let Some((mut roles, member)) = membership(line).filter(|_| !is_own_server) {
                 roles.retain(|role| {
-                    needed.contains(role) && is_there(role) && (new.contains(role) || new.contains(&member))
+                    needed.contains(role)
+                        && will_exist(role)
+                        && (new_accounts.contains(role) || new_accounts.contains(&member))
                 });
-                let is_wanted = needed.contains(&member) && is_there(&member);
+                let is_wanted = needed.contains(&member) && will_exist(&member);
                 sql.extend(
                     roles.iter().filter(|_| is_wanted).map(|role| format!("GRANT {role} TO {member};")),
                 );
             } else if let Some((roles, member)) = default_roles(line).filter(|_| !is_own_server) {
-                let is_wanted = new.contains(&member) && roles.iter().all(|role| needed.contains(role));
+                let is_wanted =
+                    new_accounts.contains(&member) && roles.iter().all(|role| needed.contains(role));
                 sql.extend(is_wanted.then(|| line.to_owned()));
             }
         }
@@ -195,24 +205,27 @@ impl AccountSelection<'_> {
     }
 
     /// Restricts the broader `grant` to the chosen databases.
-    fn narrowed(&self, grant: &GrantStatement<'_>) -> Vec<String> {
+    fn narrow_grant(&self, grant: &GrantStatement<'_>) -> Vec<String> {
         let privileges =
             Vec::from_iter(grant.privileges.split(", ").filter(|name| DATABASE_PRIVILEGES.contains(name)));
-        let on = |scope: &LoadScope| {
+        let grant_on = |scope: &LoadScope| {
             let database = quoted(&scope.from.replace('_', "\\_"));
             format!("GRANT {} ON {database}.* TO {};", privileges.join(", "), grant.account)
         };
-        self.scopes.iter().filter(|_| !privileges.is_empty()).map(on).collect()
+        self.scopes.iter().filter(|_| !privileges.is_empty()).map(grant_on).collect()
     }
 }
 
-/// True if logins of a `present` account could go to the new `account` instead: the server prefers the more exact host.
-fn would_shadow(account: &MysqlAccount, present: &BTreeSet<MysqlAccount>) -> bool {
-    let is_namesake = |other: &MysqlAccount| other.user == account.user && !other.is_role();
-    !account.is_role() && account.host != "%" && !present.contains(account) && present.iter().any(is_namesake)
+/// True if logins of a `existing` account could go to the new `account` instead: the server prefers the more exact host.
+fn would_shadow(account: &MysqlAccount, existing: &BTreeSet<MysqlAccount>) -> bool {
+    let has_same_user = |other: &MysqlAccount| other.user == account.user && !other.is_role();
+    !account.is_role()
+        && account.host != "%"
+        && !existing.contains(account)
+        && existing.iter().any(has_same_user)
 }
 
-fn created_by(line: &str) -> Option<MysqlAccount> {
+fn created_account(line: &str) -> Option<MysqlAccount> {
     let user = line.strip_prefix("CREATE USER IF NOT EXISTS ");
     Some(
         MysqlAccount::parse_prefix(
@@ -239,7 +252,7 @@ fn default_roles(line: &str) -> Option<(Vec<MysqlAccount>, MysqlAccount)> {
 }
 
 /// Creates `account` so that nobody can log in, even once it is unlocked. The password meets the usual policies.
-fn without_login(account: &MysqlAccount) -> String {
+fn create_locked_sql(account: &MysqlAccount) -> String {
     if account.is_role() {
         return format!("CREATE ROLE IF NOT EXISTS {account};");
     }

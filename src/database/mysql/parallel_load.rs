@@ -27,7 +27,7 @@ struct ParallelLoader<'a> {
     database: &'a str,
     errors: Mutex<Vec<String>>,
     /// The number of tables for which the first connection has reported its first rows.
-    begun: AtomicUsize,
+    started_table_count: AtomicUsize,
 }
 
 pub(crate) fn load_tables(
@@ -40,53 +40,62 @@ pub(crate) fn load_tables(
         clients,
         database: staging.database(),
         errors: Mutex::default(),
-        begun: AtomicUsize::new(0),
+        started_table_count: AtomicUsize::new(0),
     };
     loader.distribute(&mut load, clients.connection_count(staging.jobs)?)?;
-    clients.run_forced(Some(loader.database), load.analyses.as_bytes(), |line| loader.handle_output(line))?;
+    clients.run_forced(Some(loader.database), load.analyze_statements.as_bytes(), |line| {
+        loader.handle_output(line)
+    })?;
     let errors = loader.errors.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner).join("\n");
-    let (draft, marker) = (staging.path_of("lifeboat_loading"), staging.path_of(LOADED_MARKER));
+    let (temp_marker, marker) =
+        (staging.qualified_name("lifeboat_loading"), staging.qualified_name(LOADED_MARKER));
     // A load with errors may lack some tables. A table that is lost later must stop the swap.
-    let there = clients.query(&format!("SHOW TABLES FROM {}", quoted(staging.database())))?.concat();
+    let existing_tables =
+        clients.query(&format!("SHOW TABLES FROM {}", quoted(staging.database())))?.concat();
     let rows: String = load
-        .renamings
+        .pending_renames
         .iter()
-        .filter(|one| !one.is_table || there.contains(&one.temporary))
-        .map(|one| format!("INSERT INTO {draft} VALUES ({});\n", one.values()))
+        .filter(|one| !one.is_table || existing_tables.contains(&one.temporary_name))
+        .map(|one| format!("INSERT INTO {temp_marker} VALUES ({});\n", one.to_sql_values()))
         .collect();
     let columns = "name VARBINARY(64) PRIMARY KEY, is_table BOOL, text MEDIUMBLOB";
     let comment = literal(&errors);
-    clients.query(&format!("CREATE TABLE {draft} ({columns}) COMMENT {comment}; BEGIN; {rows}RENAME TABLE {draft} TO {marker}")).map(drop)
+    clients.query(&format!("CREATE TABLE {temp_marker} ({columns}) COMMENT {comment}; BEGIN; {rows}RENAME TABLE {temp_marker} TO {marker}")).map(drop)
 }
 
 impl ParallelLoader<'_> {
-    fn distribute(&self, load: &mut LoadStream<'_, impl BufRead>, count: usize) -> io::Result<()> {
+    fn distribute(&self, load: &mut LoadStream<'_, impl BufRead>, connection_count: usize) -> io::Result<()> {
         thread::scope(|scope| {
-            let ((first, own), (others, shared)) = (bounded(0), bounded::<Vec<u8>>(0));
-            let mut threads = vec![scope.spawn(|| self.run_connection(&[], own))];
-            let (mut settings, mut tables, mut last) = (Vec::new(), 0, StatementRouting::First);
+            let ((first_sender, first_receiver), (shared_sender, shared_receiver)) =
+                (bounded(0), bounded::<Vec<u8>>(0));
+            let mut threads = vec![scope.spawn(|| self.run_connection(&[], first_receiver))];
+            let (mut settings, mut table_count, mut last_routing) = (Vec::new(), 0, StatementRouting::First);
             loop {
                 let mut text = Vec::new();
-                let Some(taker) = load.advance(&mut text)? else { break };
-                match taker {
+                let Some(routing) = load.advance(&mut text)? else { break };
+                match routing {
                     StatementRouting::All => settings.extend_from_slice(&text),
-                    StatementRouting::Any if last != StatementRouting::Any && count > 1 => {
-                        tables += 1;
-                        text.extend(format!("SELECT '{MARKER_PREFIX}{tables}';\n").bytes());
+                    StatementRouting::Any
+                        if last_routing != StatementRouting::Any && connection_count > 1 =>
+                    {
+                        table_count += 1;
+                        text.extend(format!("SELECT '{MARKER_PREFIX}{table_count}';\n").bytes());
                     }
-                    StatementRouting::Any if threads.len() < count => {
-                        let (settings, shared) = (settings.clone(), shared.clone());
-                        threads.push(scope.spawn(move || self.run_extra_connection(&settings, shared)));
+                    StatementRouting::Any if threads.len() < connection_count => {
+                        let (settings, shared_receiver) = (settings.clone(), shared_receiver.clone());
+                        threads
+                            .push(scope.spawn(move || self.run_extra_connection(&settings, shared_receiver)));
                     }
                     _ => {}
                 }
-                last = taker;
-                let is_free = taker == StatementRouting::Any && self.begun.load(Ordering::Acquire) == tables;
-                if !text.is_empty() && !dispatch(text, &first, is_free.then_some(&others)) {
+                last_routing = routing;
+                let can_share = routing == StatementRouting::Any
+                    && self.started_table_count.load(Ordering::Acquire) == table_count;
+                if !text.is_empty() && !dispatch(text, &first_sender, can_share.then_some(&shared_sender)) {
                     break;
                 }
             }
-            drop((first, others));
+            drop((first_sender, shared_sender));
             threads
                 .into_iter()
                 .try_for_each(|one| one.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
@@ -109,12 +118,15 @@ impl ParallelLoader<'_> {
 
     fn handle_output(&self, line: &str) {
         if let Some(mark) = line.strip_prefix(MARKER_PREFIX) {
-            return mark.parse().into_iter().for_each(|tables| self.begun.store(tables, Ordering::Release));
+            return mark
+                .parse()
+                .into_iter()
+                .for_each(|tables| self.started_table_count.store(tables, Ordering::Release));
         }
         let mut errors = self.errors.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let plain = |c: char| if c.is_ascii_graphic() || c == ' ' { c } else { '?' };
+        let sanitize = |c: char| if c.is_ascii_graphic() || c == ' ' { c } else { '?' };
         match errors.len() {
-            ..ERRORS_MAX => errors.push(line.chars().take(ERROR_MAX_CHARS).map(plain).collect()),
+            ..ERRORS_MAX => errors.push(line.chars().take(ERROR_MAX_CHARS).map(sanitize).collect()),
             ERRORS_MAX => errors.push("and more errors".into()),
             _ => {}
         }
@@ -122,10 +134,10 @@ impl ParallelLoader<'_> {
 }
 
 /// False if the first connection has ended.
-fn dispatch(text: Vec<u8>, first: &Sender<Vec<u8>>, others: Option<&Sender<Vec<u8>>>) -> bool {
-    let Some(others) = others else { return first.send(text).is_ok() };
+fn dispatch(text: Vec<u8>, first_sender: &Sender<Vec<u8>>, shared_sender: Option<&Sender<Vec<u8>>>) -> bool {
+    let Some(shared_sender) = shared_sender else { return first_sender.send(text).is_ok() };
     select! {
-        send(first, text) -> sent => sent.is_ok(),
-        send(others, text) -> sent => sent.is_ok(),
+        send(first_sender, text) -> sent => sent.is_ok(),
+        send(shared_sender, text) -> sent => sent.is_ok(),
     }
 }

@@ -8,10 +8,10 @@ use engine::repo::snapshot::attachment::{Attachment, AttachmentSink, ContributeE
 use crate::caveats;
 use crate::client::DumpSource;
 use crate::mysql::schema::MysqlSchema;
-use crate::mysql::{client_of, fields, literal, quoted};
+use crate::mysql::{client_invocation, fields, literal, quoted};
 
 /// Without one of these global privileges, a user sees only the databases it has privileges on.
-const SEE_DATABASES: [&str; 10] = [
+const LIST_DATABASES_PRIVILEGES: [&str; 10] = [
     "SHOW DATABASES",
     "SELECT",
     "INSERT",
@@ -24,12 +24,13 @@ const SEE_DATABASES: [&str; 10] = [
     "EXECUTE",
 ];
 /// Any of these privileges makes a database's routines visible. It does not make their definitions readable.
-const SHOW_ROUTINES: [&str; 4] = ["EXECUTE", "CREATE ROUTINE", "ALTER ROUTINE", "SHOW CREATE ROUTINE"];
+const SHOW_ROUTINES_PRIVILEGES: [&str; 4] =
+    ["EXECUTE", "CREATE ROUTINE", "ALTER ROUTINE", "SHOW CREATE ROUTINE"];
 /// Either of these global privileges lets a user read all routines.
-const READ_ROUTINES: [&str; 2] = ["SELECT", "SHOW_ROUTINE"];
+const READ_ROUTINES_PRIVILEGES: [&str; 2] = ["SELECT", "SHOW_ROUTINE"];
 
 /// The server's errors for a missing privilege.
-pub(super) const DENIED: [&str; 4] = ["1044", "1045", "1142", "1227"];
+pub(super) const ACCESS_DENIED_ERRORS: [&str; 4] = ["1044", "1045", "1142", "1227"];
 
 /// The key prefix of the detail that lists the kinds of programs that a database's dump was made without.
 const HIDDEN_KEY_PREFIX: &str = "unseen in ";
@@ -48,13 +49,14 @@ impl DumpSource {
     /// Tests the privileges that MySQL requires to read a dump's binlog position. Hosted servers refuse the lock
     /// whatever the grants say.
     pub(super) fn may_read_binlog_position(&self, client: &str) -> Result<bool, ContributeError> {
-        let mut invocation = client_of(&self.spec.server, client);
+        let mut invocation = client_invocation(&self.spec.server, client);
         invocation.arguments.push("--force".into());
         for statement in ["SHOW BINARY LOGS", "SET lock_wait_timeout = 1; FLUSH TABLES WITH READ LOCK"] {
-            let answer = self.output_of(invocation.clone(), &format!("{statement};\nSHOW ERRORS;\n"))?;
-            let is_denied =
-                |row: Vec<String>| row.len() == 3 && row[0] == "Error" && DENIED.contains(&&*row[1]);
-            if answer.lines().map(fields).any(is_denied) {
+            let output = self.output_of(invocation.clone(), &format!("{statement};\nSHOW ERRORS;\n"))?;
+            let is_denied = |row: Vec<String>| {
+                row.len() == 3 && row[0] == "Error" && ACCESS_DENIED_ERRORS.contains(&&*row[1])
+            };
+            if output.lines().map(fields).any(is_denied) {
                 return Ok(false);
             }
         }
@@ -63,8 +65,8 @@ impl DumpSource {
 
     /// Returns false only if access is denied. Other failures are reported later, by the dump of the users.
     pub(super) fn may_read_users(&self, client: &str) -> bool {
-        let answer = self.rows(client, "SELECT 1 FROM mysql.user LIMIT 0");
-        !answer.is_err_and(|error| error.0.contains("ERROR 1142 "))
+        let result = self.query_rows(client, "SELECT 1 FROM mysql.user LIMIT 0");
+        !result.is_err_and(|error| error.0.contains("ERROR 1142 "))
     }
 
     /// Reports what the server may hide from the user. An application that creates its own tables, but may not create programs, is
@@ -74,12 +76,12 @@ impl DumpSource {
         client: &str,
         version: &str,
         schemas: &[MysqlSchema],
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
         // Without `FOR`, grants of active roles are shown too. `sql_mode` is reset as it affects quoting.
         let query = "SET SESSION sql_mode = ''; SELECT CURRENT_USER(); SHOW GRANTS";
-        let rows = match self.rows(client, query) {
+        let rows = match self.query_rows(client, query) {
             // A server that runs without grant tables hides nothing.
             Err(error) if error.0.contains("--skip-grant-tables") => return Ok(()),
             rows => rows?,
@@ -89,50 +91,51 @@ impl DumpSource {
         let grants: Vec<String> = lines.collect();
         let (name, host) = user.rsplit_once('@').unwrap_or((&user, "%"));
         let user = format!("{}@{}", quoted(name), quoted(host));
-        if self.spec.databases.is_empty() && grant_scope(&grants, &SEE_DATABASES, "").is_none() {
+        if self.spec.databases.is_empty() && grant_scope(&grants, &LIST_DATABASES_PRIVILEGES, "").is_none() {
             sink.report_omission(&format!(
                 "the server shows this user only databases that it has privileges on, so others may be \
                  missing: list the ones you want in `databases`, or let the user see all: GRANT SHOW \
                  DATABASES ON *.* TO {user};"
             ));
         }
-        let (mut doubtful, mut lacking) = (BTreeSet::new(), BTreeSet::new());
-        let closed = "SELECT routine_schema FROM information_schema.routines WHERE routine_definition IS NULL AND routine_body = 'SQL'";
-        let closed = self.rows(client, closed)?.concat();
+        let (mut suggested_grants, mut required_grants) = (BTreeSet::new(), BTreeSet::new());
+        let unreadable_query = "SELECT routine_schema FROM information_schema.routines WHERE routine_definition IS NULL AND routine_body = 'SQL'";
+        let unreadable_schemas = self.query_rows(client, unreadable_query)?.concat();
         for MysqlSchema { name, .. } in schemas {
-            let mut missing = missing(&grants, version, name);
-            missing.extend(closed.contains(name).then(|| routines_privilege(version)));
+            let mut missing = missing_privileges(&grants, version, name);
+            missing.extend(unreadable_schemas.contains(name).then(|| routines_privilege(version)));
             if missing.is_empty() {
                 continue;
             }
             let kinds: Vec<&str> = missing.iter().map(|(kind, _)| *kind).collect();
-            into.details.insert(format!("{HIDDEN_KEY_PREFIX}{name}"), kinds.join(", "));
+            attachment.details.insert(format!("{HIDDEN_KEY_PREFIX}{name}"), kinds.join(", "));
             // MariaDB shows their names to whoever may write.
             let triggers = format!(
                 "SELECT 1 FROM information_schema.triggers WHERE trigger_schema = {} LIMIT 1",
                 literal(name)
             );
-            let misses_triggers = kinds.contains(&"triggers") && !self.rows(client, &triggers)?.is_empty();
+            let misses_triggers =
+                kinds.contains(&"triggers") && !self.query_rows(client, &triggers)?.is_empty();
             let is_application = grant_scope(&grants, &["CREATE"], name).is_some();
-            let set = if is_application && !misses_triggers && !closed.contains(name) {
-                &mut doubtful
+            let set = if is_application && !misses_triggers && !unreadable_schemas.contains(name) {
+                &mut suggested_grants
             } else {
-                &mut lacking
+                &mut required_grants
             };
             set.extend(missing.iter().map(|(_, privilege)| format!("GRANT {privilege} TO {user};")));
         }
-        let what = "the server hides triggers, routines or events from the job's account, so the dump lacks any that exist, \
+        let description = "the server hides triggers, routines or events from the job's account, so the dump lacks any that exist, \
             and a --replace by this account would drop such triggers. An administrator can grant the missing privileges";
-        let [doubtful, lacking] =
-            [doubtful, lacking].map(|set| set.into_iter().reduce(|all, one| format!("{all} {one}")));
-        caveats::record(into, sink, what, doubtful.as_slice());
-        lacking.inspect(|statements| sink.report_omission(&format!("{what}: {statements}")));
+        let [suggested_grants, required_grants] = [suggested_grants, required_grants]
+            .map(|set| set.into_iter().reduce(|all, one| format!("{all} {one}")));
+        caveats::record(attachment, sink, description, suggested_grants.as_slice());
+        required_grants.inspect(|statements| sink.report_omission(&format!("{description}: {statements}")));
         Ok(())
     }
 }
 
 /// The kinds of programs that are hidden in `database`, each with the privilege that would show them, and its scope.
-fn missing(grants: &[String], version: &str, database: &str) -> Vec<(&'static str, String)> {
+fn missing_privileges(grants: &[String], version: &str, database: &str) -> Vec<(&'static str, String)> {
     let has = |privileges: &[&str], database: &str| grant_scope(grants, privileges, database).is_some();
     let mut missing = Vec::new();
     // The server applies only one of the patterns that match a database, so reuse the existing pattern.
@@ -142,11 +145,14 @@ fn missing(grants: &[String], version: &str, database: &str) -> Vec<(&'static st
         missing.extend((!has(&[privilege], database)).then(|| (kind, format!("{privilege} ON {place}"))));
     }
     let has_table = has_proc_table(version);
-    let reads_all = |grant: &String| match grant_scope(std::slice::from_ref(grant), &READ_ROUTINES, "mysql") {
-        Some(place) => has_table || place == "*.*",
-        None => has_table && grant.starts_with("GRANT SELECT") && grant.contains(" ON `mysql`.`proc` TO "),
-    };
-    if !has(&SHOW_ROUTINES, database) && !grants.iter().any(reads_all) {
+    let reads_all =
+        |grant: &String| match grant_scope(std::slice::from_ref(grant), &READ_ROUTINES_PRIVILEGES, "mysql") {
+            Some(place) => has_table || place == "*.*",
+            None => {
+                has_table && grant.starts_with("GRANT SELECT") && grant.contains(" ON `mysql`.`proc` TO ")
+            }
+        };
+    if !has(&SHOW_ROUTINES_PRIVILEGES, database) && !grants.iter().any(reads_all) {
         missing.push(routines_privilege(version));
     }
     missing
@@ -167,27 +173,28 @@ pub(super) fn grant_scope<'g>(grants: &'g [String], privileges: &[&str], databas
         let (granted, rest) = grant.strip_prefix("GRANT ")?.split_once(" ON ")?;
         let (pattern, _) = rest.split_once(".* TO ")?;
         let is_granted = |privilege: &str| privilege == "ALL PRIVILEGES" || privileges.contains(&privilege);
-        let is_there = || match pattern.strip_prefix('`').and_then(|rest| rest.strip_suffix('`')) {
-            Some(pattern) => is_like(database, &pattern.replace("``", "`")),
+        let covers_database = || match pattern.strip_prefix('`').and_then(|rest| rest.strip_suffix('`')) {
+            Some(pattern) => matches_like(database, &pattern.replace("``", "`")),
             None => pattern == "*",
         };
-        (granted.split(',').any(|privilege| is_granted(privilege.trim())) && is_there())
+        (granted.split(',').any(|privilege| is_granted(privilege.trim())) && covers_database())
             .then(|| &rest[..pattern.len() + 2])
     })
 }
 
 /// True if `name` matches the SQL `LIKE` pattern `pattern`.
-pub(super) fn is_like(name: &str, pattern: &str) -> bool {
-    let (mut name_rest, mut rest) = (name.chars(), pattern.chars());
-    match rest.next() {
+pub(super) fn matches_like(name: &str, pattern: &str) -> bool {
+    let (mut name_rest, mut pattern_rest) = (name.chars(), pattern.chars());
+    match pattern_rest.next() {
         None => name.is_empty(),
         Some('%') => {
-            is_like(name, rest.as_str()) || name_rest.next().is_some() && is_like(name_rest.as_str(), pattern)
+            matches_like(name, pattern_rest.as_str())
+                || name_rest.next().is_some() && matches_like(name_rest.as_str(), pattern)
         }
-        Some('_') => name_rest.next().is_some() && is_like(name_rest.as_str(), rest.as_str()),
+        Some('_') => name_rest.next().is_some() && matches_like(name_rest.as_str(), pattern_rest.as_str()),
         Some(c) => {
-            let c = if c == '\\' { rest.next().unwrap_or(c) } else { c };
-            name_rest.next() == Some(c) && is_like(name_rest.as_str(), rest.as_str())
+            let c = if c == '\\' { pattern_rest.next().unwrap_or(c) } else { c };
+            name_rest.next() == Some(c) && matches_like(name_rest.as_str(), pattern_rest.as_str())
         }
     }
 }
@@ -201,7 +208,7 @@ mod tests {
 
     fn missing_of(version: &str, grants: &[&str]) -> Vec<String> {
         let grants: Vec<String> = grants.iter().map(|grant| format!("GRANT {grant} TO `a`@`%`")).collect();
-        missing(&grants, version, "my_db")
+        missing_privileges(&grants, version, "my_db")
             .into_iter()
             .filter(|(kind, _)| *kind != "events")
             .map(|(_, privilege)| privilege)

@@ -30,13 +30,13 @@ pub(crate) struct MysqlSchema {
 
 impl MysqlSchema {
     /// The tables and views that the dump program must skip.
-    pub(crate) fn broken(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn broken_objects(&self) -> impl Iterator<Item = &String> {
         self.broken_views.iter().chain(&self.unreadable).chain(&self.temporary)
     }
 
     /// The names to exclude from the dump of the tables.
-    pub(crate) fn left_out(&self) -> impl Iterator<Item = &String> {
-        self.views.iter().chain(self.broken())
+    pub(crate) fn excluded(&self) -> impl Iterator<Item = &String> {
+        self.views.iter().chain(self.broken_objects())
     }
 }
 
@@ -47,7 +47,7 @@ impl DumpSource {
         client: &str,
         sink: &mut dyn AttachmentSink,
     ) -> Result<Vec<MysqlSchema>, ContributeError> {
-        let rows = self.rows(
+        let rows = self.query_rows(
             client,
             "SELECT schema_name, default_character_set_name, default_collation_name \
              /*M!100500 , schema_comment, 'NO' */ /*!80016 , '', default_encryption */ \
@@ -55,11 +55,11 @@ impl DumpSource {
         )?;
         let mut there = Vec::new();
         for row in rows {
-            let [name, set, collation, more @ ..] = &row[..] else {
+            let [name, charset, collation, more @ ..] = &row[..] else {
                 return Err(ContributeError(format!("unexpected output from {client}: {row:?}")));
             };
             if !SYSTEM_DATABASES.contains(&name.as_str()) {
-                let alter = format!("ALTER DATABASE CHARACTER SET = {set} COLLATE = {collation}");
+                let alter = format!("ALTER DATABASE CHARACTER SET = {charset} COLLATE = {collation}");
                 let properties = match more {
                     [comment, _] if !comment.is_empty() => {
                         format!("{alter} COMMENT = {};\n", literal(comment).replace('\n', "\\n"))
@@ -83,7 +83,7 @@ impl DumpSource {
             return Err(ContributeError(format!("there is no database {missing:?}; the server has {there}")));
         }
         there.retain(|schema| self.spec.is_selected(&schema.name));
-        let views = self.rows(
+        let views = self.query_rows(
             client,
             "SELECT table_schema, table_name FROM information_schema.tables WHERE table_type = 'VIEW' \
              ORDER BY 1, 2",
@@ -108,39 +108,40 @@ impl DumpSource {
     ) -> Result<(), ContributeError> {
         let names: Vec<String> =
             schema.views.iter().map(|view| format!("{}.{}", quoted(&schema.name), quoted(view))).collect();
-        let found = self.rows(client, &format!("CHECK TABLE {}", names.join(", ")))?;
-        let (broken, whole) = std::mem::take(&mut schema.views).into_iter().partition(|view| {
+        let check_rows = self.query_rows(client, &format!("CHECK TABLE {}", names.join(", ")))?;
+        let (broken, intact) = std::mem::take(&mut schema.views).into_iter().partition(|view| {
             let name = format!("{}.{view}", schema.name);
-            let its = || found.iter().filter(|row| row[0] == name);
-            let says = |words: &str| its().flatten().any(|text| text.contains(words));
-            let has_failed = its().any(|row| row.get(2).is_some_and(|it| it.eq_ignore_ascii_case("error")));
+            let view_rows = || check_rows.iter().filter(|row| row[0] == name);
+            let mentions = |phrase: &str| view_rows().flatten().any(|text| text.contains(phrase));
+            let has_failed =
+                view_rows().any(|row| row.get(2).is_some_and(|it| it.eq_ignore_ascii_case("error")));
             // A view whose definer no longer exists cannot be used, but it can be dumped.
-            says("references invalid") || has_failed && !says("specified as a definer")
+            mentions("references invalid") || has_failed && !mentions("specified as a definer")
         });
-        (schema.broken_views, schema.views) = (broken, whole);
+        (schema.broken_views, schema.views) = (broken, intact);
         // A view whose definer only lacks a privilege can be repaired, so omitting it is a real loss.
         let denied = |view: &String| {
             let name = format!("{}.{view}", schema.name);
-            let mut its = found.iter().filter(|row| row[0] == name).flatten();
-            its.find(|text| text.contains(" denied to user ")).map(|why| format!("{name} ({why})"))
+            let mut messages = check_rows.iter().filter(|row| row[0] == name).flatten();
+            messages.find(|text| text.contains(" denied to user ")).map(|why| format!("{name} ({why})"))
         };
-        let lacking: Vec<String> = schema.broken_views.iter().filter_map(denied).collect();
-        if !lacking.is_empty() {
+        let denied_views: Vec<String> = schema.broken_views.iter().filter_map(denied).collect();
+        if !denied_views.is_empty() {
             sink.report_omission(&format!(
                 "these views are not dumped, because their definer lacks a privilege (grant it, or drop the \
                  view): {}",
-                lacking.join(", ")
+                denied_views.join(", ")
             ));
         }
-        let worthless: Vec<&str> =
+        let dangling_views: Vec<&str> =
             schema.broken_views.iter().filter(|view| denied(view).is_none()).map(String::as_str).collect();
-        if !worthless.is_empty() {
+        if !dangling_views.is_empty() {
             sink.warn(&format!(
                 "database {}: broken views in {} are not dumped, because they refer to something that does \
                 not exist: {}",
                 self.spec.name,
                 schema.name,
-                worthless.join(", ")
+                dangling_views.join(", ")
             ));
         }
         Ok(())
@@ -153,19 +154,20 @@ impl DumpSource {
         schemas: &[MysqlSchema],
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        let without_transactions = "SELECT table_schema, table_name, engine FROM information_schema.tables \
+        let query = "SELECT table_schema, table_name, engine FROM information_schema.tables \
              WHERE table_type = 'BASE TABLE' AND engine NOT IN ('InnoDB', 'ROCKSDB', 'TokuDB') ORDER BY 1, 2";
-        let rows = self.rows(client, without_transactions)?;
+        let rows = self.query_rows(client, query)?;
         let tables: Vec<String> = rows
             .iter()
             .filter(|row| row.len() == 3 && schemas.iter().any(|schema| schema.name == row[0]))
             .map(|row| format!("{}.{} ({})", row[0], row[1], row[2]))
             .collect();
-        let (first, rest) = tables.split_at(tables.len().min(LISTED_MAX));
-        if !first.is_empty() {
-            let what = "these tables are not transactional, so their dump may be inconsistent";
-            let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
-            sink.warn(&format!("database {}: {what}: {}{more}", self.spec.name, first.join(", ")));
+        let (listed, unlisted) = tables.split_at(tables.len().min(LISTED_MAX));
+        if !listed.is_empty() {
+            let description = "these tables are not transactional, so their dump may be inconsistent";
+            let more =
+                if unlisted.is_empty() { String::new() } else { format!(" and {} more", unlisted.len()) };
+            sink.warn(&format!("database {}: {description}: {}{more}", self.spec.name, listed.join(", ")));
         }
         Ok(())
     }

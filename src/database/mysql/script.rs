@@ -46,18 +46,20 @@ impl<R: BufRead> DumpReader<R> {
             complete_statement(&mut self.input, &mut self.text, |_| true)?;
             return Ok(Some(DumpItem::Insert));
         }
-        Ok(Some(definition(&mut self.input, &mut self.text)?.map_or(DumpItem::Line, DumpItem::Table)))
+        Ok(Some(
+            read_table_definition(&mut self.input, &mut self.text)?.map_or(DumpItem::Line, DumpItem::Table),
+        ))
     }
 
-    /// The name that follows `start` in the latest piece, and the rest, if the piece begins with `start`.
-    pub(crate) fn name_after(&self, start: &str) -> Option<(String, &[u8])> {
-        let rest = self.text.strip_prefix(start.as_bytes())?;
+    /// The name that follows `prefix` in the latest piece, and the rest, if the piece begins with `prefix`.
+    pub(crate) fn name_after(&self, prefix: &str) -> Option<(String, &[u8])> {
+        let rest = self.text.strip_prefix(prefix.as_bytes())?;
         parse_identifier(rest).map(|(name, len)| (name, &rest[len..]))
     }
 }
 
 /// If the line in `text` begins the definition of a table, adds the rest of it, and returns the table.
-pub(crate) fn definition(
+pub(crate) fn read_table_definition(
     input: &mut impl BufRead,
     text: &mut Vec<u8>,
 ) -> io::Result<Option<TableDefinition>> {
@@ -72,9 +74,9 @@ pub(crate) fn definition(
 fn complete_statement(
     input: &mut impl BufRead,
     text: &mut Vec<u8>,
-    is_whole: impl Fn(&[u8]) -> bool,
+    is_complete: impl Fn(&[u8]) -> bool,
 ) -> io::Result<()> {
-    while !(text.ends_with(b";\n") && is_whole(text)) {
+    while !(text.ends_with(b";\n") && is_complete(text)) {
         if input.read_until(b'\n', text)? == 0 {
             return Err(io::Error::other("the dump ends in the middle of a statement, so it is incomplete"));
         }
@@ -92,7 +94,7 @@ pub(crate) struct InsertStatement<'a> {
     /// The statement up to and including `VALUES`.
     pub head: &'a [u8],
     /// `None` if the statement gives all columns without naming them.
-    names: Option<Vec<String>>,
+    column_names: Option<Vec<String>>,
     rest: &'a [u8],
 }
 
@@ -114,7 +116,7 @@ impl<'a> InsertStatement<'a> {
                 at += 1;
             }
             let rest = text[at..].strip_prefix(b" VALUES")?;
-            Some(Self { head: &text[..text.len() - rest.len()], names, rest })
+            Some(Self { head: &text[..text.len() - rest.len()], column_names: names, rest })
         };
         parse().ok_or_else(|| parse_error(text))
     }
@@ -125,7 +127,9 @@ impl<'a> InsertStatement<'a> {
             let defined = table.columns.iter().find(|column| column.name == *name);
             defined.cloned().unwrap_or_else(|| ColumnDefinition::implicit(name))
         };
-        self.names.as_ref().map_or_else(|| table.columns.clone(), |names| names.iter().map(find).collect())
+        self.column_names
+            .as_ref()
+            .map_or_else(|| table.columns.clone(), |names| names.iter().map(find).collect())
     }
 
     /// Puts the literals of the next row into `row`. Returns false after the last row.
@@ -160,20 +164,20 @@ impl<'a> InsertStatement<'a> {
 }
 
 /// The bytes that `literal` stands for; `None` for NULL.
-pub(crate) fn value(literal: &[u8]) -> Option<Cow<'_, [u8]>> {
+pub(crate) fn parse_literal(literal: &[u8]) -> Option<Cow<'_, [u8]>> {
     if let Some(digits) = literal.strip_prefix(b"0x") {
         let nibble = |digit: u8| (digit & 15) + 9 * (digit >> 6);
         return Some(digits.chunks_exact(2).map(|pair| nibble(pair[0]) << 4 | nibble(pair[1])).collect());
     }
     let string = literal.strip_prefix(b"_binary ").unwrap_or(literal);
     match string.strip_prefix(b"'").and_then(|rest| rest.strip_suffix(b"'")) {
-        Some(escaped) => Some(unescaped(escaped)),
+        Some(escaped) => Some(unescape(escaped)),
         None => (literal != b"NULL").then_some(Cow::Borrowed(literal)),
     }
 }
 
 /// Undoes the escaping in a string of a dump, or in a value that the client prints.
-pub(crate) fn unescaped(text: &[u8]) -> Cow<'_, [u8]> {
+pub(crate) fn unescape(text: &[u8]) -> Cow<'_, [u8]> {
     if memchr(b'\\', text).is_none() {
         return Cow::Borrowed(text);
     }
@@ -219,7 +223,7 @@ pub(crate) fn push_hex(out: &mut Vec<u8>, bytes: &[u8]) {
 
 /// Corrects a harmful line in the dump program's output; `None` for any other line. Dumps are stored
 /// with these corrections, and older ones get them when they are loaded.
-pub(crate) fn corrected(line: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn correct_line(line: &[u8]) -> Option<Vec<u8>> {
     const MODE: &[u8] = b"/*!40101 SET @OLD_SQL_MODE=@@SQL_MODE, SQL_MODE='NO_AUTO_VALUE_ON_ZERO";
     // The server's replicas would get the statement that moves the tables into place, but not the tables.
     if line.starts_with(b"SET @@SESSION.SQL_LOG_BIN") {
@@ -258,10 +262,10 @@ mod tests {
             let (mut insert, mut row) = (InsertStatement::parse(&script.text).unwrap(), Vec::new());
             for bytes in &values {
                 assert!(insert.next_row(&mut row).unwrap());
-                let read: Vec<_> = row.iter().map(|literal| value(literal).unwrap().to_vec()).collect();
+                let read: Vec<_> = row.iter().map(|literal| parse_literal(literal).unwrap().to_vec()).collect();
                 assert_eq!(read, [bytes.clone(), bytes.clone()]);
             }
-            assert!(insert.next_row(&mut row).unwrap() && value(row[0]).is_none());
+            assert!(insert.next_row(&mut row).unwrap() && parse_literal(row[0]).is_none());
             assert!(!insert.next_row(&mut row).unwrap());
         }
     }

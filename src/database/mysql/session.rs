@@ -9,7 +9,7 @@ use std::io::{self, BufRead as _, BufReader};
 use engine::sys::child_session::ChildSession;
 use memchr::memchr_iter;
 
-use crate::mysql::script::unescaped;
+use crate::mysql::script::unescape;
 use crate::mysql::table::{ColumnDefinition, ColumnKind, quoted};
 
 /// The options that a client needs for a session, after those for printing plain rows.
@@ -19,7 +19,7 @@ pub(crate) const OPTIONS: [&str; 6] =
 const SETTINGS: &str = "SET SESSION sql_mode = '', sql_select_limit = 18446744073709551615, \
     sql_big_selects = 1, net_write_timeout = 86400, wait_timeout = 86400 \
     /*M!100102 , max_statement_time = 0 */ /*!50708 , max_execution_time = 0 */";
-const END: &str = "--lifeboat-end--";
+const END_MARKER: &str = "--lifeboat-end--";
 
 /// The values of a row; `None` for NULL.
 pub(crate) type MysqlRow<'a> = Vec<Option<Cow<'a, [u8]>>>;
@@ -35,8 +35,8 @@ pub(crate) fn select_statement(columns: &[ColumnDefinition], from: &str, is_exac
     // The client prints NULL and 'NULL' alike, so a first field says which values are NULL.
     let nulls: String = columns.iter().map(|it| format!(", ISNULL({})", quoted(&it.name))).collect();
     let values: String = columns.iter().map(expression).collect();
-    let results = if is_exact { "binary" } else { "utf8mb4" };
-    format!("SET character_set_results = {results}; SELECT CONCAT('r'{nulls}){values} FROM {from}")
+    let result_charset = if is_exact { "binary" } else { "utf8mb4" };
+    format!("SET character_set_results = {result_charset}; SELECT CONCAT('r'{nulls}){values} FROM {from}")
 }
 
 pub(crate) struct MysqlSession {
@@ -46,7 +46,7 @@ pub(crate) struct MysqlSession {
 
 impl MysqlSession {
     pub(crate) fn open(client: ChildSession) -> io::Result<Self> {
-        let mut session = Self::of(client);
+        let mut session = Self::new(client);
         session.query(SETTINGS)?;
         Ok(session)
     }
@@ -57,7 +57,7 @@ impl MysqlSession {
         client: ChildSession,
         requests: impl IntoIterator<Item = &'r str>,
     ) -> io::Result<Self> {
-        let mut session = Self::of(client);
+        let mut session = Self::new(client);
         session.send(SETTINGS)?;
         requests.into_iter().try_for_each(|request| session.send(request))?;
         session.client.get_mut().close_stdin();
@@ -65,7 +65,7 @@ impl MysqlSession {
         Ok(session)
     }
 
-    fn of(client: ChildSession) -> Self {
+    fn new(client: ChildSession) -> Self {
         Self { client: BufReader::with_capacity(64 << 10, client), line: Vec::new() }
     }
 
@@ -79,14 +79,14 @@ impl MysqlSession {
     pub(crate) fn read_result(&mut self) -> io::Result<Vec<Vec<String>>> {
         let mut rows = Vec::new();
         while self.next_line()? {
-            let text = |field: &[u8]| String::from_utf8_lossy(&unescaped(field)).into_owned();
+            let text = |field: &[u8]| String::from_utf8_lossy(&unescape(field)).into_owned();
             rows.push(self.line.split(|byte| *byte == b'\t').map(text).collect());
         }
         Ok(rows)
     }
 
-    /// The next row of the result of a [`select_statement`] of `width` columns; `None` after the last.
-    pub(crate) fn next_row(&mut self, width: usize) -> io::Result<Option<MysqlRow<'_>>> {
+    /// The next row of the result of a [`select_statement`] of `column_count` columns; `None` after the last.
+    pub(crate) fn next_row(&mut self, column_count: usize) -> io::Result<Option<MysqlRow<'_>>> {
         if !self.next_line()? {
             return Ok(None);
         }
@@ -96,15 +96,15 @@ impl MysqlSession {
             .map(|end| &line[std::mem::replace(&mut start, end + 1)..end]);
         let nulls = fields.next().and_then(|first| first.strip_prefix(b"r")).unwrap_or(b"?");
         let row: MysqlRow<'_> =
-            fields.zip(nulls).map(|(field, is_null)| (*is_null == b'0').then(|| unescaped(field))).collect();
-        if nulls.len() != width || row.len() != width || nulls == b"?" {
+            fields.zip(nulls).map(|(field, is_null)| (*is_null == b'0').then(|| unescape(field))).collect();
+        if nulls.len() != column_count || row.len() != column_count || nulls == b"?" {
             return Err(io::Error::other("the client does not print plain rows: check its option files"));
         }
         Ok(Some(row))
     }
 
     pub(crate) fn send(&mut self, statements: &str) -> io::Result<()> {
-        self.client.get_mut().send(&format!("{statements}; SELECT '{END}';\n"))
+        self.client.get_mut().send(&format!("{statements}; SELECT '{END_MARKER}';\n"))
     }
 
     /// Reads a line of the result, without its line feed. Returns false at the end of the result.
@@ -114,6 +114,6 @@ impl MysqlSession {
         if self.line.pop() != Some(b'\n') {
             return Err(io::Error::other("the client exited early"));
         }
-        Ok(self.line != END.as_bytes())
+        Ok(self.line != END_MARKER.as_bytes())
     }
 }

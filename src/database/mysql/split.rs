@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead as _, BufReader, Read};
 
-use crate::mysql::script::{HISTORY_PREFIX, corrected, definition};
+use crate::mysql::script::{HISTORY_PREFIX, correct_line, read_table_definition};
 use crate::mysql::table::{TableDefinition, parse_identifier, quoted};
 
 /// Maximum bytes of a line held in memory. A single row can be a gigabyte long.
@@ -29,7 +29,7 @@ pub struct DumpMetadata {
     /// System-versioned tables, whose counts include historical rows.
     pub with_history: BTreeSet<String>,
     /// The system-versioned tables whose history is not in the dump.
-    pub lacks_history: BTreeSet<String>,
+    pub missing_history: BTreeSet<String>,
     /// Tables whose rows are stored elsewhere.
     pub indirect: BTreeSet<String>,
     /// Statements that set sequence-based column defaults. Such a default names its database, so it is only
@@ -43,15 +43,15 @@ pub struct DumpSplitter<R: Read> {
     /// The settings at the start of the dump, which every database's script needs.
     pub preamble: Vec<u8>,
     pub tail: Vec<u8>,
-    pub contents: DumpMetadata,
-    next: Option<String>,
-    seen: Vec<String>,
+    pub metadata: DumpMetadata,
+    next_name: Option<String>,
+    seen_databases: Vec<String>,
     piece: Vec<u8>,
-    at: usize,
+    offset: usize,
     is_line_start: bool,
     /// The table that is being created or filled.
     table: String,
-    insert: Option<RowCounter>,
+    row_counter: Option<RowCounter>,
 }
 
 /// The state within an INSERT statement.
@@ -91,16 +91,16 @@ impl<R: Read> DumpSplitter<R> {
             input: BufReader::with_capacity(256 << 10, input),
             preamble: Vec::new(),
             tail: Vec::new(),
-            contents: DumpMetadata::default(),
-            next: None,
-            seen: Vec::new(),
+            metadata: DumpMetadata::default(),
+            next_name: None,
+            seen_databases: Vec::new(),
             piece: Vec::new(),
-            at: 0,
+            offset: 0,
             is_line_start: true,
             table: String::new(),
-            insert: None,
+            row_counter: None,
         };
-        while split.next.is_none() && split.advance()? {
+        while split.next_name.is_none() && split.advance()? {
             split.preamble.append(&mut split.piece);
             if split.preamble.len() > PREAMBLE_MAX_BYTES {
                 return Err(io::Error::other("the dump does not begin with a database"));
@@ -111,21 +111,19 @@ impl<R: Read> DumpSplitter<R> {
 
     /// Advances to the next database and returns its name; `None` at the end of a complete dump.
     pub fn next_database(&mut self) -> io::Result<Option<String>> {
-        self.contents = DumpMetadata::default();
-        let Some(name) = self.next.take() else { return self.expect_end() };
+        self.metadata = DumpMetadata::default();
+        let Some(name) = self.next_name.take() else { return self.expect_end() };
         // Drop the `USE` line, which would redirect the load to the original database.
         self.piece.clear();
-        self.at = 0;
-        if !self.seen.contains(&name) {
-            self.seen.push(name.clone());
+        self.offset = 0;
+        if !self.seen_databases.contains(&name) {
+            self.seen_databases.push(name.clone());
             return Ok(Some(name));
         }
         // A repeated name starts the views section. Known views were excluded, so any view here is new.
-        while self.advance()? || self.next.take().is_some() {
+        while self.advance()? || self.next_name.take().is_some() {
             if self.piece.starts_with(b"/*!50001 CREATE") || self.piece.starts_with(b"CREATE") {
-                return Err(io::Error::other(
-                    "a view was created during the dump, and is missing from it",
-                ));
+                return Err(io::Error::other("a view was created during the dump, and is missing from it"));
             }
         }
         self.expect_end()
@@ -141,90 +139,90 @@ impl<R: Read> DumpSplitter<R> {
     /// Reads the next piece of text. Returns false when the next database begins or the input ends.
     fn advance(&mut self) -> io::Result<bool> {
         self.piece.clear();
-        self.at = 0;
+        self.offset = 0;
         let len = self.input.by_ref().take(PIECE_MAX_BYTES).read_until(b'\n', &mut self.piece)?;
         self.tail.extend_from_slice(&self.piece);
         if self.tail.len() > 2 * TAIL_BYTES {
             self.tail.drain(..self.tail.len() - TAIL_BYTES);
         }
         let is_line_start = std::mem::replace(&mut self.is_line_start, self.piece.ends_with(b"\n"));
-        if self.insert.is_some() {
+        if self.row_counter.is_some() {
             let piece = std::mem::take(&mut self.piece);
-            self.count(&piece);
+            self.count_rows(&piece);
             self.piece = piece;
         } else if is_line_start {
-            self.statement()?;
+            self.inspect_statement()?;
         }
-        Ok(len > 0 && self.next.is_none())
+        Ok(len > 0 && self.next_name.is_none())
     }
 
     /// Examines a line that begins a statement.
-    fn statement(&mut self) -> io::Result<()> {
+    fn inspect_statement(&mut self) -> io::Result<()> {
         let mut piece = std::mem::take(&mut self.piece);
         let first_name = |text: &[u8]| {
             let at = text.iter().position(|byte| *byte == b'`')?;
             parse_identifier(&text[at..]).map(|(name, len)| (name, at + len))
         };
-        if let Some(table) = definition(&mut self.input, &mut piece)? {
-            self.define(table, &mut piece);
+        if let Some(table) = read_table_definition(&mut self.input, &mut piece)? {
+            self.record_table(table, &mut piece);
         } else if piece.starts_with(b"USE `") {
-            self.next = first_name(&piece).map(|(name, _)| name);
+            self.next_name = first_name(&piece).map(|(name, _)| name);
         } else if piece.starts_with(b"-- Current Database:") {
             piece = b"--\n".to_vec();
         } else if let Some((table, end)) = piece.starts_with(b"INSERT").then(|| first_name(&piece)).flatten()
         {
             self.table = table;
-            self.insert =
+            self.row_counter =
                 Some(RowCounter { in_columns: piece[end..].starts_with(b" ("), ..RowCounter::default() });
-            self.count(&piece);
+            self.count_rows(&piece);
         } else if piece.starts_with(HISTORY_PREFIX.as_bytes()) {
-            self.contents.lacks_history.remove(&self.table);
+            self.metadata.missing_history.remove(&self.table);
         }
-        self.piece = corrected(&piece).unwrap_or(piece);
+        self.piece = correct_line(&piece).unwrap_or(piece);
         Ok(())
     }
 
     /// Notes `table`, and takes the defaults that use sequences out of `text`, its definition.
-    fn define(&mut self, table: TableDefinition, text: &mut Vec<u8>) {
-        let contents = &mut self.contents;
-        contents.rows.entry(table.name.clone()).or_default();
-        contents.indirect.extend(table.is_indirect().then(|| table.name.clone()));
+    fn record_table(&mut self, table: TableDefinition, text: &mut Vec<u8>) {
+        let metadata = &mut self.metadata;
+        metadata.rows.entry(table.name.clone()).or_default();
+        metadata.indirect.extend(table.is_indirect().then(|| table.name.clone()));
         if table.is_versioned {
-            contents.with_history.insert(table.name.clone());
-            contents.lacks_history.insert(table.name.clone());
+            metadata.with_history.insert(table.name.clone());
+            metadata.missing_history.insert(table.name.clone());
         }
         for column in table.columns.iter().rev() {
-            let Some(place) = column.sequence_default.clone() else { continue };
-            let default: Vec<u8> = text.drain(place).collect();
+            let Some(range) = column.sequence_default.clone() else { continue };
+            let default: Vec<u8> = text.drain(range).collect();
             let (name, column) = (quoted(&table.name), quoted(&column.name));
             let default = String::from_utf8_lossy(&default);
-            contents.defaults += &format!("ALTER TABLE {name} ALTER {column} SET{default};\n");
+            metadata.defaults += &format!("ALTER TABLE {name} ALTER {column} SET{default};\n");
         }
         self.table = table.name;
     }
 
     /// Counts the rows in the next piece of the current INSERT statement.
-    fn count(&mut self, piece: &[u8]) {
-        if let Some(rows) = self.insert.as_mut().and_then(|insert| insert.read(piece)) {
-            *self.contents.rows.entry(self.table.clone()).or_default() += rows;
-            self.insert = None;
+    fn count_rows(&mut self, piece: &[u8]) {
+        if let Some(rows) = self.row_counter.as_mut().and_then(|insert| insert.read(piece)) {
+            *self.metadata.rows.entry(self.table.clone()).or_default() += rows;
+            self.row_counter = None;
         }
     }
 }
 
 impl<R: Read> Read for DumpSplitter<R> {
     /// Reads the SQL of the current database.
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        while self.at == self.piece.len() {
-            if self.next.is_some() || !self.advance()? {
+    fn read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
+        while self.offset == self.piece.len() {
+            if self.next_name.is_some() || !self.advance()? {
                 self.piece.clear();
-                self.at = 0;
+                self.offset = 0;
                 return Ok(0);
             }
         }
-        let len = into.len().min(self.piece.len() - self.at);
-        into[..len].copy_from_slice(&self.piece[self.at..self.at + len]);
-        self.at += len;
+        let len = buf.len().min(self.piece.len() - self.offset);
+        buf[..len].copy_from_slice(&self.piece[self.offset..self.offset + len]);
+        self.offset += len;
         Ok(len)
     }
 }
@@ -247,7 +245,7 @@ mod tests {
         while let Some(name) = split.next_database()? {
             let mut text = String::new();
             split.read_to_string(&mut text)?;
-            all.push((name, text, std::mem::take(&mut split.contents)));
+            all.push((name, text, std::mem::take(&mut split.metadata)));
         }
         Ok(all)
     }

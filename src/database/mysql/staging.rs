@@ -14,28 +14,28 @@ pub(crate) const PLACED_MARKER: &str = "lifeboat_placed";
 pub(crate) const TEMPORARY_PATTERN: &str = "'_lifeboat_x?[0-9a-f]{8}$'";
 
 /// A temporary name for `name`, short enough for constraint suffixes. Backups skip tables with such names.
-fn temporary(name: &str, kind: &str, salt: &str) -> String {
-    let start: String = name.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '_').take(30).collect();
+fn temporary_name(name: &str, kind: &str, salt: &str) -> String {
+    let prefix: String = name.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '_').take(30).collect();
     let hash = blake3::hash(format!("{salt}\n{name}").as_bytes());
-    format!("{}_lifeboat_{kind}{}", start.to_lowercase(), hex::encode(&hash.as_bytes()[..4]))
+    format!("{}_lifeboat_{kind}{}", prefix.to_lowercase(), hex::encode(&hash.as_bytes()[..4]))
 }
 
 /// The name of a replaced table until it is dropped.
 pub(crate) fn old_name(table: &str) -> String {
-    temporary(table, "x", "")
+    temporary_name(table, "x", "")
 }
 
 /// A row of the marker table, which says how something gets its real name.
 pub(crate) struct PendingRename {
-    pub temporary: String,
+    pub temporary_name: String,
     pub is_table: bool,
     /// A table's name, or the statement that recreates a constraint.
     pub text: Vec<u8>,
 }
 
 impl PendingRename {
-    pub(crate) fn values(&self) -> String {
-        format!("{}, {}, x'{}'", literal(&self.temporary), self.is_table, hex::encode(&self.text))
+    pub(crate) fn to_sql_values(&self) -> String {
+        format!("{}, {}, x'{}'", literal(&self.temporary_name), self.is_table, hex::encode(&self.text))
     }
 }
 
@@ -43,21 +43,21 @@ impl PendingRename {
 pub(crate) trait StagedNames {
     fn database(&self) -> &str;
 
-    fn name_of(&self, name: &str) -> String;
+    fn staged_name(&self, name: &str) -> String;
 
     /// The staged name qualified with its database, as SQL.
-    fn path_of(&self, name: &str) -> String;
+    fn qualified_name(&self, name: &str) -> String;
 
     /// `statement` with the temporary name in place of its first quoted one; `None` if it has none.
-    fn renamed(&self, statement: &[u8]) -> Option<Vec<u8>>;
+    fn with_staged_name(&self, statement: &[u8]) -> Option<Vec<u8>>;
 
     /// The `definition` of `table` with other names for its foreign keys, which are unique in a database. So are MySQL's checks.
-    fn with_constraints(
+    fn rename_constraints(
         &self,
         table: &str,
         definition: &[u8],
         is_mariadb: bool,
-        later: &mut Vec<PendingRename>,
+        pending_renames: &mut Vec<PendingRename>,
     ) -> Vec<u8>;
 }
 
@@ -66,54 +66,60 @@ impl StagedNames for TableStaging {
         if self.is_within { &self.scope.to } else { &self.staged }
     }
 
-    fn name_of(&self, name: &str) -> String {
-        if self.is_within { temporary(name, "", &self.staged) } else { name.to_owned() }
+    fn staged_name(&self, name: &str) -> String {
+        if self.is_within { temporary_name(name, "", &self.staged) } else { name.to_owned() }
     }
 
-    fn path_of(&self, name: &str) -> String {
-        format!("{}.{}", quoted(self.database()), quoted(&self.name_of(name)))
+    fn qualified_name(&self, name: &str) -> String {
+        format!("{}.{}", quoted(self.database()), quoted(&self.staged_name(name)))
     }
 
-    fn renamed(&self, statement: &[u8]) -> Option<Vec<u8>> {
+    fn with_staged_name(&self, statement: &[u8]) -> Option<Vec<u8>> {
         let at = statement.iter().position(|byte| *byte == b'`')?;
         let (name, len) = parse_identifier(&statement[at..])?;
-        Some([&statement[..at], quoted(&self.name_of(&name)).as_bytes(), &statement[at + len..]].concat())
+        Some([&statement[..at], quoted(&self.staged_name(&name)).as_bytes(), &statement[at + len..]].concat())
     }
 
-    fn with_constraints(
+    fn rename_constraints(
         &self,
         table: &str,
         definition: &[u8],
         is_mariadb: bool,
-        later: &mut Vec<PendingRename>,
+        pending_renames: &mut Vec<PendingRename>,
     ) -> Vec<u8> {
         const START: &str = "  CONSTRAINT ";
         let (mut out, mut rest) = (Vec::new(), definition);
-        for bare in mask_quoted(definition).split_inclusive('\n') {
+        for masked in mask_quoted(definition).split_inclusive('\n') {
             let line;
-            (line, rest) = rest.split_at(bare.len());
-            let kind = if bare.contains("` FOREIGN KEY ") { "FOREIGN KEY" } else { "CHECK" };
-            let named = line.strip_prefix(START.as_bytes()).and_then(parse_identifier);
-            let Some((name, len)) = named.filter(|_| !(is_mariadb && kind == "CHECK")) else {
+            (line, rest) = rest.split_at(masked.len());
+            let kind = if masked.contains("` FOREIGN KEY ") { "FOREIGN KEY" } else { "CHECK" };
+            let identifier = line.strip_prefix(START.as_bytes()).and_then(parse_identifier);
+            let Some((name, len)) = identifier.filter(|_| !(is_mariadb && kind == "CHECK")) else {
                 out.extend_from_slice(line);
                 continue;
             };
             // MySQL renames its own names of checks with their table. Adding a check would copy the table.
-            let temporary =
-                match name.strip_prefix(table).filter(|end| kind == "CHECK" && end.starts_with("_chk_")) {
-                    Some(end) => self.name_of(table) + end,
-                    None => {
-                        let temporary = self.name_of(&format!("{name} {kind} {table}"));
-                        let start =
-                            format!("ALTER TABLE {} DROP {kind} {}, ADD", quoted(table), quoted(&temporary));
-                        let text =
-                            [start.as_bytes(), &line[..bare.trim_end_matches([',', '\n']).len()]].concat();
-                        later.push(PendingRename { temporary: temporary.clone(), is_table: false, text });
-                        temporary
-                    }
-                };
+            let temporary_name = match name
+                .strip_prefix(table)
+                .filter(|end| kind == "CHECK" && end.starts_with("_chk_"))
+            {
+                Some(end) => self.staged_name(table) + end,
+                None => {
+                    let temporary_name = self.staged_name(&format!("{name} {kind} {table}"));
+                    let start =
+                        format!("ALTER TABLE {} DROP {kind} {}, ADD", quoted(table), quoted(&temporary_name));
+                    let text =
+                        [start.as_bytes(), &line[..masked.trim_end_matches([',', '\n']).len()]].concat();
+                    pending_renames.push(PendingRename {
+                        temporary_name: temporary_name.clone(),
+                        is_table: false,
+                        text,
+                    });
+                    temporary_name
+                }
+            };
             out.extend(
-                [START.as_bytes(), quoted(&temporary).as_bytes(), &line[START.len() + len..]].concat(),
+                [START.as_bytes(), quoted(&temporary_name).as_bytes(), &line[START.len() + len..]].concat(),
             );
         }
         out

@@ -8,13 +8,13 @@ use std::ops::Range;
 
 use machine::action::dump_filter::{LoadScope, TableStaging};
 
-use crate::mysql::script::corrected;
+use crate::mysql::script::correct_line;
 use crate::mysql::staging::StagedNames as _;
 use crate::mysql::table::{parse_identifier, quoted};
 
 const KINDS: [&str; 6] = ["TRIGGER", "EVENT", "PROCEDURE", "FUNCTION", "PACKAGE", "VIEW"];
 /// The words after which a qualified name is that of a table or program, not of a column.
-const BEFORE_OBJECTS: [&str; 11] = [
+const OBJECT_KEYWORDS: [&str; 11] = [
     "FROM",
     "JOIN",
     "STRAIGHT_JOIN",
@@ -29,49 +29,49 @@ const BEFORE_OBJECTS: [&str; 11] = [
 ];
 
 /// The SQL that creates what `scope` includes of `dump`: everything, or the triggers and defaults of tables.
-pub(crate) fn prepared(dump: &[u8], scope: &LoadScope) -> Vec<u8> {
-    let (mut out, mut dropping) = (Vec::new(), &b""[..]);
-    for text in statements(dump) {
+pub(crate) fn load_sql(dump: &[u8], scope: &LoadScope) -> Vec<u8> {
+    let (mut out, mut pending_drop) = (Vec::new(), &b""[..]);
+    for text in split_statements(dump) {
         let statement = SqlStatement::new(text);
-        if !scope.is_whole() {
-            if statement.begins(&["DROP", "TRIGGER"]) {
-                dropping = text.trim_ascii_end();
+        if !scope.includes_all_tables() {
+            if statement.starts_with(&["DROP", "TRIGGER"]) {
+                pending_drop = text.trim_ascii_end();
             }
-            let is_frame = statement.begins(&["SET"]) || statement.begins(&["DELIMITER"]);
-            if !is_frame && !statement.table().is_some_and(|table| scope.includes_table(table)) {
+            let is_setting = statement.starts_with(&["SET"]) || statement.starts_with(&["DELIMITER"]);
+            if !is_setting && !statement.table().is_some_and(|table| scope.includes_table(table)) {
                 continue;
             }
-            if statement.creates("TRIGGER") && !dropping.is_empty() {
+            if statement.creates("TRIGGER") && !pending_drop.is_empty() {
                 // The delimiter has changed since that line.
-                out.extend([std::mem::take(&mut dropping), b";\n"].concat());
+                out.extend([std::mem::take(&mut pending_drop), b";\n"].concat());
             }
         }
-        out.extend(corrected(text).unwrap_or_else(|| statement.retargeted(scope)));
+        out.extend(correct_line(text).unwrap_or_else(|| statement.retargeted(scope)));
     }
     out
 }
 
 /// The SQL that creates the routines of `dump`, and stand-ins for its views, where they are missing. The
 /// views of other databases can then refer to them, whichever database comes first.
-pub(crate) fn stand_ins(dump: &[u8]) -> Vec<u8> {
+pub(crate) fn stand_in_sql(dump: &[u8]) -> Vec<u8> {
     let is_wanted = |text: &&[u8]| {
         let statement = SqlStatement::new(text);
-        let is_final_view = statement.begins(&["CREATE", "ALGORITHM"]);
-        !(statement.begins(&["DROP"])
+        let is_final_view = statement.starts_with(&["CREATE", "ALGORITHM"]);
+        !(statement.starts_with(&["DROP"])
             || statement.creates("TRIGGER")
             || statement.creates("EVENT")
             || is_final_view)
     };
-    let wanted: Vec<u8> = statements(dump).into_iter().filter(is_wanted).flatten().copied().collect();
+    let wanted: Vec<u8> = split_statements(dump).into_iter().filter(is_wanted).flatten().copied().collect();
     // The second attempt creates those whose definers the account may not name.
     [wanted.clone(), without_definers(&wanted, |_| true)].concat()
 }
 
 /// `dump` without the statements that alter tables or the database.
 pub(crate) fn without_alterations(dump: &[u8]) -> Vec<u8> {
-    statements(dump)
+    split_statements(dump)
         .into_iter()
-        .filter(|text| !SqlStatement::new(text).begins(&["ALTER"]))
+        .filter(|text| !SqlStatement::new(text).starts_with(&["ALTER"]))
         .flatten()
         .copied()
         .collect()
@@ -79,10 +79,10 @@ pub(crate) fn without_alterations(dump: &[u8]) -> Vec<u8> {
 
 /// The message for the user if `prepared` disables events.
 pub(crate) fn disabled_events_remark(dump: &[u8], scope: &LoadScope) -> Option<String> {
-    let all = statements(dump).into_iter().map(SqlStatement::new);
+    let parsed = split_statements(dump).into_iter().map(SqlStatement::new);
     let events: Vec<String> =
-        all.filter_map(|one| one.enable_keyword().and_then(|_| one.subject())).collect();
-    (scope.is_renamed() && scope.is_whole() && !events.is_empty()).then(|| {
+        parsed.filter_map(|one| one.enable_keyword().and_then(|_| one.subject())).collect();
+    (scope.is_renamed() && scope.includes_all_tables() && !events.is_empty()).then(|| {
         format!(
             "{} is a copy, so these events are disabled until you run ALTER EVENT … ENABLE: {}",
             scope.to,
@@ -93,7 +93,7 @@ pub(crate) fn disabled_events_remark(dump: &[u8], scope: &LoadScope) -> Option<S
 
 /// The `DEFINER=…` clauses in `dump`.
 pub(crate) fn definers(dump: &[u8]) -> BTreeSet<&[u8]> {
-    statements(dump)
+    split_statements(dump)
         .into_iter()
         .filter_map(|text| Some(text[SqlStatement::new(text).definer()?].trim_ascii()))
         .collect()
@@ -101,58 +101,58 @@ pub(crate) fn definers(dump: &[u8]) -> BTreeSet<&[u8]> {
 
 /// `dump` without the clauses that are `unwanted`, so that whoever loads it becomes the definer.
 pub(crate) fn without_definers(dump: &[u8], unwanted: impl Fn(&[u8]) -> bool) -> Vec<u8> {
-    let without = |text: &[u8]| {
+    let strip_definer = |text: &[u8]| {
         let clause = SqlStatement::new(text)
             .definer()
             .filter(|clause| unwanted(text[clause.clone()].trim_ascii()))
             .unwrap_or_default();
         [&text[..clause.start], &text[clause.end..]].concat()
     };
-    statements(dump).into_iter().flat_map(without).collect()
+    split_statements(dump).into_iter().flat_map(strip_definer).collect()
 }
 
 /// The SQL that creates each program of `dump` under a temporary name and drops it, preserving line numbers.
 pub(crate) fn trial_sql(dump: &[u8], staging: &TableStaging) -> Vec<u8> {
-    let tried = |text: &[u8]| {
+    let to_trial = |text: &[u8]| {
         let statement = SqlStatement::new(text);
-        if statement.begins(&["SET"]) || statement.begins(&["DELIMITER"]) {
+        if statement.starts_with(&["SET"]) || statement.starts_with(&["DELIMITER"]) {
             return text.to_vec();
         }
         statement
             .to_trial_sql(staging)
             .unwrap_or_else(|| text.iter().copied().filter(|byte| *byte == b'\n').collect())
     };
-    statements(dump).into_iter().flat_map(tried).collect()
+    split_statements(dump).into_iter().flat_map(to_trial).collect()
 }
 
 /// The grants on the chosen tables in `users`, a dump of users.
 pub(crate) fn grants(users: &[u8], scope: &LoadScope) -> Vec<u8> {
-    let place = |table: &String| format!(" ON {}.{} TO ", quoted(&scope.from), quoted(table));
-    let places: Vec<String> = scope.tables.iter().map(place).collect();
+    let on_clause = |table: &String| format!(" ON {}.{} TO ", quoted(&scope.from), quoted(table));
+    let on_clauses: Vec<String> = scope.tables.iter().map(on_clause).collect();
     let is_wanted = |line: &&[u8]| {
         let line = String::from_utf8_lossy(line);
-        line.starts_with("GRANT ") && places.iter().any(|place| line.contains(place))
+        line.starts_with("GRANT ") && on_clauses.iter().any(|place| line.contains(place))
     };
     users.split_inclusive(|byte| *byte == b'\n').filter(is_wanted).flatten().copied().collect()
 }
 
-/// The client's `error` with the name of what it could not create. The client has read `sql` from line `first` on.
-pub(crate) fn annotate_error(error: &str, sql: &[u8], first: usize) -> String {
+/// The client's `error` with the name of what it could not create. The client has read `sql` from line `first_line` on.
+pub(crate) fn annotate_error(error: &str, sql: &[u8], first_line: usize) -> String {
     let with_name = || {
-        let (place, why) = error.split_once(": ")?;
-        let (wanted, mut line) = (place.split_once(" at line ")?.1.parse::<usize>().ok()?, first);
-        let failed = statements(sql).into_iter().find(|text| {
+        let (location, reason) = error.split_once(": ")?;
+        let (error_line, mut line) = (location.split_once(" at line ")?.1.parse::<usize>().ok()?, first_line);
+        let failed = split_statements(sql).into_iter().find(|text| {
             line += text.split_inclusive(|byte| *byte == b'\n').count();
-            (first..line).contains(&wanted)
+            (first_line..line).contains(&error_line)
         })?;
-        Some(format!("{place}, {}: {why}", SqlStatement::new(failed).subject()?))
+        Some(format!("{location}, {}: {reason}", SqlStatement::new(failed).subject()?))
     };
     with_name().unwrap_or_else(|| error.to_owned())
 }
 
 /// Splits `dump` into statements and comment lines.
-fn statements(dump: &[u8]) -> Vec<&[u8]> {
-    let (mut all, mut start, mut end, mut delimiter) = (Vec::new(), 0, 0, &b";"[..]);
+fn split_statements(dump: &[u8]) -> Vec<&[u8]> {
+    let (mut pieces, mut start, mut end, mut delimiter) = (Vec::new(), 0, 0, &b";"[..]);
     for line in dump.split_inclusive(|byte| *byte == b'\n') {
         let (is_first, text) = (start == end, line.trim_ascii_end());
         end += line.len();
@@ -161,11 +161,11 @@ fn statements(dump: &[u8]) -> Vec<&[u8]> {
         }
         let is_comment = text.is_empty() || text.starts_with(b"--") || text.starts_with(b"/*M!999999");
         if text.ends_with(delimiter) || is_first && is_comment || end == dump.len() {
-            all.push(&dump[start..end]);
+            pieces.push(&dump[start..end]);
             start = end;
         }
     }
-    all
+    pieces
 }
 
 /// A name, a keyword or punctuation.
@@ -197,42 +197,44 @@ impl<'a> SqlStatement<'a> {
         Self { text, tokens }
     }
 
-    fn is(&self, index: usize, word: &str) -> bool {
+    fn is_word_at(&self, index: usize, word: &str) -> bool {
         self.tokens.get(index).is_some_and(|token| !token.is_quoted && token.text.eq_ignore_ascii_case(word))
     }
 
-    fn begins(&self, words: &[&str]) -> bool {
-        words.iter().enumerate().all(|(index, word)| self.is(index, word))
+    fn starts_with(&self, words: &[&str]) -> bool {
+        words.iter().enumerate().all(|(index, word)| self.is_word_at(index, word))
     }
 
     fn find(&self, words: &[&str]) -> Option<usize> {
-        (0..self.tokens.len()).find(|index| words.iter().any(|word| self.is(*index, word)))
+        (0..self.tokens.len()).find(|index| words.iter().any(|word| self.is_word_at(*index, word)))
     }
 
     fn creates(&self, kind: &str) -> bool {
         let first = self.find(&KINDS);
-        self.begins(&["CREATE"]) && first.is_some_and(|index| self.is(index, kind))
+        self.starts_with(&["CREATE"]) && first.is_some_and(|index| self.is_word_at(index, kind))
     }
 
     /// What this creates, such as `trigger audit`.
     fn subject(&self) -> Option<String> {
-        let kind = self.find(&KINDS).filter(|_| self.begins(&["CREATE"]))?;
+        let kind = self.find(&KINDS).filter(|_| self.starts_with(&["CREATE"]))?;
         Some(format!("{} {}", self.tokens[kind].text.to_lowercase(), self.name_after(kind)?.text))
     }
 
     /// The name that follows the word at `index`, without its database.
     fn name_after(&self, index: usize) -> Option<&SqlToken> {
-        let at = if self.is(index + 1, "IF") { index + 4 } else { index + 1 };
-        self.tokens.get(if self.is(at + 1, ".") { at + 2 } else { at })
+        let at = if self.is_word_at(index + 1, "IF") { index + 4 } else { index + 1 };
+        self.tokens.get(if self.is_word_at(at + 1, ".") { at + 2 } else { at })
     }
 
     fn to_trial_sql(&self, staging: &TableStaging) -> Option<Vec<u8>> {
-        let kind = self.find(&KINDS).filter(|at| self.begins(&["CREATE"]) && !self.is(*at, "PACKAGE"))?;
-        let name = quoted(&staging.name_of("lifeboat_trial"));
+        let kind = self
+            .find(&KINDS)
+            .filter(|at| self.starts_with(&["CREATE"]) && !self.is_word_at(*at, "PACKAGE"))?;
+        let name = quoted(&staging.staged_name("lifeboat_trial"));
         let mut changes = vec![(self.name_after(kind)?, name.clone())];
-        if self.is(kind, "TRIGGER") {
+        if self.is_word_at(kind, "TRIGGER") {
             let table = self.name_after(self.find(&["ON"])?)?;
-            changes.push((table, quoted(&staging.name_of(&table.text))));
+            changes.push((table, quoted(&staging.staged_name(&table.text))));
         }
         changes.extend(self.enable_keyword().map(|at| (&self.tokens[at], "DISABLE".to_owned())));
         let mut text = self.text.trim_ascii_end().to_vec();
@@ -246,13 +248,14 @@ impl<'a> SqlStatement<'a> {
 
     /// The token index of an event's `ENABLE` keyword.
     fn enable_keyword(&self) -> Option<usize> {
-        self.find(&["ENABLE", "DO"]).filter(|at| self.is(*at, "ENABLE") && self.creates("EVENT"))
+        self.find(&["ENABLE", "DO"]).filter(|at| self.is_word_at(*at, "ENABLE") && self.creates("EVENT"))
     }
 
     /// The byte range of the `DEFINER=…` clause.
     fn definer(&self) -> Option<Range<usize>> {
-        let next =
-            self.find(&[&KINDS[..], &["SQL", "AGGREGATE"]].concat()).filter(|_| self.begins(&["CREATE"]))?;
+        let next = self
+            .find(&[&KINDS[..], &["SQL", "AGGREGATE"]].concat())
+            .filter(|_| self.starts_with(&["CREATE"]))?;
         let start = self.tokens[self.find(&["DEFINER"]).filter(|at| *at < next)?].range.start;
         let clause = &self.text[start..self.tokens[next].range.start];
         Some(start..start + clause.windows(2).position(|pair| pair == b"*/").unwrap_or(clause.len()))
@@ -260,12 +263,12 @@ impl<'a> SqlStatement<'a> {
 
     /// The table that this statement alters, or creates a trigger on.
     fn table(&self) -> Option<&str> {
-        let at = if self.begins(&["ALTER", "TABLE"]) {
+        let at = if self.starts_with(&["ALTER", "TABLE"]) {
             2
         } else {
             self.find(&["ON"]).filter(|_| self.creates("TRIGGER"))? + 1
         };
-        Some(&self.tokens.get(if self.is(at + 1, ".") { at + 2 } else { at })?.text)
+        Some(&self.tokens.get(if self.is_word_at(at + 1, ".") { at + 2 } else { at })?.text)
     }
 
     /// The statement as it must be in the database that `scope` loads into.
@@ -275,40 +278,41 @@ impl<'a> SqlStatement<'a> {
         }
         let is_name = |index: &usize| self.tokens[*index].text == scope.from;
         // A table, alias or column of the same name makes `name.x` ambiguous.
-        let has_namesake = (0..self.tokens.len()).filter(is_name).any(|index| !self.is(index + 1, "."));
+        let has_same_named_object =
+            (0..self.tokens.len()).filter(is_name).any(|index| !self.is_word_at(index + 1, "."));
         let is_database = |index: usize| match index {
-            2 if self.begins(&["ALTER", "DATABASE"]) => true,
-            _ if index == 0 || !self.is(index + 1, ".") || self.is(index - 1, ".") => false,
-            _ => !has_namesake || self.names_object(index),
+            2 if self.starts_with(&["ALTER", "DATABASE"]) => true,
+            _ if index == 0 || !self.is_word_at(index + 1, ".") || self.is_word_at(index - 1, ".") => false,
+            _ => !has_same_named_object || self.names_object(index),
         };
-        let enabled = self.enable_keyword();
-        let (mut out, mut done) = (Vec::new(), 0);
+        let enable_index = self.enable_keyword();
+        let (mut out, mut copied_len) = (Vec::new(), 0);
         for (index, token) in self.tokens.iter().enumerate() {
-            let new = match index {
+            let replacement = match index {
                 _ if is_name(&index) && is_database(index) => quoted(&scope.to),
-                _ if enabled == Some(index) => "DISABLE".to_owned(),
+                _ if enable_index == Some(index) => "DISABLE".to_owned(),
                 _ => continue,
             };
-            out.extend([&self.text[done..token.range.start], new.as_bytes()].concat());
-            done = token.range.end;
+            out.extend([&self.text[copied_len..token.range.start], replacement.as_bytes()].concat());
+            copied_len = token.range.end;
         }
-        out.extend_from_slice(&self.text[done..]);
+        out.extend_from_slice(&self.text[copied_len..]);
         out
     }
 
     /// True if the qualified name at `index` can only begin with a database.
     fn names_object(&self, index: usize) -> bool {
-        let before = (0..index).rfind(|at| !self.is(*at, "(")).unwrap_or_default();
-        self.is(index + 3, ".")
-            || self.is(index + 3, "(")
-            || BEFORE_OBJECTS.iter().any(|word| self.is(before, word))
-            || self.creates("TRIGGER") && self.find(&["ON"]) == Some(before)
+        let previous = (0..index).rfind(|at| !self.is_word_at(*at, "(")).unwrap_or_default();
+        self.is_word_at(index + 3, ".")
+            || self.is_word_at(index + 3, "(")
+            || OBJECT_KEYWORDS.iter().any(|word| self.is_word_at(previous, word))
+            || self.creates("TRIGGER") && self.find(&["ON"]) == Some(previous)
     }
 }
 
 /// The length of the whitespace, string or comment at the start of `text`, if there is one.
 fn skippable_len(text: &[u8]) -> Option<usize> {
-    let through = |end: &[u8]| {
+    let len_through = |end: &[u8]| {
         let found = text[1..].windows(end.len()).position(|window| window == end);
         found.map_or(text.len(), |at| 1 + at + end.len())
     };
@@ -316,9 +320,9 @@ fn skippable_len(text: &[u8]) -> Option<usize> {
         [b'/', b'*', b'!', rest @ ..] | [b'/', b'*', b'M', b'!', rest @ ..] => {
             Some(text.len() - rest.len() + rest.iter().take_while(|byte| byte.is_ascii_digit()).count())
         }
-        [b'/', b'*', ..] => Some(through(b"*/")),
+        [b'/', b'*', ..] => Some(len_through(b"*/")),
         [b'*', b'/', ..] => Some(2),
-        [b'#', ..] | [b'-', b'-', b' ' | b'\t' | b'\r' | b'\n', ..] => Some(through(b"\n")),
+        [b'#', ..] | [b'-', b'-', b' ' | b'\t' | b'\r' | b'\n', ..] => Some(len_through(b"\n")),
         [quote @ (b'\'' | b'"'), ..] => {
             let mut at = 1;
             while text.get(at).is_some_and(|byte| byte != quote) {
@@ -351,7 +355,7 @@ mod tests {
                 "/*!50106 CREATE*/ /*!50106 EVENT `e` DISABLE DO enable */;"
             }),
         ] {
-            assert_eq!(String::from_utf8(prepared(text.as_bytes(), &scope)).unwrap(), expected);
+            assert_eq!(String::from_utf8(load_sql(text.as_bytes(), &scope)).unwrap(), expected);
         }
     }
 }

@@ -78,26 +78,26 @@ impl ColumnDefinition {
         matches!(self.character_set.as_str(), "utf8" | "utf8mb3" | "utf8mb4")
     }
 
-    /// Parses the definition at `start` of `text`. `bare` is that definition with quoted text masked.
-    fn parse(text: &[u8], start: usize, bare: &str, character_set: &str) -> Option<Self> {
-        let open = bare.find('`').filter(|at| bare[..*at].trim().is_empty())?;
+    /// Parses the definition at `start` of `text`. `masked` is that definition with quoted text masked.
+    fn parse(text: &[u8], start: usize, masked: &str, character_set: &str) -> Option<Self> {
+        let open = masked.find('`').filter(|at| masked[..*at].trim().is_empty())?;
         let (name, len) = parse_identifier(&text[start + open..])?;
-        let rest = bare.get(open + len..)?;
+        let rest = masked.get(open + len..)?;
         let mut words = words(rest);
         let (_, type_) = words.next()?;
         let type_name = type_.split('(').next().unwrap_or_default().to_ascii_lowercase();
         let words: Vec<(usize, &str)> = words.collect();
-        let after = |word: &str| words.iter().skip_while(|(_, one)| *one != word).nth(1);
-        let collated = || after("COLLATE").and_then(|(_, collation)| collation.split('_').next());
-        let own_set = after("SET").map(|(_, set)| *set).or_else(collated);
-        let generated = after("AS").filter(|_| after("GENERATED").is_some()).map(|(_, word)| *word);
+        let word_after = |word: &str| words.iter().skip_while(|(_, one)| *one != word).nth(1);
+        let collated = || word_after("COLLATE").and_then(|(_, collation)| collation.split('_').next());
+        let column_charset = word_after("SET").map(|(_, set)| *set).or_else(collated);
+        let generated = word_after("AS").filter(|_| word_after("GENERATED").is_some()).map(|(_, word)| *word);
         let uses_sequence = |value: &str| ["nextval(`", "lastval(`"].iter().any(|call| value.contains(call));
-        let default = after("DEFAULT").filter(|(_, value)| uses_sequence(value));
+        let default = word_after("DEFAULT").filter(|(_, value)| uses_sequence(value));
         let base = start + open + len;
         Some(Self {
             name,
             kind: ColumnKind::of(&type_name, type_.contains('(')),
-            character_set: own_set.unwrap_or(character_set).to_owned(),
+            character_set: column_charset.unwrap_or(character_set).to_owned(),
             is_computed: generated.is_some_and(|word| word != "ROW" || type_name == "bigint"),
             is_period: generated == Some("ROW"),
             sequence_default: default
@@ -117,11 +117,11 @@ pub(crate) struct TableDefinition {
 
 impl TableDefinition {
     pub(crate) fn parse(statement: &[u8]) -> Option<Self> {
-        let bare = mask_quoted(statement);
-        let (name, _) = parse_identifier(&statement[bare.find('`')?..])?;
-        let open = bare.find('(')?;
+        let masked = mask_quoted(statement);
+        let (name, _) = parse_identifier(&statement[masked.find('`')?..])?;
+        let open = masked.find('(')?;
         let (mut depth, mut start, mut parts) = (0, open + 1, Vec::new());
-        for (at, byte) in bare.bytes().enumerate().skip(open) {
+        for (at, byte) in masked.bytes().enumerate().skip(open) {
             depth += i32::from(byte == b'(') - i32::from(byte == b')');
             if depth == 0 || depth == 1 && byte == b',' {
                 parts.push(start..at);
@@ -131,13 +131,13 @@ impl TableDefinition {
                 break;
             }
         }
-        let options = &bare[start..];
+        let options = &masked[start..];
         let option = |key: &str| {
             let value = options.split_once(key).and_then(|(_, rest)| rest.split([' ', ';', '\n']).next());
             value.unwrap_or_default()
         };
         let column = |part: Range<usize>| {
-            ColumnDefinition::parse(statement, part.start, &bare[part], option(" CHARSET="))
+            ColumnDefinition::parse(statement, part.start, &masked[part], option(" CHARSET="))
         };
         Some(Self {
             name,
@@ -163,24 +163,24 @@ pub(crate) fn is_indirect(engine: &str) -> bool {
 }
 
 /// The words of masked text with their offsets. Spaces within parentheses do not end a word.
-fn words(bare: &str) -> impl Iterator<Item = (usize, &str)> {
+fn words(masked: &str) -> impl Iterator<Item = (usize, &str)> {
     let (mut depth, mut next) = (0, 0);
-    let all = bare.split(move |c: char| {
+    let pieces = masked.split(move |c: char| {
         depth += i32::from(c == '(') - i32::from(c == ')');
         depth == 0 && c.is_ascii_whitespace()
     });
-    let placed = all.map(move |word| {
+    let with_offsets = pieces.map(move |word| {
         let at = next;
         next += word.len() + 1;
         (at, word)
     });
-    placed.filter(|(_, word)| !word.is_empty())
+    with_offsets.filter(|(_, word)| !word.is_empty())
 }
 
 /// `text` with `_` in place of every byte that is quoted or not ASCII, so that keywords can be searched for.
 pub(crate) fn mask_quoted(text: &[u8]) -> String {
     let (mut quote, mut is_escaped) = (None, false);
-    let blank = |&byte: &u8| {
+    let mask = |&byte: &u8| {
         let is_kept = match quote {
             _ if std::mem::take(&mut is_escaped) => false,
             Some(open) if open == byte => quote.take().is_some(),
@@ -195,7 +195,7 @@ pub(crate) fn mask_quoted(text: &[u8]) -> String {
         };
         if is_kept { char::from(byte) } else { '_' }
     };
-    text.iter().map(blank).collect()
+    text.iter().map(mask).collect()
 }
 
 /// The identifier at the start of `text`, quoted or not, and the number of bytes that it takes.

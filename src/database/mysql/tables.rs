@@ -10,7 +10,9 @@ use machine::action::dump_filter::{LoadScope, TableStaging};
 
 use crate::generator::GeneratorReader;
 use crate::mysql::literal;
-use crate::mysql::script::{DumpItem, DumpReader, InsertStatement, corrected, parse_error, push_hex, value};
+use crate::mysql::script::{
+    DumpItem, DumpReader, InsertStatement, correct_line, parse_error, parse_literal, push_hex,
+};
 use crate::mysql::staging::PendingRename;
 use crate::mysql::staging::StagedNames as _;
 use crate::mysql::table::{
@@ -30,19 +32,19 @@ const TABLE_STATEMENTS: [&str; 3] = ["/*!40000 ALTER TABLE ", "DO SETVAL(", "SEL
 /// Statements that a load within the live database skips, because it must change only its own tables.
 const SKIPPED_IN_LIVE_DATABASE: [&str; 4] = ["DROP ", "ALTER DATABASE ", "--", "\n"];
 /// A lock would keep the other connections out, and so would an open transaction.
-const LOCKING: [&str; 5] =
+const LOCKING_STATEMENTS: [&str; 5] =
     ["LOCK TABLES ", "UNLOCK TABLES", "set autocommit=", "SET @OLD_AUTOCOMMIT=", "SET AUTOCOMMIT="];
 
 /// The SQL that loads the chosen tables of `dump` into the current database, over one connection.
-pub(crate) fn prepared<'a>(
+pub(crate) fn load_sql<'a>(
     dump: impl BufRead + Send + 'a,
     staging: &'a TableStaging,
 ) -> impl Read + Send + 'a {
     let mut load = LoadStream::new(dump, staging, false);
     GeneratorReader::new(move |out: &mut Vec<u8>| {
-        let goes_on = load.advance(out)?.is_some();
-        out.extend(load.analyses.bytes().take_while(|_| !goes_on));
-        Ok(goes_on)
+        let has_more = load.advance(out)?.is_some();
+        out.extend(load.analyze_statements.bytes().take_while(|_| !has_more));
+        Ok(has_more)
     })
 }
 
@@ -63,7 +65,7 @@ pub(crate) struct LoadStream<'a, R> {
     is_mariadb: bool,
     /// Which connections can take the rows of the latest table.
     row_routing: StatementRouting,
-    pub renamings: Vec<PendingRename>,
+    pub pending_renames: Vec<PendingRename>,
     /// The latest table that was defined.
     table: Option<TableDefinition>,
     /// Whether the current section is loaded.
@@ -71,60 +73,62 @@ pub(crate) struct LoadStream<'a, R> {
     /// The first value of the latest sequence, and its increment.
     sequence: Option<(i128, i128)>,
     seen: BTreeSet<String>,
-    pub analyses: String,
+    pub analyze_statements: String,
 }
 
 impl<'a, R: BufRead> LoadStream<'a, R> {
     pub(crate) fn new(dump: R, staging: &'a TableStaging, is_mariadb: bool) -> Self {
         let (script, scope) = (DumpReader::new(dump), &staging.scope);
-        let (table, sequence, seen, analyses, renamings) = Default::default();
+        let (table, sequence, seen, analyze_statements, pending_renames) = Default::default();
         Self {
             script,
             staging,
             scope,
             is_mariadb,
             row_routing: StatementRouting::First,
-            renamings,
+            pending_renames,
             table,
             is_chosen: true,
             sequence,
             seen,
-            analyses,
+            analyze_statements,
         }
     }
 
     /// Appends the next statements to `out`; `None` at the end.
     pub(crate) fn advance(&mut self, out: &mut Vec<u8>) -> io::Result<Option<StatementRouting>> {
-        let Some(piece) = self.script.advance()? else {
+        let Some(item) = self.script.advance()? else {
             if let Some(name) = self.scope.tables.iter().find(|name| !self.seen.contains(*name)) {
-                let there = Vec::from_iter(self.seen.iter().map(String::as_str)).join(", ");
+                let available = Vec::from_iter(self.seen.iter().map(String::as_str)).join(", ");
                 let database = &self.scope.from;
-                return Err(io::Error::other(format!("{database} has no table {name:?}; it has {there}")));
+                return Err(io::Error::other(format!(
+                    "{database} has no table {name:?}; it has {available}"
+                )));
             }
             return Ok(None);
         };
-        let begun = match &piece {
+        let section_name = match &item {
             DumpItem::Table(table) => Some(table.name.clone()),
             DumpItem::Line => SECTION_STARTS.iter().find_map(|start| Some(self.script.name_after(start)?.0)),
             DumpItem::Insert => None,
         };
-        if let Some(name) = begun {
+        if let Some(name) = section_name {
             self.is_chosen = self.scope.includes_table(&name);
             if self.seen.insert(name.clone()) && self.is_chosen && self.staging.is_within {
-                self.renamings.push(PendingRename {
-                    temporary: self.staging.name_of(&name),
+                self.pending_renames.push(PendingRename {
+                    temporary_name: self.staging.staged_name(&name),
                     is_table: true,
                     text: name.into(),
                 });
             }
         }
-        match piece {
+        match item {
             _ if !self.is_chosen => {}
-            DumpItem::Table(table) => self.define(table, out)?,
+            DumpItem::Table(table) => self.write_definition(table, out)?,
             DumpItem::Insert => {
-                return self.rename().and_then(|()| self.insert(out)).map(|()| Some(self.row_routing));
+                return self.rename().and_then(|()| self.write_insert(out)).map(|()| Some(self.row_routing));
             }
-            DumpItem::Line => self.line(out)?,
+            DumpItem::Line => self.write_line(out)?,
         }
         Ok(Some(if self.seen.is_empty() && is_setting(&self.script.text) {
             StatementRouting::All
@@ -135,47 +139,51 @@ impl<'a, R: BufRead> LoadStream<'a, R> {
 
     fn rename(&mut self) -> io::Result<()> {
         if self.staging.is_within {
-            self.script.text =
-                self.staging.renamed(&self.script.text).ok_or_else(|| parse_error(&self.script.text))?;
+            self.script.text = self
+                .staging
+                .with_staged_name(&self.script.text)
+                .ok_or_else(|| parse_error(&self.script.text))?;
         }
         Ok(())
     }
 
-    fn define(&mut self, table: TableDefinition, out: &mut Vec<u8>) -> io::Result<()> {
+    fn write_definition(&mut self, table: TableDefinition, out: &mut Vec<u8>) -> io::Result<()> {
         // InnoDB keeps rows in the order of their primary key. Indexes other than B-trees lock more than a row.
-        let bare = mask_quoted(&self.script.text);
+        let masked = mask_quoted(&self.script.text);
         let is_special = ["FULLTEXT ", "SPATIAL ", "VECTOR ", "USING HASH", "VERSIONING", "OVERLAPS"]
             .iter()
-            .any(|word| bare.contains(word));
-        let is_plain = table.engine == "InnoDB" && bare.contains(" PRIMARY KEY (") && !is_special;
+            .any(|word| masked.contains(word));
+        let is_plain = table.engine == "InnoDB" && masked.contains(" PRIMARY KEY (") && !is_special;
         self.row_routing = if is_plain { StatementRouting::Any } else { StatementRouting::First };
         if self.staging.is_within {
-            self.script.text = self.staging.with_constraints(
+            self.script.text = self.staging.rename_constraints(
                 &table.name,
                 &self.script.text,
                 self.is_mariadb,
-                &mut self.renamings,
+                &mut self.pending_renames,
             );
         }
         self.rename()?;
-        out.extend(self.with_references());
+        out.extend(self.qualify_references());
         if !table.is_indirect() {
-            self.analyses += &format!("ANALYZE TABLE {};\n", quoted(&self.staging.name_of(&table.name)));
+            self.analyze_statements +=
+                &format!("ANALYZE TABLE {};\n", quoted(&self.staging.staged_name(&table.name)));
         }
         self.table = Some(table);
         Ok(())
     }
 
-    fn line(&mut self, out: &mut Vec<u8>) -> io::Result<()> {
+    fn write_line(&mut self, out: &mut Vec<u8>) -> io::Result<()> {
         let text = &self.script.text;
-        let begins = |starts: &[&str]| starts.iter().any(|start| text.starts_with(start.as_bytes()));
-        if begins(&LOCKING)
-            || self.staging.is_within && begins(&SKIPPED_IN_LIVE_DATABASE)
-            || self.row_routing == StatementRouting::Any && begins(&TABLE_STATEMENTS[..1])
+        let starts_with_any =
+            |prefixes: &[&str]| prefixes.iter().any(|start| text.starts_with(start.as_bytes()));
+        if starts_with_any(&LOCKING_STATEMENTS)
+            || self.staging.is_within && starts_with_any(&SKIPPED_IN_LIVE_DATABASE)
+            || self.row_routing == StatementRouting::Any && starts_with_any(&TABLE_STATEMENTS[..1])
         {
             return Ok(());
         }
-        if begins(&SECTION_STARTS) || begins(&TABLE_STATEMENTS) {
+        if starts_with_any(&SECTION_STARTS) || starts_with_any(&TABLE_STATEMENTS) {
             self.rename()?;
         } else if self.staging.is_within && !is_setting(text) {
             // Another statement that names something might change the live tables. The rest are comments and commits.
@@ -196,39 +204,40 @@ impl<'a, R: BufRead> LoadStream<'a, R> {
             out.extend_from_slice(format!("ALTER SEQUENCE {} RESTART {next};\n", quoted(&name)).as_bytes());
         }
         let text = &self.script.text;
-        out.extend_from_slice(corrected(text).as_ref().unwrap_or(text));
+        out.extend_from_slice(correct_line(text).as_ref().unwrap_or(text));
         Ok(())
     }
 
     /// The current definition. Its foreign keys to tables that are not loaded name their final database.
-    fn with_references(&self) -> Vec<u8> {
-        const WORD: &str = " REFERENCES ";
+    fn qualify_references(&self) -> Vec<u8> {
+        const KEYWORD: &str = " REFERENCES ";
         let text = &self.script.text;
-        let (mut out, mut done) = (Vec::new(), 0);
-        for (at, _) in mask_quoted(text).match_indices(WORD) {
-            let at = at + WORD.len();
+        let (mut out, mut copied_len) = (Vec::new(), 0);
+        for (at, _) in mask_quoted(text).match_indices(KEYWORD) {
+            let at = at + KEYWORD.len();
             let Some((name, len)) = parse_identifier(&text[at..]) else { continue };
             if text.get(at + len) != Some(&b'.') {
-                let place = if self.scope.includes_table(&name) && !self.staging.omitted.contains(&name) {
-                    quoted(&self.staging.name_of(&name))
-                } else {
-                    format!("{}.{}", quoted(&self.scope.to), quoted(&name))
-                };
-                out.extend([&text[done..at], place.as_bytes()].concat());
-                done = at + len;
+                let referenced_table =
+                    if self.scope.includes_table(&name) && !self.staging.omitted.contains(&name) {
+                        quoted(&self.staging.staged_name(&name))
+                    } else {
+                        format!("{}.{}", quoted(&self.scope.to), quoted(&name))
+                    };
+                out.extend([&text[copied_len..at], referenced_table.as_bytes()].concat());
+                copied_len = at + len;
             }
         }
-        out.extend_from_slice(&text[done..]);
+        out.extend_from_slice(&text[copied_len..]);
         out
     }
 
-    fn insert(&mut self, out: &mut Vec<u8>) -> io::Result<()> {
+    fn write_insert(&mut self, out: &mut Vec<u8>) -> io::Result<()> {
         let text = &self.script.text;
-        let is_real =
+        let is_float =
             |column: &ColumnDefinition| matches!(column.kind, ColumnKind::Float | ColumnKind::Double);
         let is_large = text.len() > STATEMENT_MAX_BYTES;
-        let needs_work = |table: &&TableDefinition| is_large || table.columns.iter().any(is_real);
-        let Some(table) = self.table.as_ref().filter(needs_work) else {
+        let needs_rewrite = |table: &&TableDefinition| is_large || table.columns.iter().any(is_float);
+        let Some(table) = self.table.as_ref().filter(needs_rewrite) else {
             out.extend_from_slice(text);
             return Ok(());
         };
@@ -238,7 +247,7 @@ impl<'a, R: BufRead> LoadStream<'a, R> {
         while insert.next_row(&mut row)? {
             statement.extend_from_slice(if statement.is_empty() { head } else { b"," });
             statement.push(b'(');
-            let mut parts = 0;
+            let mut part_count = 0;
             for (index, (&literal, column)) in row.iter().zip(&columns).enumerate() {
                 if index > 0 {
                     statement.push(b',');
@@ -247,16 +256,18 @@ impl<'a, R: BufRead> LoadStream<'a, R> {
                     // As an integer, negative zero would lose its sign.
                     b"-0" => statement.extend_from_slice(b"-0e0"),
                     _ if is_large && literal.len() > LITERAL_MAX_BYTES => {
-                        statement.extend(send_ahead(out, (table, column), literal, &mut parts).bytes());
+                        statement.extend(
+                            write_as_variables(out, (table, column), literal, &mut part_count).bytes(),
+                        );
                     }
                     _ => statement.extend_from_slice(literal),
                 }
             }
             statement.push(b')');
-            if parts > 0 || is_large && statement.len() > PART_BYTES {
+            if part_count > 0 || is_large && statement.len() > PART_BYTES {
                 statement.extend_from_slice(b";\n");
                 out.append(&mut statement);
-                (0..parts).for_each(|part| out.extend(format!("SET @lifeboat{part} = NULL;\n").bytes()));
+                (0..part_count).for_each(|part| out.extend(format!("SET @lifeboat{part} = NULL;\n").bytes()));
             }
         }
         if !statement.is_empty() {
@@ -280,18 +291,18 @@ pub(crate) fn sequence_value<R: BufRead>(script: &DumpReader<R>) -> Option<(Stri
     Some((name, String::from_utf8_lossy(rest).split(',').nth(1)?.trim().parse().ok()?))
 }
 
-/// Writes statements that put the value of `text` into variables, counted in `parts`, and returns the
+/// Writes statements that put the value of `text` into variables, counted in `part_count`, and returns the
 /// expression that joins them. The server's limit then applies to the value, not to its longer literal.
-fn send_ahead(
+fn write_as_variables(
     out: &mut Vec<u8>,
     (table, column): (&TableDefinition, &ColumnDefinition),
     text: &[u8],
-    parts: &mut usize,
+    part_count: &mut usize,
 ) -> String {
-    let bytes = value(text).unwrap_or_default();
+    let bytes = parse_literal(text).unwrap_or_default();
     let is_text = text.starts_with(b"'") && column.kind != ColumnKind::Bytes;
     let is_converted = is_text && column.kind == ColumnKind::Text && !column.character_set.is_empty();
-    let set = if is_converted { column.character_set.as_str() } else { "utf8mb4" };
+    let charset = if is_converted { column.character_set.as_str() } else { "utf8mb4" };
     let (mut rest, mut names) = (&bytes[..], Vec::new());
     while !rest.is_empty() {
         let mut len = rest.len().min(PART_BYTES);
@@ -299,21 +310,21 @@ fn send_ahead(
         while is_text && rest.get(len).is_some_and(|byte| byte & 0xc0 == 0x80) {
             len += 1;
         }
-        let name = format!("@lifeboat{parts}");
+        let name = format!("@lifeboat{part_count}");
         out.extend(format!("SET {name} = {}", if is_text { "CONVERT(_utf8mb4 " } else { "" }).bytes());
         push_hex(out, &rest[..len]);
-        out.extend(if is_text { format!(" USING {set});\n") } else { ";\n".to_owned() }.bytes());
+        out.extend(if is_text { format!(" USING {charset});\n") } else { ";\n".to_owned() }.bytes());
         names.push(name);
-        (rest, *parts) = (&rest[len..], *parts + 1);
+        (rest, *part_count) = (&rest[len..], *part_count + 1);
     }
     // Beyond its limit, the server makes the value NULL with no more than a warning.
     let size = names.iter().map(|name| format!("LENGTH({name})")).collect::<Vec<_>>().join(" + ");
-    let complaint = literal(&format!(
+    let error_message = literal(&format!(
         "ERROR: a value of {}.{} is larger than the server allows: raise its max_allowed_packet above {}",
         table.name,
         column.name,
         bytes.len()
     ));
-    out.extend(format!("SELECT {complaint} FROM DUAL WHERE {size} > @@max_allowed_packet;\n").bytes());
+    out.extend(format!("SELECT {error_message} FROM DUAL WHERE {size} > @@max_allowed_packet;\n").bytes());
     format!("CONCAT({})", names.join(","))
 }

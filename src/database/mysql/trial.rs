@@ -11,8 +11,8 @@ use machine::action::task::FailureCause;
 
 use crate::mysql::clients::{ClientRunner, error_code};
 use crate::mysql::compare::CompareResult;
-use crate::mysql::definers::undroppable;
-use crate::mysql::privileges::DENIED;
+use crate::mysql::definers::undroppable_errors;
+use crate::mysql::privileges::ACCESS_DENIED_ERRORS;
 use crate::mysql::staging::LOADED_MARKER;
 use crate::mysql::{literal, quoted, stored_programs};
 
@@ -31,12 +31,12 @@ pub(crate) fn run_trial_in_live_database(
     dump: &[u8],
     clients: ClientRunner<'_>,
 ) -> io::Result<CompareResult> {
-    let sql = stored_programs::without_definers(&stored_programs::prepared(dump, &staging.scope), |_| true);
+    let sql = stored_programs::without_definers(&stored_programs::load_sql(dump, &staging.scope), |_| true);
     let output = clients.forced_output(&stored_programs::trial_sql(&sql, staging))?;
-    let real = errors(&output)
+    let real_errors = errors(&output)
         .filter(|error| error_code(error).is_some_and(|code| !MISSING_OBJECT_ERRORS.contains(&code)));
-    let real = real.map(|error| stored_programs::annotate_error(error, &sql, FIRST_LINE - 1));
-    Ok(to_result(&real.chain(undroppable(clients, &staging.scope, false)?).collect::<Vec<_>>()))
+    let real_errors = real_errors.map(|error| stored_programs::annotate_error(error, &sql, FIRST_LINE - 1));
+    Ok(to_result(&real_errors.chain(undroppable_errors(clients, &staging.scope, false)?).collect::<Vec<_>>()))
 }
 
 pub(crate) fn run_trial(
@@ -46,49 +46,58 @@ pub(crate) fn run_trial(
 ) -> io::Result<CompareResult> {
     let run = |sql: &[u8]| clients.forced_output(sql);
     let ProgramTrial { scope, staged, only_stand_ins } = trial;
-    let found = run(state_queries(trial).as_bytes())?;
-    if let Some(error) = errors(&found).next() {
+    let state_lines = run(state_queries(trial).as_bytes())?;
+    if let Some(error) = errors(&state_lines).next() {
         return Ok(Err((FailureCause::StatementsFailed, error.to_owned())));
     }
-    let has = |database: &String| found.contains(&format!("{MARKER_PREFIX}{database}"));
+    let has = |database: &String| state_lines.contains(&format!("{MARKER_PREFIX}{database}"));
     // Nothing is at stake if an earlier attempt has moved the tables, or if there is no live database.
-    let Some(own) = staged.get(&scope.from).filter(|own| has(own) && (*only_stand_ins || has(&scope.to)))
+    let Some(staged_database) =
+        staged.get(&scope.from).filter(|own| has(own) && (*only_stand_ins || has(&scope.to)))
     else {
         return Ok(Ok(()));
     };
     let mut sql = stored_programs::without_alterations(dump);
     for (from, to) in staged.iter().filter(|(_, to)| has(to)) {
-        sql = stored_programs::prepared(
+        sql = stored_programs::load_sql(
             &sql,
             &LoadScope { from: from.clone(), to: to.clone(), tables: scope.tables.clone() },
         );
     }
     // Definers have no privileges in the temporary database.
     let sql = stored_programs::without_definers(&sql, |_| true);
-    let create = |sql: &[u8]| run(&[format!("USE {};\n", quoted(own)).as_bytes(), sql].concat());
+    let create = |sql: &[u8]| run(&[format!("USE {};\n", quoted(staged_database)).as_bytes(), sql].concat());
     if *only_stand_ins {
-        return create(&stored_programs::stand_ins(&sql)).map(|_| Ok(()));
+        return create(&stored_programs::stand_in_sql(&sql)).map(|_| Ok(()));
     }
     // The server checks the privileges for a move before it looks for the table.
-    let [live, new] = [&scope.to, own].map(|database| format!("{}.lifeboat_absent", quoted(database)));
-    let (moved, created) =
+    let [live, new] =
+        [&scope.to, staged_database].map(|database| format!("{}.lifeboat_absent", quoted(database)));
+    let (move_output, create_output) =
         (run(format!("RENAME TABLE {live} TO {new}, {new} TO {live};").as_bytes())?, create(&sql)?);
-    let created = errors(&created).map(|error| stored_programs::annotate_error(error, &sql, FIRST_LINE));
-    let moved = errors(&moved).filter(|error| is_denial(error)).map(str::to_owned);
-    Ok(to_result(&moved.chain(created).chain(undroppable(clients, scope, true)?).collect::<Vec<_>>()))
+    let create_errors =
+        errors(&create_output).map(|error| stored_programs::annotate_error(error, &sql, FIRST_LINE));
+    let move_errors = errors(&move_output).filter(|error| is_denial(error)).map(str::to_owned);
+    Ok(to_result(
+        &move_errors
+            .chain(create_errors)
+            .chain(undroppable_errors(clients, scope, true)?)
+            .collect::<Vec<_>>(),
+    ))
 }
 
 /// Asks which temporary databases still have their tables, and whether the live one has anything.
 fn state_queries(ProgramTrial { scope, staged, .. }: &ProgramTrial) -> String {
-    let ask = |database: &str, kind: &str, more: &str| {
-        let (answer, name) = (literal(&format!("{MARKER_PREFIX}{database}")), literal(database));
+    let state_query = |database: &str, kind: &str, extra_condition: &str| {
+        let (marker, name) = (literal(&format!("{MARKER_PREFIX}{database}")), literal(database));
         format!(
-            "SELECT {answer} FROM information_schema.{kind}s WHERE {kind}_schema = {name} {more} LIMIT 1;\n"
+            "SELECT {marker} FROM information_schema.{kind}s WHERE {kind}_schema = {name} {extra_condition} LIMIT 1;\n"
         )
     };
-    let loaded =
-        staged.values().map(|name| ask(name, "table", &format!("AND table_name = '{LOADED_MARKER}'")));
-    loaded.chain(["table", "routine", "event"].map(|kind| ask(&scope.to, kind, ""))).collect()
+    let loaded = staged
+        .values()
+        .map(|name| state_query(name, "table", &format!("AND table_name = '{LOADED_MARKER}'")));
+    loaded.chain(["table", "routine", "event"].map(|kind| state_query(&scope.to, kind, ""))).collect()
 }
 
 fn errors(lines: &[String]) -> impl Iterator<Item = &str> {
@@ -96,7 +105,7 @@ fn errors(lines: &[String]) -> impl Iterator<Item = &str> {
 }
 
 fn is_denial(error: &str) -> bool {
-    error_code(error).is_some_and(|code| DENIED.contains(&code))
+    error_code(error).is_some_and(|code| ACCESS_DENIED_ERRORS.contains(&code))
 }
 
 fn to_result(errors: &[String]) -> CompareResult {

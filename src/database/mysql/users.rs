@@ -5,8 +5,8 @@
 
 use engine::repo::snapshot::attachment::{AttachmentSink, ContributeError};
 
-use crate::client::{DumpSource, file, io_context};
-use crate::mysql::{DumpEnvironment, with_server};
+use crate::client::{DumpSource, attached_file, io_context};
+use crate::mysql::{DumpEnvironment, server_invocation};
 
 impl DumpSource {
     /// Dumps users, their grants, and the definitions of foreign servers.
@@ -15,26 +15,27 @@ impl DumpSource {
         environment: &DumpEnvironment<'_>,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        let about = file("users.sql", "globals", "users");
+        let attached = attached_file("users.sql", "globals", "users");
         let DumpEnvironment { client, dump, .. } = *environment;
         let text = if environment.is_mariadb() && !environment.has_vendor_mismatch() {
-            let words = ["--system=users,servers", "--insert-ignore"];
-            let users = self.output_of(with_server(&self.spec.server, dump, &words), "")?;
+            let args = ["--system=users,servers", "--insert-ignore"];
+            let users = self.output_of(server_invocation(&self.spec.server, dump, &args), "")?;
             // Roles can be granted only while the dump's own role, which administers them, is active.
             let (before, after) = users.split_at(users.rfind("\nSET ROLE NONE;").unwrap_or(users.len()));
             [before, &self.public_grants(client)?, after].concat()
         } else {
             self.mysql_users(client)? + &self.mysql_servers(client)?
         };
-        sink.put(about, &mut without_logins(&text).as_bytes()).map(drop).map_err(io_context("users"))
+        sink.put(attached, &mut without_logins(&text).as_bytes()).map(drop).map_err(io_context("users"))
     }
 
     /// MariaDB's dump program leaves out grants to PUBLIC.
     fn public_grants(&self, client: &str) -> Result<String, ContributeError> {
-        if self.rows(client, "SELECT 1 FROM mysql.user WHERE user = 'PUBLIC' AND host = ''")?.is_empty() {
+        if self.query_rows(client, "SELECT 1 FROM mysql.user WHERE user = 'PUBLIC' AND host = ''")?.is_empty()
+        {
             return Ok(String::new());
         }
-        let grants = self.rows(client, "SHOW GRANTS FOR PUBLIC")?;
+        let grants = self.query_rows(client, "SHOW GRANTS FOR PUBLIC")?;
         Ok(grants.iter().flat_map(|row| ["\n".into(), row.join("\t"), ";".into()]).collect())
     }
 
@@ -43,12 +44,12 @@ impl DumpSource {
              QUOTE(wrapper), ' OPTIONS (HOST ', QUOTE(host), ', DATABASE ', QUOTE(db), ', USER ', \
              QUOTE(username), ', PASSWORD ', QUOTE(password), ', SOCKET ', QUOTE(socket), ', OWNER ', \
              QUOTE(owner), ', PORT ', port, ');') FROM mysql.servers ORDER BY server_name";
-        Ok(self.rows(client, query)?.iter().map(|row| row.join("\t") + "\n").collect())
+        Ok(self.query_rows(client, query)?.iter().map(|row| row.join("\t") + "\n").collect())
     }
 
     /// MySQL has no program that dumps users, so they are queried one by one.
     fn mysql_users(&self, client: &str) -> Result<String, ContributeError> {
-        let users = self.rows(
+        let users = self.query_rows(
             client,
             "SELECT CONCAT(QUOTE(user), '@', QUOTE(host)) FROM mysql.user WHERE user NOT LIKE 'mysql.%' \
              ORDER BY user, host",
@@ -59,7 +60,7 @@ impl DumpSource {
         for user in users.iter().filter_map(|row| row.first()) {
             // Password hashes are binary, so print them as hex.
             let show = format!("/*!80017 SET print_identified_with_as_hex = 1 */; SHOW CREATE USER {user}");
-            for row in self.rows(client, &show)? {
+            for row in self.query_rows(client, &show)? {
                 let create = row.join("\t").replacen("CREATE USER", "CREATE USER IF NOT EXISTS", 1);
                 match create.split_once(" DEFAULT ROLE ").and_then(|(start, rest)| {
                     rest.split_once(" REQUIRE ").map(|(roles, end)| (format!("{start} REQUIRE {end}"), roles))
@@ -71,7 +72,7 @@ impl DumpSource {
                     None => add(&mut created, &create),
                 }
             }
-            for row in self.rows(client, &format!("SHOW GRANTS FOR {user}"))? {
+            for row in self.query_rows(client, &format!("SHOW GRANTS FOR {user}"))? {
                 add(&mut granted, &row.join("\t"));
             }
         }
@@ -82,24 +83,24 @@ impl DumpSource {
 /// Strips the `IDENTIFIED` clauses from grants, because they would change existing logins. New users already
 /// get their credentials from `CREATE USER`.
 pub(super) fn without_logins(text: &str) -> String {
-    let mut all = String::with_capacity(text.len());
+    let mut output = String::with_capacity(text.len());
     for line in text.lines() {
         // Names are quoted, so nothing after the last backtick is part of a name.
         let names_end = line.rfind('`').map_or(0, |at| at + 1);
         match line[names_end..].find(" IDENTIFIED ").filter(|_| line.starts_with("GRANT ")) {
-            None => all.push_str(line),
+            None => output.push_str(line),
             Some(at) => {
                 let (grant, login) = line.split_at(names_end + at);
                 let secret_end = login.rfind('\'').map_or(0, |at| at + 1);
-                let marks = [" REQUIRE ", " WITH GRANT ", " WITH MAX_", ";"];
-                let end = marks.iter().filter_map(|mark| login[secret_end..].find(mark)).min();
-                all.push_str(grant);
-                all.push_str(&login[end.map_or(login.len(), |end| secret_end + end)..]);
+                let terminators = [" REQUIRE ", " WITH GRANT ", " WITH MAX_", ";"];
+                let end = terminators.iter().filter_map(|mark| login[secret_end..].find(mark)).min();
+                output.push_str(grant);
+                output.push_str(&login[end.map_or(login.len(), |end| secret_end + end)..]);
             }
         }
-        all.push('\n');
+        output.push('\n');
     }
-    all
+    output
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use crate::postgres::roles::literal;
 use crate::restore::LoadPlanner;
 
 /// Databases in a new cluster: `postgres` and two templates.
-const NEW_CLUSTER_DATABASES: usize = 3;
+const NEW_CLUSTER_DATABASE_COUNT: usize = 3;
 
 /// What a dump of PostgreSQL records of its cluster, in the order in which `resident.sh` takes it.
 pub(crate) const CLUSTER_FACTS: [&str; 5] =
@@ -26,13 +26,13 @@ pub(crate) const LOAD_SETTINGS: [&str; 2] = ["shared_preload_libraries", "cron.d
 const BIN_DIR_PATTERNS: [(&str, &str); 2] = [("/usr/lib/postgresql/", "/bin"), ("/usr/pgsql-", "/bin")];
 
 /// How many newer major versions to look for, beyond the requested one.
-const MAJORS_BEYOND: u32 = 8;
+const NEWER_MAJORS_MAX: u32 = 8;
 
 /// Creates a cluster and marks it as complete. An incomplete cluster is recreated.
-const NEW: &str = script!("daemon/new.sh");
+const CREATE_CLUSTER: &str = script!("daemon/new.sh");
 
 /// Uses the files of a cluster that root has unpacked.
-const UNPACKED: &str = script!("daemon/unpacked.sh");
+const USE_UNPACKED_CLUSTER: &str = script!("daemon/unpacked.sh");
 
 /// Starts PostgreSQL with fresh settings: the originals refer to the lost machine's files. It preloads those of the libraries `$7`
 /// that are here, without the workers that would begin their scheduled jobs.
@@ -48,8 +48,12 @@ pub(crate) enum Postmaster {
 impl ServerControl for Postmaster {
     fn defaults(&self) -> ServerDefaults {
         let (programs, start) = match self {
-            Self::Dump => ("postgres, initdb and pg_ctl of that version or a newer one", &[NEW, START]),
-            Self::BaseBackup => ("postgres and pg_ctl of exactly that major version", &[UNPACKED, START]),
+            Self::Dump => {
+                ("postgres, initdb and pg_ctl of that version or a newer one", &[CREATE_CLUSTER, START])
+            }
+            Self::BaseBackup => {
+                ("postgres and pg_ctl of exactly that major version", &[USE_UNPACKED_CLUSTER, START])
+            }
         };
         ServerDefaults {
             account: "postgres",
@@ -57,10 +61,10 @@ impl ServerControl for Postmaster {
             port: 5432,
             unit: "postgresql",
             data_root: "/var/lib/postgresql",
-            is_table: "$0 ~ \"/(base|pg_tblspc)/\" && $NF + 0 >= 16384",
-            programs,
-            socket: "",
-            start,
+            table_path_condition: "$0 ~ \"/(base|pg_tblspc)/\" && $NF + 0 >= 16384",
+            required_programs: programs,
+            socket_suffix: "",
+            start_script: start,
         }
     }
 
@@ -78,7 +82,8 @@ impl ServerControl for Postmaster {
         let names = libraries
             .split(',')
             .map(|name| name.trim_matches([' ', '"']).trim_start_matches("$libdir/").trim_end_matches(".so"));
-        let plain = names.filter(|name| name.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c)));
+        let safe_names =
+            names.filter(|name| name.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c)));
         let line = (!database.is_empty()).then(|| {
             format!(
                 "{} = {}",
@@ -86,46 +91,46 @@ impl ServerControl for Postmaster {
                 literal(&database.replace('\\', "\\\\").replace('\n', "\\n"))
             )
         });
-        vec![Vec::from_iter(plain).join(" "), line.unwrap_or_default()]
+        vec![Vec::from_iter(safe_names).join(" "), line.unwrap_or_default()]
     }
 
     fn is_installed_in(&self, dir: &Path) -> bool {
-        let all = |names: &[&str]| names.iter().all(|name| dir.join(name).is_file());
-        all(&["postgres", "pg_ctl", "psql", "pg_isready"])
-            && (matches!(self, Self::BaseBackup) || all(&["initdb", "pg_restore"]))
+        let has_all = |names: &[&str]| names.iter().all(|name| dir.join(name).is_file());
+        has_all(&["postgres", "pg_ctl", "psql", "pg_isready"])
+            && (matches!(self, Self::BaseBackup) || has_all(&["initdb", "pg_restore"]))
     }
 
-    fn find(&self, major: Option<u32>) -> Option<Option<String>> {
+    fn find_bin_dir(&self, major: Option<u32>) -> Option<Option<String>> {
         let lowest = major.unwrap_or(10);
-        let beyond = if matches!(self, Self::Dump) { MAJORS_BEYOND } else { 0 };
-        let mut dirs = (lowest..=lowest + beyond)
+        let newer_count = if matches!(self, Self::Dump) { NEWER_MAJORS_MAX } else { 0 };
+        let mut dirs = (lowest..=lowest + newer_count)
             .flat_map(|version| BIN_DIR_PATTERNS.map(|(before, after)| format!("{before}{version}{after}")));
         dirs.find(|dir| self.is_installed_in(Path::new(dir))).map(Some)
     }
 
-    fn has_database_command(&self, restore: &LoadPlanner<'_>, database: &str) -> CommandLine {
-        restore.postgres_has_database(database)
+    fn has_database_command(&self, planner: &LoadPlanner<'_>, database: &str) -> CommandLine {
+        planner.postgres_has_database(database)
     }
 
-    fn ping(&self, socket: &str, port: &str) -> CommandLine {
+    fn ping_command(&self, socket: &str, port: &str) -> CommandLine {
         CommandLine::new(["pg_isready", "-q", "-h", socket, "-p", port])
     }
 
-    fn how_to_start<'m>(&self, message: &'m str) -> (Option<String>, Option<&'m str>) {
+    fn start_hint<'m>(&self, message: &'m str) -> (Option<String>, Option<&'m str>) {
         (start_command(Path::new("/"), unreachable_address(message)), unreachable_address(message))
     }
 
-    fn start_if_empty(&self, message: &str) -> Option<String> {
-        unreachable_address(message).and_then(empty_postgres)
+    fn start_command_if_empty(&self, message: &str) -> Option<String> {
+        unreachable_address(message).and_then(start_command_if_empty_postgres)
     }
 
-    fn launch<'a>(&self, dump: &'a Attachment, address: &str) -> ServerLaunch<'a> {
+    fn launch<'a>(&self, dump: &'a Attachment, socket_dir: &str) -> ServerLaunch<'a> {
         let facts = CLUSTER_FACTS.map(|name| dump.details.get(name).map_or("", String::as_str));
         ServerLaunch {
             script: include_str!("resident.sh"),
             arguments: facts.to_vec(),
-            signal: "INT",
-            socket: address.to_owned(),
+            stop_signal: "INT",
+            socket: socket_dir.to_owned(),
             port: Some("5432"),
             user: if facts[0].is_empty() { "postgres" } else { facts[0] },
             login: None,
@@ -138,17 +143,18 @@ fn unreachable_address(message: &str) -> Option<&str> {
     Some(message.split_once("connection to server ")?.1.split_once(" failed")?.0)
 }
 
-fn empty_postgres(address: &str) -> Option<String> {
+fn start_command_if_empty_postgres(address: &str) -> Option<String> {
     let command = start_command(Path::new("/"), Some(address))?;
     let words: Vec<&str> = command.split(' ').collect();
     let ["pg_createcluster" | "pg_ctlcluster", version, name, _] = words[..] else { return None };
     let data = format!("/var/lib/postgresql/{version}/{name}");
-    let is_usual = match fs::read_to_string(format!("/etc/postgresql/{version}/{name}/postgresql.conf")) {
-        Ok(settings) => settings.contains(&format!("\ndata_directory = '{data}'")),
-        Err(_) => listens("", address),
-    };
+    let is_default_data_dir =
+        match fs::read_to_string(format!("/etc/postgresql/{version}/{name}/postgresql.conf")) {
+            Ok(settings) => settings.contains(&format!("\ndata_directory = '{data}'")),
+            Err(_) => listens_at("", address),
+        };
     let databases = fs::read_dir(format!("{data}/base")).into_iter().flatten().count();
-    (is_usual && databases <= NEW_CLUSTER_DATABASES).then_some(command)
+    (is_default_data_dir && databases <= NEW_CLUSTER_DATABASE_COUNT).then_some(command)
 }
 
 /// The command that starts PostgreSQL: per cluster on Debian, a single service elsewhere. `None` if the address is not
@@ -161,11 +167,11 @@ fn start_command(root: &Path, address: Option<&str>) -> Option<String> {
         names.sort_by_key(|name| name.parse::<u32>().unwrap_or_default());
         names
     };
-    let is_elsewhere = |address: &str| {
+    let is_remote = |address: &str| {
         address.starts_with("at ")
             && !["\"localhost\"", "\"127.", "\"::1\""].iter().any(|own| address.contains(own))
     };
-    if address.is_some_and(is_elsewhere) {
+    if address.is_some_and(is_remote) {
         return None;
     }
     let versions = names("usr/lib/postgresql");
@@ -186,13 +192,13 @@ fn start_command(root: &Path, address: Option<&str>) -> Option<String> {
     let (version, name) = clusters.find(|(version, name)| {
         let file = root.join(format!("etc/postgresql/{version}/{name}/postgresql.conf"));
         let settings = fs::read_to_string(file).unwrap_or_default();
-        address.is_none_or(|address| listens(&settings, address))
+        address.is_none_or(|address| listens_at(&settings, address))
     })?;
     Some(format!("pg_ctlcluster {version} {name} start"))
 }
 
 /// True if a server with `settings` would listen at the given address, as printed by `psql`.
-fn listens(settings: &str, address: &str) -> bool {
+fn listens_at(settings: &str, address: &str) -> bool {
     let setting = |name: &str, default: &str| {
         let mut lines =
             settings.lines().filter_map(|line| line.trim_start().strip_prefix(name)?.split('#').next());

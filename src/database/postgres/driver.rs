@@ -13,7 +13,7 @@ use crate::driver::{
 };
 use crate::postgres::daemon::Postmaster;
 use crate::postgres::load::DEFAULT_DATABASES;
-use crate::postgres::records::POSTGRES_TABLES;
+use crate::postgres::records::POSTGRES_TABLE_COUNT_QUERY;
 use crate::restore::{LoadPlanner, LoadRequestError};
 
 pub(crate) struct PostgresDriver;
@@ -22,14 +22,14 @@ impl DatabaseDriver for PostgresDriver {
     fn dump(
         &self,
         source: &DumpSource,
-        into: &mut Attachment,
+        attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        source.dump_postgres(into, sink)
+        source.dump_postgres(attachment, sink)
     }
 
-    fn load(&self, restore: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
-        restore.postgres_actions()
+    fn load(&self, planner: &LoadPlanner<'_>) -> Result<Vec<PlanAction>, LoadRequestError> {
+        planner.postgres_actions()
     }
 
     fn properties(&self) -> EngineProperties {
@@ -45,9 +45,9 @@ impl DatabaseDriver for PostgresDriver {
             clients: &[],
             password_variable: Some("PGPASSWORD"),
             default_databases: &DEFAULT_DATABASES,
-            table_count: POSTGRES_TABLES,
+            table_count_query: POSTGRES_TABLE_COUNT_QUERY,
             dialect: Some((DatabaseEngine::Postgres, "t")),
-            half_loaded: None,
+            partial_load_state: None,
             probe: Some(ConnectionProbe {
                 processes: &["postgres", "postmaster"],
                 clients: &["psql"],
@@ -55,7 +55,7 @@ impl DatabaseDriver for PostgresDriver {
                 query: &["-XwAt", "-d", "postgres", "-c", "SELECT 1"],
                 expected_output: "1",
                 // A cluster's first user need not have the same name as the account that runs it.
-                other_user: Some("postgres"),
+                fallback_user: Some("postgres"),
             }),
         }
     }
@@ -87,16 +87,16 @@ impl DatabaseDriver for PostgresDriver {
     }
 
     fn diagnose(&self, message: &str) -> Option<String> {
-        let why = "a function may refer to an object without its schema";
+        let explanation = "a function may refer to an object without its schema";
         // The dump itself names everything with its schema.
-        let missed = message.lines().filter_map(|line| {
+        let missing_objects = message.lines().filter_map(|line| {
             line.strip_suffix(" does not exist")?.split_once("ERROR:  ")?.1.split('(').next()
         });
-        let is_bare = |what: &&str| {
+        let is_unqualified = |what: &&str| {
             !what.contains('.')
                 && !["role ", "schema ", "extension "].iter().any(|kind| what.starts_with(kind))
         };
-        (missed.filter(is_bare).count() > 0)
-            .then(|| format!("{why}: `lifeboat man postgres` explains how to load such a database"))
+        (missing_objects.filter(is_unqualified).count() > 0)
+            .then(|| format!("{explanation}: `lifeboat man postgres` explains how to load such a database"))
     }
 }

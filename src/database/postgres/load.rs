@@ -26,7 +26,7 @@ use machine::script;
 
 use crate::postgres::conninfo;
 use crate::postgres::parallel_load::UNORDERED;
-use crate::postgres::records::SELECTIVE;
+use crate::postgres::records::SELECTIVE_KEY;
 use crate::postgres::roles::literal;
 use crate::restore::{LoadPlanner, LoadRequestError, StagingNames, invalid_request};
 
@@ -50,15 +50,15 @@ const ROWS: &str = include_str!("load/rows.sh");
 const OBJECTS: &str = include_str!("load/objects.sh");
 const PLACE: &str = include_str!("load/place.sh");
 const COMMIT: &str = include_str!("load/commit.sh");
-const LEAVE_OUT: &str = include_str!("load/leave_out.sh");
+const EXCLUDE: &str = include_str!("load/leave_out.sh");
 const ADOPT: &str = include_str!("load/adopt.sh");
 const JOBS: &str = include_str!("load/jobs.sh");
 const GENERATION: &str = include_str!("load/generation.sh");
 const CHOOSE_STRATEGY: &str = include_str!("load/way.sh");
 /// What a script needs to load directly, if that strategy is chosen.
-const DIRECT: [&str; 8] = [
+const DIRECT_LOAD_PARTS: [&str; 8] = [
     CHOOSE_STRATEGY,
-    LEAVE_OUT,
+    EXCLUDE,
     MAKE_ROLES,
     ADOPT,
     DESCRIBE,
@@ -68,7 +68,7 @@ const DIRECT: [&str; 8] = [
 ];
 
 /// Fails if any of the databases that its arguments name is already in use.
-const NONE_EXISTS: &str = script!("load/none_exists.sh");
+const FAIL_IF_ANY_EXISTS: &str = script!("load/none_exists.sh");
 
 /// Fails if the database `$1` exists.
 const TOO_OLD_TO_RENEW: &str = script!("load/too_old_to_renew.sh");
@@ -93,23 +93,25 @@ impl LoadPlanner<'_> {
         let mut actions = vec![self.postgres_preflight(&staged, &stages)];
         actions.extend(self.postgres_globals(&self.chosen_dumps()?));
         let ids = |actions: &[PlanAction]| actions.iter().map(|action| action.id.clone()).collect::<Vec<_>>();
-        let globals = ids(&actions[1..]);
-        let mut places = Vec::new();
+        let global_ids = ids(&actions[1..]);
+        let mut finalize_actions = Vec::new();
         for (file, stage) in staged.iter().zip(&stages) {
-            actions.push(PlanAction { after: globals.clone(), ..self.postgres_load(file, stage) });
+            actions.push(PlanAction { after: global_ids.clone(), ..self.postgres_load(file, stage) });
             actions.push(self.postgres_compare(file, Some(stage)));
-            places.push(self.postgres_finalize(file, stage));
+            finalize_actions.push(self.postgres_finalize(file, stage));
         }
         // Load all databases before renaming any, so that an interrupted run can reuse what it has loaded.
-        let loads = ids(&actions);
-        actions.extend(places.into_iter().map(|place| PlanAction { after: loads.clone(), ..place }));
+        let load_ids = ids(&actions);
+        actions.extend(
+            finalize_actions.into_iter().map(|place| PlanAction { after: load_ids.clone(), ..place }),
+        );
         for file in in_place {
             actions.push(PlanAction { after: ids(&actions), ..self.postgres_load_in_place(file) });
             actions.push(self.postgres_compare(file, None));
         }
         // The check of existing roles comes last, because a plan may stop at the first failure.
-        let before = ids(&actions);
-        actions.extend(self.postgres_compare_roles().map(|kept| PlanAction { after: before, ..kept }));
+        let earlier_ids = ids(&actions);
+        actions.extend(self.postgres_compare_roles().map(|kept| PlanAction { after: earlier_ids, ..kept }));
         Ok(actions)
     }
 
@@ -129,18 +131,18 @@ impl LoadPlanner<'_> {
         let server =
             target.flags(&[("--host", host), ("--port", &target.port), ("--username", &target.user)]);
         let name = format!("--dbname={}", conninfo(database));
-        let words = ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--no-password"].into_iter();
-        let words = words.chain(["--set=ON_ERROR_STOP=1", "--set=SHOW_CONTEXT=never"]);
-        let words = words.chain(server.iter().map(String::as_str)).chain([name.as_str()]);
-        let command = target.command("psql", words).variable("PGCLIENTENCODING", "SQL_ASCII");
+        let args = ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--no-password"].into_iter();
+        let args = args.chain(["--set=ON_ERROR_STOP=1", "--set=SHOW_CONTEXT=never"]);
+        let args = args.chain(server.iter().map(String::as_str)).chain([name.as_str()]);
+        let command = target.command("psql", args).with_env("PGCLIENTENCODING", "SQL_ASCII");
         match &target.credentials_file {
-            Some(file) => command.variable("PGPASSFILE", file),
+            Some(file) => command.with_env("PGPASSFILE", file),
             None => command,
         }
     }
 
     /// The script of `parts`, after `server.sh`. Comments are left out, because plans and `--dry-run` show it.
-    fn server_script(&self, parts: &[&str], words: &[&str]) -> CommandLine {
+    fn server_script(&self, parts: &[&str], args: &[&str]) -> CommandLine {
         let lines =
             [EXIT_STATUS_VARIABLES, SERVER].into_iter().chain(parts.iter().copied()).flat_map(str::lines);
         let lines: Vec<&str> =
@@ -148,13 +150,13 @@ impl LoadPlanner<'_> {
         let target = self.target;
         let bin = target.bin_dir.as_ref().map(|dir| format!("{}/", dir.trim_end_matches('/')));
         let server = [&bin, self.postgres_host(), &target.port, &target.user];
-        let mut all: Vec<&str> = server.map(|word| word.as_deref().unwrap_or_default()).into();
-        all.extend(words);
+        let mut all_args: Vec<&str> = server.map(|word| word.as_deref().unwrap_or_default()).into();
+        all_args.extend(args);
         let psql = self.psql(MAINTENANCE_DATABASE);
         let command =
-            CommandLine { user: psql.user, env: psql.env, ..target.script(&lines.join("\n"), &all) };
-        let command = if target.is_drill() { command.variable("IS_REHEARSAL", "1") } else { command };
-        self.job_database().into_iter().fold(command, |command, name| command.variable("JOB_DATABASE", name))
+            CommandLine { user: psql.user, env: psql.env, ..target.script(&lines.join("\n"), &all_args) };
+        let command = if target.is_drill() { command.with_env("IS_REHEARSAL", "1") } else { command };
+        self.job_database().into_iter().fold(command, |command, name| command.with_env("JOB_DATABASE", name))
     }
 
     /// The database that the job has connected to first, if that was not the usual one.
@@ -169,12 +171,12 @@ impl LoadPlanner<'_> {
     }
 
     fn is_selective(&self) -> bool {
-        self.attachment.details.contains_key(SELECTIVE)
+        self.attachment.details.contains_key(SELECTIVE_KEY)
     }
 
     /// How to treat the contents of a live database; see `way.sh`.
     fn existing_data_policy(&self) -> &'static str {
-        match (self.target.resumes, self.target.replace) {
+        match (self.target.is_resuming, self.target.replace) {
             // Single tables are tried in a database of their own, if one can be created.
             _ if !self.target.tables.is_empty() => "replace",
             (true, _) => "keep",
@@ -187,23 +189,23 @@ impl LoadPlanner<'_> {
     /// Sets the variables that describe the database of `stage` to `way.sh`.
     fn with_strategy_variables(&self, stage: &StagingNames, command: CommandLine) -> CommandLine {
         command
-            .variable("FINAL", if self.compares_rows() { &stage.name } else { "" })
-            .variable("STAGED", &stage.loaded)
-            .variable("OCCUPANT", self.existing_data_policy())
+            .with_env("FINAL", if self.compares_rows() { &stage.name } else { "" })
+            .with_env("STAGED", &stage.loaded)
+            .with_env("OCCUPANT", self.existing_data_policy())
             // The subscriptions of a copy would name the slots of the original, and drop them when it is dropped.
-            .variable("IS_COPY", flag(stage.name != stage.source))
+            .with_env("IS_COPY", flag(stage.name != stage.source))
     }
 
     /// Like `server_script`, after `archive.sh`, with the dump `file` on standard input and the chosen tables last.
-    fn dump_script(&self, file: &AttachedFile, parts: &[&str], words: &[&str]) -> CommandLine {
-        let (writer, home) = self.pg_dump_version();
-        let (mut script, mut all) = (vec![ARCHIVE], vec![writer.as_str(), home]);
+    fn dump_script(&self, file: &AttachedFile, parts: &[&str], args: &[&str]) -> CommandLine {
+        let (dump_major, bin_dir) = self.pg_dump_version();
+        let (mut script, mut all_args) = (vec![ARCHIVE], vec![dump_major.as_str(), bin_dir]);
         script.extend((!self.target.tables.is_empty()).then_some(CHOOSE));
         script.extend(parts);
-        all.extend(words);
-        all.extend(self.target.tables.iter().map(String::as_str));
-        CommandLine { stdin: self.entry(&file.path), ..self.server_script(&script, &all) }
-            .variable("IS_SELECTIVE", flag(self.is_selective()))
+        all_args.extend(args);
+        all_args.extend(self.target.tables.iter().map(String::as_str));
+        CommandLine { stdin: self.stdin_from(&file.path), ..self.server_script(&script, &all_args) }
+            .with_env("IS_SELECTIVE", flag(self.is_selective()))
     }
 
     /// An action that creates tables. `commands` is passed `--no-tablespaces` if the tablespaces could not be created,
@@ -213,24 +215,24 @@ impl LoadPlanner<'_> {
         action: PlanAction,
         commands: impl Fn(&str) -> Vec<CommandLine>,
     ) -> PlanAction {
-        let (option, is_rehearsal) = ("--no-tablespaces", self.target.is_drill());
-        let fallback = self.files("tablespaces").next().filter(|_| !is_rehearsal).map(|_| Fallback {
+        let (option, is_drill) = ("--no-tablespaces", self.target.is_drill());
+        let fallback = self.files("tablespaces").next().filter(|_| !is_drill).map(|_| Fallback {
             without: LoadTask::Tablespaces.id(&self.attachment.name),
             commands: commands(option),
         });
-        PlanAction { fallback, operation: commands(if is_rehearsal { option } else { "" }).into(), ..action }
+        PlanAction { fallback, operation: commands(if is_drill { option } else { "" }).into(), ..action }
     }
 
     /// Checks that the server responds and, unless replacing or resuming, that the databases do not exist.
     fn postgres_preflight(&self, files: &[&AttachedFile], stages: &[StagingNames]) -> PlanAction {
         let mut commands = vec![self.server_query("SELECT 1;\n")];
         if !self.target.tables.is_empty() {
-            let each = files.iter().zip(stages);
-            commands.extend(each.map(|(file, stage)| self.postgres_tables("look", file, stage, "")));
-        } else if !self.target.replace && !self.target.resumes && !stages.is_empty() {
+            let dumps = files.iter().zip(stages);
+            commands.extend(dumps.map(|(file, stage)| self.postgres_tables("look", file, stage, "")));
+        } else if !self.target.replace && !self.target.is_resuming && !stages.is_empty() {
             let names = stages.iter().map(|stage| stage.name.as_str());
             let names: Vec<&str> = [flag(self.compares_rows())].into_iter().chain(names).collect();
-            commands.push(self.server_script(&[CHOOSE_STRATEGY, NONE_EXISTS], &names));
+            commands.push(self.server_script(&[CHOOSE_STRATEGY, FAIL_IF_ANY_EXISTS], &names));
         } else if self.existing_data_policy() == "renew" && !self.compares_rows() {
             commands
                 .extend(stages.iter().map(|stage| self.server_script(&[TOO_OLD_TO_RENEW], &[&stage.name])));
@@ -241,7 +243,7 @@ impl LoadPlanner<'_> {
     /// Prints 1 if the server has the database `name` or, for one that is not swapped, anything in it.
     pub(crate) fn postgres_has_database(&self, name: &str) -> CommandLine {
         if is_default_database(name) {
-            self.psql(name).with_stdin(has_objects())
+            self.psql(name).with_stdin(has_objects_query())
         } else {
             self.server_script(
                 &[
@@ -254,40 +256,43 @@ impl LoadPlanner<'_> {
     }
 
     /// The names that a database may have once it is loaded, the likeliest first.
-    fn loaded_as<'s>(&self, stage: &'s StagingNames) -> Vec<&'s str> {
+    fn loaded_names<'s>(&self, stage: &'s StagingNames) -> Vec<&'s str> {
         let mut names = vec![stage.loaded.as_str()];
-        names.extend(self.target.accept.then_some(stage.flawed.as_str()));
+        names.extend(self.target.accept_errors.then_some(stage.flawed.as_str()));
         // An interrupted run may already have given the database its final name.
-        names.extend(self.target.resumes.then_some(stage.name.as_str()));
+        names.extend(self.target.is_resuming.then_some(stage.name.as_str()));
         names
     }
 
     fn postgres_load(&self, file: &AttachedFile, stage: &StagingNames) -> PlanAction {
         let target = self.target;
-        let (is_shared, jobs) = (self.is_parallel(file), self.jobs());
-        let sharing = if is_shared && file.bytes > ORDERED_MAX_BYTES { UNORDERED } else { flag(is_shared) };
-        let query = format!("SELECT least(count(*), 1) FROM {};\n", one_of(&self.loaded_as(stage)));
+        let (is_parallel, jobs) = (self.is_parallel(file), self.jobs());
+        let parallel_mode =
+            if is_parallel && file.bytes > ORDERED_MAX_BYTES { UNORDERED } else { flag(is_parallel) };
+        let query =
+            format!("SELECT least(count(*), 1) FROM {};\n", databases_among_sql(&self.loaded_names(stage)));
         let check = DoneCheck::Prints { command: self.server_query(query), text: "1".into() };
         let title = format!("load {}", self.subject(stage));
         let action =
             self.action(LoadTask::Load(stage.source.clone()), title, &[LoadTask::Preflight], Vec::new());
         self.with_tablespace_fallback(PlanAction { check: Some(check), ..action }, |spaces| {
             let pass = |pass: &str| {
-                let words = [pass, &stage.prefix, &stage.loading, &target.snapshot, sharing, &jobs, spaces];
+                let args =
+                    [pass, &stage.prefix, &stage.loading, &target.snapshot, parallel_mode, &jobs, spaces];
                 self.with_strategy_variables(
                     stage,
                     self.dump_script(
                         file,
-                        &[CHOOSE_STRATEGY, LEAVE_OUT, MAKE_ROLES, ADOPT, JOBS, DESCRIBE, DROP, LOAD],
-                        &words,
+                        &[CHOOSE_STRATEGY, EXCLUDE, MAKE_ROLES, ADOPT, JOBS, DESCRIBE, DROP, LOAD],
+                        &args,
                     ),
                 )
             };
-            if !is_shared {
+            if !is_parallel {
                 return vec![pass("first"), pass("second")];
             }
-            let first = CommandLine { stdout: StdoutHandling::SharedRows, ..pass("first") };
-            vec![first, self.worker(&stage.loading), pass("rest"), pass("second")]
+            let first_pass = CommandLine { stdout: StdoutHandling::SharedRows, ..pass("first") };
+            vec![first_pass, self.worker(&stage.loading), pass("rest"), pass("second")]
         })
     }
 
@@ -298,14 +303,14 @@ impl LoadPlanner<'_> {
 
     /// One of the connections that share the work on `database`. It uses the programs that can read the dump.
     fn worker(&self, database: &str) -> CommandLine {
-        let (writer, home) = self.pg_dump_version();
-        self.server_script(&[ARCHIVE, "widen_buffers; sql \"$1\""], &[&writer, home, database])
+        let (dump_major, bin_dir) = self.pg_dump_version();
+        self.server_script(&[ARCHIVE, "widen_buffers; sql \"$1\""], &[&dump_major, bin_dir, database])
     }
 
     /// The major version of the `pg_dump` that wrote the dump, and its directory.
     fn pg_dump_version(&self) -> (String, &str) {
-        let home = self.attachment.details.get("bin_dir").map_or("", String::as_str);
-        (major(self.attachment.tool.as_deref()).unwrap_or(0).to_string(), home)
+        let bin_dir = self.attachment.details.get("bin_dir").map_or("", String::as_str);
+        (major_version(self.attachment.tool.as_deref()).unwrap_or(0).to_string(), bin_dir)
     }
 
     /// What is restored, for titles.
@@ -321,12 +326,12 @@ impl LoadPlanner<'_> {
         let (target, name) = (self.target, &file.subject);
         let title = format!("load the database {name}");
         let action = self.action(LoadTask::Load(name.clone()), title, &[LoadTask::Preflight], Vec::new());
-        let overwrites = self.overwrite(Some(self.server_script(&[GENERATION], &[name, ""])));
+        let overwrites = self.overwrite_guard(Some(self.server_script(&[GENERATION], &[name, ""])));
         self.with_tablespace_fallback(PlanAction { overwrites, ..action }, |spaces| {
-            let occupant = if target.replace || target.resumes { "renew" } else { "share" };
-            let words = [flag(target.accept), spaces, &has_objects()];
-            let fill = self.dump_script(file, &[&DIRECT[..], &[FILL]].concat(), &words);
-            vec![fill.variable("FINAL", name).variable("OCCUPANT", occupant).variable("IS_COPY", "")]
+            let existing_policy = if target.replace || target.is_resuming { "renew" } else { "share" };
+            let args = [flag(target.accept_errors), spaces, &has_objects_query()];
+            let fill = self.dump_script(file, &[&DIRECT_LOAD_PARTS[..], &[FILL]].concat(), &args);
+            vec![fill.with_env("FINAL", name).with_env("OCCUPANT", existing_policy).with_env("IS_COPY", "")]
         })
     }
 
@@ -335,48 +340,67 @@ impl LoadPlanner<'_> {
         mode: &str,
         file: &AttachedFile,
         stage: &StagingNames,
-        spaces: &str,
+        tablespace_option: &str,
     ) -> CommandLine {
-        self.dump_script(file, &[ROWS, TABLES], &self.table_arguments(mode, stage, spaces))
+        self.dump_script(file, &[ROWS, TABLES], &self.table_arguments(mode, stage, tablespace_option))
     }
 
-    fn table_arguments<'w>(&self, mode: &'w str, stage: &'w StagingNames, spaces: &'w str) -> [&'w str; 6] {
+    fn table_arguments<'w>(
+        &self,
+        mode: &'w str,
+        stage: &'w StagingNames,
+        tablespace_option: &'w str,
+    ) -> [&'w str; 6] {
         let target = self.target;
-        [mode, &stage.name, flag(target.rename.is_some()), flag(target.replace), flag(target.accept), spaces]
+        [
+            mode,
+            &stage.name,
+            flag(target.rename.is_some()),
+            flag(target.replace),
+            flag(target.accept_errors),
+            tablespace_option,
+        ]
     }
 
     fn postgres_finalize(&self, file: &AttachedFile, stage: &StagingNames) -> PlanAction {
         let (task, needs) =
             (LoadTask::Finalize(stage.source.clone()), [LoadTask::Verify(stage.source.clone())]);
-        let flawed = if self.target.accept { stage.flawed.as_str() } else { "" };
-        let place = |other: &str| {
-            self.server_script(&[DROP, PLACE], &[&stage.name, &stage.loaded, flawed, &stage.old, other])
+        let flawed = if self.target.accept_errors { stage.flawed.as_str() } else { "" };
+        let place_command = |existing_policy: &str| {
+            self.server_script(
+                &[DROP, PLACE],
+                &[&stage.name, &stage.loaded, flawed, &stage.old, existing_policy],
+            )
         };
         let generation = self.server_script(
             &[CHOOSE_STRATEGY, GENERATION],
             &[&stage.name, flag(self.target.tables.is_empty())],
         );
-        let overwrites = self.overwrite(Some(self.with_strategy_variables(stage, generation)));
+        let overwrites = self.overwrite_guard(Some(self.with_strategy_variables(stage, generation)));
         let action = |title| PlanAction { overwrites, ..self.action(task, title, &needs, Vec::new()) };
         if !self.target.tables.is_empty() {
             let title = format!("bring {} into {}", self.subject(stage), stage.name);
             return self.with_tablespace_fallback(action(title), |spaces| {
                 let objects = self.dump_script(file, &[OBJECTS], &[&stage.name]);
-                vec![self.postgres_tables("bring", file, stage, spaces), place("keep"), objects]
+                vec![self.postgres_tables("bring", file, stage, spaces), place_command("keep"), objects]
             });
         }
-        let other = if self.existing_data_policy() == "renew" { "keep" } else { "replace" };
-        let (other, more) =
-            if self.target.replace { (other, ", and drop what it replaces") } else { ("", "") };
-        let title = format!("put the database {} in place{more}", stage.name);
+        let existing_policy = if self.existing_data_policy() == "renew" { "keep" } else { "replace" };
+        let (existing_policy, title_suffix) =
+            if self.target.replace { (existing_policy, ", and drop what it replaces") } else { ("", "") };
+        let title = format!("put the database {} in place{title_suffix}", stage.name);
         self.with_tablespace_fallback(action(title), |spaces| {
-            let script = [&DIRECT[..], &[DROP, COMMIT]].concat();
+            let script = [&DIRECT_LOAD_PARTS[..], &[DROP, COMMIT]].concat();
             vec![
                 self.with_strategy_variables(
                     stage,
-                    self.dump_script(file, &script, &[flag(self.target.accept), spaces, flawed, &stage.old]),
+                    self.dump_script(
+                        file,
+                        &script,
+                        &[flag(self.target.accept_errors), spaces, flawed, &stage.old],
+                    ),
                 ),
-                place(other),
+                place_command(existing_policy),
             ]
         })
     }
@@ -388,19 +412,19 @@ fn flag(is_set: bool) -> &'static str {
 }
 
 /// The first number in `15.4` or `pg_dump (PostgreSQL) 18.1`.
-fn major(version: Option<&str>) -> Option<u32> {
+fn major_version(version: Option<&str>) -> Option<u32> {
     version?.split(|c: char| !c.is_ascii_digit()).find(|digits| !digits.is_empty())?.parse().ok()
 }
 
 /// A query that gives 1 if anything was created in the database. Lower object ids are the server's own.
-fn has_objects() -> String {
-    let made = ["class", "proc", "type", "namespace"]
+fn has_objects_query() -> String {
+    let catalog_checks = ["class", "proc", "type", "namespace"]
         .map(|catalog| format!("EXISTS (SELECT FROM pg_catalog.pg_{catalog} WHERE oid >= 16384)"));
-    format!("SELECT ({})::int;\n", made.join(" OR "))
+    format!("SELECT ({})::int;\n", catalog_checks.join(" OR "))
 }
 
 /// The part of a query after `FROM` that selects the existing databases among `names`.
-fn one_of(names: &[&str]) -> String {
+fn databases_among_sql(names: &[&str]) -> String {
     let names: Vec<String> = names.iter().map(|name| literal(name)).collect();
     format!("pg_database WHERE datname IN ({})", names.join(", "))
 }

@@ -5,49 +5,50 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::postgres::roles::statements;
+use crate::postgres::roles::split_statements;
 
 /// The statements of `roles` to run. Each line of `accounts` is `needs ROLE`, or `has ROLE` for one that the server has.
 pub fn select(roles: &str, accounts: &str) -> String {
-    let listed = |word: &'static str| accounts.lines().filter_map(move |line| line.strip_prefix(word));
-    let present: BTreeSet<&str> = listed("has ").collect();
-    let all = statements(roles);
-    let dumped: BTreeMap<String, bool> = all.iter().filter_map(|one| created_by(one)).collect();
-    let is_superuser = |role: &str| dumped.get(role) == Some(&true);
+    let listed = |prefix: &'static str| accounts.lines().filter_map(move |line| line.strip_prefix(prefix));
+    let existing: BTreeSet<&str> = listed("has ").collect();
+    let all_statements = split_statements(roles);
+    let dumped_roles: BTreeMap<String, bool> =
+        all_statements.iter().filter_map(|one| created_role(one)).collect();
+    let is_superuser = |role: &str| dumped_roles.get(role) == Some(&true);
 
     let mut needed: BTreeSet<&str> = listed("needs ").flat_map(names_in).collect();
     // Since version 16, whoever creates a role holds it without being able to use it.
-    let usable = all.iter().filter(|one| !one.contains("INHERIT FALSE, SET FALSE"));
-    let mut memberships: Vec<(&str, &str)> = usable.filter_map(|one| grant_in(one)).collect();
+    let usable = all_statements.iter().filter(|one| !one.contains("INHERIT FALSE, SET FALSE"));
+    let mut memberships: Vec<(&str, &str)> = usable.filter_map(|one| parse_grant(one)).collect();
     memberships.retain(|(group, member)| {
-        dumped.contains_key(*group) && !is_superuser(group) && !is_superuser(member)
+        dumped_roles.contains_key(*group) && !is_superuser(group) && !is_superuser(member)
     });
     while let Some(at) = memberships.iter().position(|(group, _)| needed.contains(group)) {
         needed.insert(memberships.swap_remove(at).1);
     }
 
-    let is_new = |role: &str| needed.contains(role) && !present.contains(role);
-    let is_wanted = |statement: &&String| match (created_by(statement), grant_in(statement)) {
+    let is_new = |role: &str| needed.contains(role) && !existing.contains(role);
+    let is_wanted = |statement: &&String| match (created_role(statement), parse_grant(statement)) {
         (Some((role, _)), _) => is_new(&role),
         // The server's own groups and parameters are not among the dump's roles.
-        (_, Some((group, member))) if !dumped.contains_key(group) => is_new(member),
+        (_, Some((group, member))) if !dumped_roles.contains_key(group) => is_new(member),
         (_, Some((group, member))) => {
             needed.contains(group) && needed.contains(member) && (is_new(group) || is_new(member))
         }
         _ => statement.starts_with("SET "),
     };
-    all.iter().filter(is_wanted).flat_map(|statement| [statement.as_str(), "\n"]).collect()
+    all_statements.iter().filter(is_wanted).flat_map(|statement| [statement.as_str(), "\n"]).collect()
 }
 
 /// The role that a block of `PgGlobals::roles` creates, and whether it is a superuser.
-fn created_by(statement: &str) -> Option<(String, bool)> {
+fn created_role(statement: &str) -> Option<(String, bool)> {
     let block = statement.strip_prefix("DO '")?.replace("''", "'");
     let role = block.split_once("\nCREATE ROLE ")?.1.split_once(";\n")?.0;
     Some((role.to_owned(), block.contains(&format!("\nALTER ROLE {role} WITH SUPERUSER"))))
 }
 
 /// What `statement` grants, and to which role.
-fn grant_in(statement: &str) -> Option<(&str, &str)> {
+fn parse_grant(statement: &str) -> Option<(&str, &str)> {
     let rest = statement.strip_prefix("GRANT ")?;
     let after_name = leading_name(rest).len();
     let (granted, member) = rest.split_at(after_name + rest[after_name..].find(" TO ")?);
@@ -94,8 +95,8 @@ mod tests {
             role("postgres", "SUPERUSER"),
             grants.into(),
         ];
-        let chosen = statements(&select(&PgGlobals::read(&text.concat()).roles, accounts));
-        chosen.into_iter().map(|one| created_by(&one).map_or(one, |(role, _)| role)).collect()
+        let chosen = split_statements(&select(&PgGlobals::read(&text.concat()).roles, accounts));
+        chosen.into_iter().map(|one| created_role(&one).map_or(one, |(role, _)| role)).collect()
     }
 
     #[test]

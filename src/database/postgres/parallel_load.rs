@@ -17,8 +17,8 @@ use memchr::{memmem, memrchr};
 use crate::generator::GeneratorReader;
 
 /// The line before the stream, with the number of connections, and perhaps [`UNORDERED`].
-const HEADING: &str = "-- connections: ";
-const ENTRY: &[u8] = b"-- Data for Name: ";
+const HEADER_PREFIX: &str = "-- connections: ";
+const ENTRY_PREFIX: &[u8] = b"-- Data for Name: ";
 const END_OF_ROWS: &[u8] = b"\\.\n";
 /// Without this word, all parts of a table go to one connection, which keeps the order of its rows.
 pub(crate) const UNORDERED: &str = "unordered";
@@ -36,63 +36,66 @@ pub fn run_parallel(
     interrupt: &Interrupt,
 ) -> io::Result<Option<DatabaseChecksums>> {
     let mut text = BufReader::with_capacity(PIPE_BYTES, text);
-    let heading = |line: Vec<u8>| {
-        let mut words = str::from_utf8(&line).ok()?.strip_prefix(HEADING)?.split(' ');
+    let parse_header = |line: Vec<u8>| {
+        let mut words = str::from_utf8(&line).ok()?.strip_prefix(HEADER_PREFIX)?.split(' ');
         Some((words.next()?.parse::<u16>().ok()?, words.next() != Some(UNORDERED)))
     };
-    let Some((count, is_ordered)) = (&mut text).split(b'\n').map_while(Result::ok).find_map(heading) else {
+    let Some((connection_count, is_ordered)) =
+        (&mut text).split(b'\n').map_while(Result::ok).find_map(parse_header)
+    else {
         return Ok(None);
     };
-    let (spent, spare) = unbounded();
-    let (mut parts, spent) = (PartReader { text, copy: None, free_buffers: spare }, &spent);
+    let (recycle_sender, recycle_receiver) = unbounded();
+    let (mut parts, recycle_sender) =
+        (PartReader { text, copy: None, free_buffers: recycle_receiver }, &recycle_sender);
     let (settings, has_failed) = (&parts.read()?, &AtomicBool::new(false));
     thread::scope(|scope| {
         let (sender, receiver) = bounded(0);
         let start = |receiver| {
             scope.spawn(move || {
-                work(worker, settings, receiver, spent, interrupt)
+                run_worker(worker, settings, receiver, recycle_sender, interrupt)
                     .inspect_err(|_| has_failed.store(true, Ordering::Relaxed))
             })
         };
-        let workers: Vec<_> = std::iter::repeat_n(receiver, count.into()).map(start).collect();
+        let workers: Vec<_> = std::iter::repeat_n(receiver, connection_count.into()).map(start).collect();
         parts.distribute(sender, is_ordered, has_failed)?;
-        let mut all = DatabaseChecksums::default();
+        let mut checksums = DatabaseChecksums::default();
         for worker in workers {
-            all.merge(worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
+            checksums.merge(worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
         }
-        Ok(Some(all))
+        Ok(Some(checksums))
     })
 }
 
-fn work(
+fn run_worker(
     worker: &Invocation,
     settings: &[u8],
-    turns: Receiver<PartSequence>,
-    spent: &Sender<Vec<u8>>,
+    sequences: Receiver<PartSequence>,
+    recycle_sender: &Sender<Vec<u8>>,
     interrupt: &Interrupt,
 ) -> io::Result<DatabaseChecksums> {
-    let mut parts = turns.into_iter().flatten();
+    let mut parts = sequences.into_iter().flatten();
     let mut input = settings.chain(GeneratorReader::new(|out: &mut Vec<u8>| {
-        Ok(parts.next().map(|part| spent.send(std::mem::replace(out, part))).is_some())
+        Ok(parts.next().map(|part| recycle_sender.send(std::mem::replace(out, part))).is_some())
     }));
-    let mut printed = Ok(DatabaseChecksums::default());
+    let mut checksums = Ok(DatabaseChecksums::default());
     let mut reader =
-        |text: &mut dyn Read| printed = read_checksums(&mut BufReader::with_capacity(PIPE_BYTES, text));
+        |text: &mut dyn Read| checksums = read_checksums(&mut BufReader::with_capacity(PIPE_BYTES, text));
     let finished = worker.run_into(ChildInput::Stream(&mut input), Some(interrupt), Some(&mut reader));
     let finished = finished.map_err(|error| io::Error::other(chain(&error)))?;
     if finished.is_success() {
-        printed
+        checksums
     } else {
         Err(io::Error::other(format!("psql {}", finished.describe())))
     }
 }
 
 fn read_checksums(text: &mut dyn BufRead) -> io::Result<DatabaseChecksums> {
-    let mut all = DatabaseChecksums::default();
+    let mut checksums = DatabaseChecksums::default();
     while !text.fill_buf()?.is_empty() {
-        all.merge(postgres::read(text)?);
+        checksums.merge(postgres::read(text)?);
     }
-    Ok(all)
+    Ok(checksums)
 }
 
 struct PartReader<R> {
@@ -106,16 +109,16 @@ struct PartReader<R> {
 impl<R: Read> PartReader<R> {
     fn distribute(
         &mut self,
-        turns: Sender<PartSequence>,
+        sequences: Sender<PartSequence>,
         is_ordered: bool,
         has_failed: &AtomicBool,
     ) -> io::Result<()> {
         while !has_failed.load(Ordering::Relaxed) {
-            let (mut part, (turn, taken)) = (self.read()?, bounded(0));
-            if part.is_empty() || turns.send(taken).is_err() {
+            let (mut part, (part_sender, part_receiver)) = (self.read()?, bounded(0));
+            if part.is_empty() || sequences.send(part_receiver).is_err() {
                 break;
             }
-            while turn.send(part).is_ok() && self.copy.is_some() && is_ordered {
+            while part_sender.send(part).is_ok() && self.copy.is_some() && is_ordered {
                 part = self.read()?;
             }
         }
@@ -123,7 +126,7 @@ impl<R: Read> PartReader<R> {
     }
 
     /// Moves the whole rows in the buffer to `part`, without looking at each.
-    fn buffered_rows(&mut self, part: &mut Vec<u8>) {
+    fn take_buffered_rows(&mut self, part: &mut Vec<u8>) {
         let text = self.text.buffer();
         let rows = &text[..memmem::find(text, END_OF_ROWS).unwrap_or(text.len())];
         let len = memrchr(b'\n', rows).map_or(0, |last| last + 1);
@@ -137,7 +140,7 @@ impl<R: Read> PartReader<R> {
         part.extend(self.copy.iter().flatten());
         while part.len() < PART_BYTES {
             if self.copy.is_some() {
-                self.buffered_rows(&mut part);
+                self.take_buffered_rows(&mut part);
             }
             let start = part.len();
             if self.text.read_until(b'\n', &mut part)? == 0 {
@@ -146,7 +149,7 @@ impl<R: Read> PartReader<R> {
             let line = &part[start..];
             if self.copy.is_some() {
                 self.copy.take_if(|_| line == END_OF_ROWS);
-            } else if line.starts_with(ENTRY) {
+            } else if line.starts_with(ENTRY_PREFIX) {
                 break;
             } else if line == b"SET transaction_timeout = 0;\n" {
                 // Older servers do not support this setting, and newer ones get it as an option.

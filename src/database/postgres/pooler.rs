@@ -13,15 +13,17 @@ const BACKEND_QUERY: &str = "SELECT pg_backend_pid(), pg_postmaster_start_time()
 const ROUNDS: usize = 8;
 
 impl DumpSource {
-    /// Fails if `own`, a new session in `database`, does not have a dedicated server connection.
+    /// Fails if `session`, a new session in `database`, does not have a dedicated server connection.
     pub(super) fn ensure_no_pooler(
         &self,
-        own: &mut PsqlSession,
+        session: &mut PsqlSession,
         database: &str,
     ) -> Result<(), ContributeError> {
-        let (first, mut other) = (own.query(BACKEND_QUERY)?, self.session(database)?);
+        let (first_backend, mut other_session) = (session.query(BACKEND_QUERY)?, self.session(database)?);
         for _ in 0..ROUNDS {
-            if other.query(BACKEND_QUERY)? == first || own.query(BACKEND_QUERY)? != first {
+            if other_session.query(BACKEND_QUERY)? == first_backend
+                || session.query(BACKEND_QUERY)? != first_backend
+            {
                 return Err(ContributeError(
                     "this address is a pooler in transaction mode, such as pgbouncer, and a dump through it would break the \
                      application's sessions; set the job's `host` and `port` to the server itself, or to a pool in session mode"
@@ -29,6 +31,6 @@ impl DumpSource {
                 ));
             }
         }
-        other.close()
+        other_session.close()
     }
 }

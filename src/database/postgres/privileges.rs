@@ -30,9 +30,9 @@ impl DumpSource {
     /// Adds to `error` what the role lacks in `database`, if the server has refused something.
     pub(super) fn with_missing_privileges(&self, database: &str, error: ContributeError) -> ContributeError {
         let is_refusal = DENIAL_MESSAGES.iter().any(|refusal| error.0.contains(refusal));
-        let lacking =
+        let missing =
             is_refusal.then(|| self.long_lived_session(database)?.query(QUERY)).and_then(Result::ok);
-        match lacking.filter(|lacking| !lacking.is_empty()) {
+        match missing.filter(|lacking| !lacking.is_empty()) {
             Some(lacking) => ContributeError(format!(
                 "{error}\nin {database}, {}\nsince version 14, GRANT pg_read_all_data gives USAGE and SELECT on all \
                  schemas, tables and sequences; `options = [\"--enable-row-security\"]` dumps the rows that the role sees",

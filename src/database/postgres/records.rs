@@ -21,15 +21,15 @@ use crate::manifest::DatabaseEntry;
 use crate::postgres::session::PsqlSession;
 
 /// Counts PostgreSQL's tables, excluding temporary tables and those owned by extensions.
-pub(crate) const POSTGRES_TABLES: &str = "SELECT count(*) FROM pg_class c \
+pub(crate) const POSTGRES_TABLE_COUNT_QUERY: &str = "SELECT count(*) FROM pg_class c \
     WHERE relkind IN ('r', 'p') AND relpersistence <> 't' \
     AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema') \
     AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
 
 /// `pg_dump` options that choose objects, and thereby leave out large objects unless those are asked for.
 const SELECTING_OPTIONS: [&str; 7] = ["--table", "--schema", "--extension", "-t", "-n", "-s", "-e"];
-const WITHOUT_LARGE: [&str; 3] = ["--no-large", "--no-blobs", "-B"];
-const WITH_LARGE: [&str; 3] = ["--large-objects", "--blobs", "-b"];
+const NO_LARGE_OBJECTS_OPTIONS: [&str; 3] = ["--no-large", "--no-blobs", "-B"];
+const LARGE_OBJECTS_OPTIONS: [&str; 3] = ["--large-objects", "--blobs", "-b"];
 /// Other options that leave out tables or rows, or that write values in another way.
 const ALTERING_OPTIONS: [&str; 13] = [
     "--exclude-",
@@ -49,7 +49,7 @@ const ALTERING_OPTIONS: [&str; 13] = [
 
 /// The ordinary tables that a dump has rows of, after `SELECT`. The privileges on one that was dropped since the
 /// snapshot are NULL.
-const TABLES: &str = "FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+const TABLES_FROM_CLAUSE: &str = "FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
     WHERE c.relkind = 'r' AND c.relpersistence <> 't' \
     AND (c.relpersistence = 'p' OR NOT pg_is_in_recovery()) AND n.nspname <> 'information_schema' \
     AND left(n.nspname, 3) <> 'pg_' AND has_schema_privilege(n.oid, 'USAGE') IS NOT FALSE \
@@ -62,7 +62,7 @@ const KEEPS_ITS_ROWS: &str = "AND NOT EXISTS (SELECT FROM pg_partition_ancestors
     JOIN pg_partitioned_table ON partrelid = relid JOIN pg_opclass o ON o.oid = ANY (partclass) \
     WHERE partstrat = 'h' AND opcname = 'enum_ops')";
 
-const WITHOUT_LARGE_OBJECTS: (&str, &str) = (
+const LARGE_OBJECTS_CAVEAT: (&str, &str) = (
     "the `options` exclude the large objects of these databases from the dump",
     "SELECT current_database() WHERE EXISTS (SELECT FROM pg_largeobject_metadata)",
 );
@@ -93,17 +93,17 @@ const CAVEATS: [(&str, &str); 4] = [
     ),
 ];
 
-fn has_any(options: &[String], starts: &[&str]) -> bool {
-    options.iter().any(|word| starts.iter().any(|start| word.starts_with(start)))
+fn has_any(options: &[String], prefixes: &[&str]) -> bool {
+    options.iter().any(|word| prefixes.iter().any(|start| word.starts_with(start)))
 }
 
 /// True if a dump with these `options` has every row, as the server prints it by default.
 pub(super) fn dumps_all_rows(options: &[String]) -> bool {
-    !has_any(options, &[&SELECTING_OPTIONS[..], &WITHOUT_LARGE, &ALTERING_OPTIONS].concat())
+    !has_any(options, &[&SELECTING_OPTIONS[..], &NO_LARGE_OBJECTS_OPTIONS, &ALTERING_OPTIONS].concat())
 }
 
 /// The detail of a dump whose options leave out whole tables.
-pub(crate) const SELECTIVE: &str = "is_selective";
+pub(crate) const SELECTIVE_KEY: &str = "is_selective";
 
 pub(super) fn is_selective(options: &[String]) -> bool {
     let mut options = options.to_vec();
@@ -112,20 +112,24 @@ pub(super) fn is_selective(options: &[String]) -> bool {
 }
 
 /// Statements for `psql` that print a database's data as `contents::postgres` reads them; see the file.
-pub(crate) fn contents_query(again: bool, with_sequences: bool) -> String {
+pub(crate) fn contents_query(use_alternate_format: bool, with_sequences: bool) -> String {
     let lines: Vec<&str> =
         include_str!("contents.sql").lines().filter(|line| !line.starts_with("--")).collect();
     // Scripts that need only part of the data replace the first line.
-    let all = "\\set parts 1 \\set part 0 \\set chosen true \\set whole true";
-    format!("{all}\n\\set again {again}\n\\set sequences {with_sequences}\n{}\n", lines.join("\n"))
+    let variables = "\\set parts 1 \\set part 0 \\set chosen true \\set whole true";
+    format!(
+        "{variables}\n\\set again {use_alternate_format}\n\\set sequences {with_sequences}\n{}\n",
+        lines.join("\n")
+    )
 }
 
 /// Locks the tables, so that no TRUNCATE comes between the two readings; false if that would mean waiting.
-pub(super) fn lock(session: &mut PsqlSession) -> Result<bool, ContributeError> {
+pub(super) fn lock_tables(session: &mut PsqlSession) -> Result<bool, ContributeError> {
     session.query("SAVEPOINT unlocked")?;
-    let all = "string_agg('ONLY ' || c.oid::regclass, ', ')";
-    let locked = session
-        .try_query(&format!("SELECT 'LOCK ' || {all} || ' IN ACCESS SHARE MODE NOWAIT' {TABLES} \\gexec"));
+    let table_list = "string_agg('ONLY ' || c.oid::regclass, ', ')";
+    let locked = session.try_query(&format!(
+        "SELECT 'LOCK ' || {table_list} || ' IN ACCESS SHARE MODE NOWAIT' {TABLES_FROM_CLAUSE} \\gexec"
+    ));
     let is_locked = locked?.is_some();
     if !is_locked {
         session.query("ROLLBACK TO unlocked")?;
@@ -137,8 +141,9 @@ pub(super) fn lock(session: &mut PsqlSession) -> Result<bool, ContributeError> {
 pub(super) fn rewritten_tables(session: &mut PsqlSession) -> Result<Vec<String>, ContributeError> {
     // `pg_dump` finds tables in the snapshot's catalogue, but reads whatever has their names now.
     let differs = "AND relfilenode IS DISTINCT FROM pg_relation_filenode(to_regclass(format('%I.%I', nspname, relname)))";
-    let names =
-        session.query(&format!("SELECT format('%I.%I', nspname, relname) {TABLES} {differs} ORDER BY 1"))?;
+    let names = session.query(&format!(
+        "SELECT format('%I.%I', nspname, relname) {TABLES_FROM_CLAUSE} {differs} ORDER BY 1"
+    ))?;
     Ok(names.lines().map(str::to_owned).collect())
 }
 
@@ -151,23 +156,23 @@ pub(super) fn dump_with_checksums(
 ) -> Result<Result<(), ContributeError>, ContributeError> {
     let has_failed = AtomicBool::new(false);
     thread::scope(|scope| {
-        let reading = scope.spawn(|| record(session, database, &has_failed));
-        let dumped = dump();
-        has_failed.store(dumped.is_err(), Ordering::Relaxed);
-        let recorded = reading.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        dumped.map(|()| recorded)
+        let recorder = scope.spawn(|| record_checksums(session, database, &has_failed));
+        let dump_result = dump();
+        has_failed.store(dump_result.is_err(), Ordering::Relaxed);
+        let record_result = recorder.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        dump_result.map(|()| record_result)
     })
 }
 
-fn record(
+fn record_checksums(
     session: &mut PsqlSession,
     database: &mut DatabaseEntry,
     has_failed: &AtomicBool,
 ) -> Result<(), ContributeError> {
-    let (tables, count) = (tables(session)?, session.query(POSTGRES_TABLES)?);
+    let (tables, count) = (tables(session)?, session.query(POSTGRES_TABLE_COUNT_QUERY)?);
     database.contents = checksums(session, has_failed).map_err(io_context("reading its tables"))?;
     // Also compare the table count, so that a database without tables is still verified.
-    database.expect = BTreeMap::from([(POSTGRES_TABLES.to_owned(), count)]);
+    database.expect = BTreeMap::from([(POSTGRES_TABLE_COUNT_QUERY.to_owned(), count)]);
     for (schema, name, quoted) in tables {
         let sum = database
             .contents
@@ -182,12 +187,12 @@ fn record(
 
 /// The tables whose rows a restore can count: schema, name, and both as SQL.
 fn tables(session: &mut PsqlSession) -> Result<Vec<(String, String, String)>, ContributeError> {
-    let knows_ancestors =
+    let has_partition_ancestors =
         session.query("SELECT current_setting('server_version_num')::int >= 120000")? == "t";
     let list = session.query(&format!(
         "SELECT coalesce(json_agg(json_build_array(nspname, relname, format('%I.%I', nspname, relname))), \
-         '[]'::json)::text {TABLES} {HAS_PLAIN_NAME} {}",
-        if knows_ancestors { KEEPS_ITS_ROWS } else { "" }
+         '[]'::json)::text {TABLES_FROM_CLAUSE} {HAS_PLAIN_NAME} {}",
+        if has_partition_ancestors { KEEPS_ITS_ROWS } else { "" }
     ))?;
     serde_json::from_str(&list)
         .map_err(|error| ContributeError(format!("unexpected output from psql: {error}")))
@@ -195,9 +200,9 @@ fn tables(session: &mut PsqlSession) -> Result<Vec<(String, String, String)>, Co
 
 /// Sequences are left out, because they advance regardless of the snapshot.
 fn checksums(session: &mut PsqlSession, has_failed: &AtomicBool) -> io::Result<DatabaseChecksums> {
-    session.dialogue.send(&contents_query(false, false))?;
-    let answer = AbortableReader { inner: &mut session.dialogue, has_failed };
-    checksums::postgres::read(&mut BufReader::with_capacity(64 << 10, answer))
+    session.child.send(&contents_query(false, false))?;
+    let output = AbortableReader { inner: &mut session.child, has_failed };
+    checksums::postgres::read(&mut BufReader::with_capacity(64 << 10, output))
 }
 
 /// A reader that returns EOF once the dump has failed.
@@ -207,8 +212,8 @@ struct AbortableReader<'a, R> {
 }
 
 impl<R: Read> Read for AbortableReader<'_, R> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        if self.has_failed.load(Ordering::Relaxed) { Ok(0) } else { self.inner.read(into) }
+    fn read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
+        if self.has_failed.load(Ordering::Relaxed) { Ok(0) } else { self.inner.read(buf) }
     }
 }
 
@@ -222,15 +227,17 @@ impl PgCaveats {
         session: &mut PsqlSession,
         options: &[String],
     ) -> Result<(), ContributeError> {
-        let lacks_large = has_any(options, &WITHOUT_LARGE)
-            || has_any(options, &SELECTING_OPTIONS) && !has_any(options, &WITH_LARGE);
-        for (what, query) in CAVEATS.into_iter().chain(lacks_large.then_some(WITHOUT_LARGE_OBJECTS)) {
-            self.0.entry(what).or_default().extend(session.query(query)?.lines().map(str::to_owned));
+        let omits_large_objects = has_any(options, &NO_LARGE_OBJECTS_OPTIONS)
+            || has_any(options, &SELECTING_OPTIONS) && !has_any(options, &LARGE_OBJECTS_OPTIONS);
+        for (description, query) in
+            CAVEATS.into_iter().chain(omits_large_objects.then_some(LARGE_OBJECTS_CAVEAT))
+        {
+            self.0.entry(description).or_default().extend(session.query(query)?.lines().map(str::to_owned));
         }
         Ok(())
     }
 
-    pub(super) fn record(self, into: &mut Attachment, sink: &mut dyn AttachmentSink) {
-        self.0.into_iter().for_each(|(what, names)| caveats::record(into, sink, what, &names));
+    pub(super) fn record(self, attachment: &mut Attachment, sink: &mut dyn AttachmentSink) {
+        self.0.into_iter().for_each(|(what, names)| caveats::record(attachment, sink, what, &names));
     }
 }

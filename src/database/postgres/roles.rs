@@ -7,7 +7,7 @@
 //! containing [`ROLE_KEPT_WARNING`] shows the dump's version.
 
 /// The prefix of statements that change a setting for all roles.
-const FOR_ALL: &str = "ALTER ROLE ALL SET ";
+const ALL_ROLES_PREFIX: &str = "ALTER ROLE ALL SET ";
 
 /// Part of the warning for each existing role that differs from the dump.
 pub(crate) const ROLE_KEPT_WARNING: &str = "exists already, and keeps what it has";
@@ -22,19 +22,21 @@ pub(crate) struct PgGlobals {
 
 impl PgGlobals {
     pub(crate) fn read(text: &str) -> Self {
-        let all = statements(text);
+        let all_statements = split_statements(text);
         let mut globals = Self::default();
-        for statement in &all {
+        for statement in &all_statements {
             if let Some(role) = statement.strip_prefix("CREATE ROLE ").and_then(|rest| rest.strip_suffix(';'))
             {
-                let of_role = [format!("ALTER ROLE {role} "), format!("COMMENT ON ROLE {role} ")];
-                let its = all.iter().filter(|one| of_role.iter().any(|start| one.starts_with(start)));
-                let its: Vec<&str> = its.map(String::as_str).collect();
-                let has = format!(
+                let role_prefixes = [format!("ALTER ROLE {role} "), format!("COMMENT ON ROLE {role} ")];
+                let role_statements = all_statements
+                    .iter()
+                    .filter(|one| role_prefixes.iter().any(|start| one.starts_with(start)));
+                let role_statements: Vec<&str> = role_statements.map(String::as_str).collect();
+                let state_query = format!(
                     "to_jsonb(r) - 'rolconfig', rolconfig FROM pg_roles r WHERE oid = to_regrole({})",
                     literal(role)
                 );
-                let changes: Vec<String> = its
+                let changes: Vec<String> = role_statements
                     .iter()
                     .filter(|one| one.starts_with("ALTER "))
                     .map(|one| without_password(one))
@@ -42,11 +44,11 @@ impl PgGlobals {
                 let block = format!(
                     "IF to_regrole({}) IS NULL THEN\n{statement}\n{}\nELSE\n{}{}END IF;",
                     literal(role),
-                    its.join("\n"),
-                    unless_it_differs(&format!("the role {role}"), &has, &changes.join("\n")),
-                    first_password(role, &its).unwrap_or_default()
+                    role_statements.join("\n"),
+                    rollback_if_differs_sql(&format!("the role {role}"), &state_query, &changes.join("\n")),
+                    initial_password_sql(role, &role_statements).unwrap_or_default()
                 );
-                globals.roles.push_str(&block_of(&block));
+                globals.roles.push_str(&do_block(&block));
             } else if let Some(space) = statement.strip_prefix("CREATE TABLESPACE ") {
                 let name = space.split(" OWNER ").next().unwrap_or_default();
                 globals.tablespaces.push_str(&format!(
@@ -56,19 +58,28 @@ impl PgGlobals {
                     literal(name)
                 ));
             } else if !statement.starts_with("ALTER ROLE ") && !statement.starts_with("COMMENT ON ROLE ") {
-                let is_of_space = statement.contains(" TABLESPACE ") && !statement.starts_with("SET ");
-                let part = if is_of_space { &mut globals.tablespaces } else { &mut globals.roles };
+                let is_tablespace_statement =
+                    statement.contains(" TABLESPACE ") && !statement.starts_with("SET ");
+                let part =
+                    if is_tablespace_statement { &mut globals.tablespaces } else { &mut globals.roles };
                 part.push_str(statement);
                 part.push('\n');
             }
         }
-        let for_all: Vec<&str> =
-            all.iter().filter(|one| one.starts_with(FOR_ALL)).map(String::as_str).collect();
-        if !for_all.is_empty() {
-            let has = "NULL::jsonb, (SELECT setconfig FROM pg_db_role_setting WHERE setdatabase = 0 AND \
+        let all_roles_settings: Vec<&str> = all_statements
+            .iter()
+            .filter(|one| one.starts_with(ALL_ROLES_PREFIX))
+            .map(String::as_str)
+            .collect();
+        if !all_roles_settings.is_empty() {
+            let state_query = "NULL::jsonb, (SELECT setconfig FROM pg_db_role_setting WHERE setdatabase = 0 AND \
                        setrole = 0)";
-            let block = unless_it_differs("the list of settings for all roles", has, &for_all.join("\n"));
-            globals.roles.push_str(&block_of(&block));
+            let block = rollback_if_differs_sql(
+                "the list of settings for all roles",
+                state_query,
+                &all_roles_settings.join("\n"),
+            );
+            globals.roles.push_str(&do_block(&block));
         }
         globals
     }
@@ -76,7 +87,7 @@ impl PgGlobals {
 
 /// Gives a new cluster's bootstrap superuser the password in `statements`, if it has no password. Servers
 /// that already have databases are left alone, because there the omission may be deliberate.
-fn first_password(role: &str, statements: &[&str]) -> Option<String> {
+fn initial_password_sql(role: &str, statements: &[&str]) -> Option<String> {
     let (hash, _) = statements.first()?.split_once(" PASSWORD '")?.1.split_once('\'')?;
     Some(format!(
         "BEGIN IF EXISTS (SELECT FROM pg_authid WHERE oid = 10 AND oid = to_regrole({}) \
@@ -89,18 +100,18 @@ fn first_password(role: &str, statements: &[&str]) -> Option<String> {
 }
 
 /// SQL that runs `changes`, then rolls them back with a warning if they altered privileges or existing
-/// settings. `has` is the query fragment that selects the privileges and settings.
-fn unless_it_differs(what: &str, has: &str, changes: &str) -> String {
-    let warning = literal(&format!("{what} {ROLE_KEPT_WARNING}; the dump has: {changes}"));
+/// settings. `state_query` is the query fragment that selects the privileges and settings.
+fn rollback_if_differs_sql(subject: &str, state_query: &str, changes: &str) -> String {
+    let warning = literal(&format!("{subject} {ROLE_KEPT_WARNING}; the dump has: {changes}"));
     format!(
-        "BEGIN SELECT {has} INTO rights, settings;\n{changes}\nSELECT {has} INTO new_rights, new_settings;\n\
+        "BEGIN SELECT {state_query} INTO rights, settings;\n{changes}\nSELECT {state_query} INTO new_rights, new_settings;\n\
          IF rights IS DISTINCT FROM new_rights OR settings <> new_settings THEN RAISE 'it differs'; END IF;\n\
          EXCEPTION WHEN OTHERS THEN RAISE WARNING '%', {warning}; END;\n"
     )
 }
 
 /// Wraps `statements` in a `DO` block. Uses a literal, since comments may contain any dollar-quote tag.
-fn block_of(statements: &str) -> String {
+fn do_block(statements: &str) -> String {
     let variables = "rights jsonb; settings text[]; new_rights jsonb; new_settings text[];";
     format!("DO {};\n", literal(&format!("DECLARE {variables}\nBEGIN {statements} END")))
 }
@@ -115,8 +126,8 @@ fn without_password(statement: &str) -> String {
 }
 
 /// The statements in `text`, without comments and the client's own commands.
-pub(super) fn statements(text: &str) -> Vec<String> {
-    let mut all = Vec::new();
+pub(super) fn split_statements(text: &str) -> Vec<String> {
+    let mut statements = Vec::new();
     let mut statement = String::new();
     for line in text.lines() {
         if statement.is_empty() && (line.is_empty() || line.starts_with("--") || line.starts_with('\\')) {
@@ -125,12 +136,12 @@ pub(super) fn statements(text: &str) -> Vec<String> {
         statement.push_str(line);
         // A quoted string can span several lines.
         if line.ends_with(';') && !is_quoted(&statement) {
-            all.push(std::mem::take(&mut statement));
+            statements.push(std::mem::take(&mut statement));
         } else {
             statement.push('\n');
         }
     }
-    all
+    statements
 }
 
 /// True if `text` ends within a literal or a quoted name.

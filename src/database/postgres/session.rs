@@ -9,7 +9,7 @@ use crate::client::io_context;
 const END_MARKER: &str = "--lifeboat-end-of-answer--";
 
 pub(crate) struct PsqlSession {
-    pub(super) dialogue: ChildSession,
+    pub(super) child: ChildSession,
     database: String,
 }
 
@@ -19,29 +19,30 @@ pub(crate) fn literal(text: &str) -> String {
 }
 
 impl PsqlSession {
-    pub(crate) fn new(dialogue: ChildSession, database: &str) -> Self {
-        Self { dialogue, database: database.to_owned() }
+    pub(crate) fn new(child: ChildSession, database: &str) -> Self {
+        Self { child, database: database.to_owned() }
     }
 
     /// The result of `query`, line by line. An error ends the session.
     pub(crate) fn query(&mut self, query: &str) -> Result<String, ContributeError> {
-        let failed = io_context(format!("database {:?}", self.database));
-        self.dialogue.send(&format!("{query};\n\\echo {END_MARKER}\n")).map_err(&failed)?;
-        let mut answer = Vec::new();
+        let database_error = io_context(format!("database {:?}", self.database));
+        self.child.send(&format!("{query};\n\\echo {END_MARKER}\n")).map_err(&database_error)?;
+        let mut output = Vec::new();
         loop {
-            match self.dialogue.next_line().map_err(&failed)? {
-                line if line == END_MARKER => return Ok(answer.join("\n")),
-                line => answer.push(line),
+            match self.child.next_line().map_err(&database_error)? {
+                line if line == END_MARKER => return Ok(output.join("\n")),
+                line => output.push(line),
             }
         }
     }
 
     /// Like `query`, but `None` if the server refuses the one statement `query`.
     pub(crate) fn try_query(&mut self, query: &str) -> Result<Option<String>, ContributeError> {
-        let end = if query.ends_with("\\gexec") { "" } else { ";" };
-        let answer = self
-            .query(&format!("\\set ON_ERROR_STOP 0\n{query}{end}\n\\echo :ERROR\n\\set ON_ERROR_STOP 1\n"))?;
-        let (result, has_failed) = answer.rsplit_once('\n').unwrap_or(("", &answer));
+        let terminator = if query.ends_with("\\gexec") { "" } else { ";" };
+        let output = self.query(&format!(
+            "\\set ON_ERROR_STOP 0\n{query}{terminator}\n\\echo :ERROR\n\\set ON_ERROR_STOP 1\n"
+        ))?;
+        let (result, has_failed) = output.rsplit_once('\n').unwrap_or(("", &output));
         Ok((has_failed != "true").then(|| result.to_owned()))
     }
 
@@ -52,7 +53,7 @@ impl PsqlSession {
     }
 
     pub(crate) fn close(self) -> Result<(), ContributeError> {
-        let failed = io_context(format!("database {:?}", self.database));
-        self.dialogue.finish().map_err(failed)
+        let database_error = io_context(format!("database {:?}", self.database));
+        self.child.finish().map_err(database_error)
     }
 }

@@ -4,7 +4,7 @@
 use machine::action::{CommandLine, PlanAction};
 use machine::script;
 
-use crate::redis::{self, SHARD};
+use crate::redis::{self, SHARD_ROLE};
 use crate::restore::files::temporary_path;
 use crate::restore::{LoadPlanner, LoadRequestError, invalid_request};
 
@@ -41,25 +41,29 @@ impl LoadPlanner<'_> {
             format!("{}/{}", path.trim_end_matches('/'), redis::FILE)
         };
         let detail = |name: &str| self.attachment.details.get(name).map_or("", String::as_str);
-        let (append, bin) = (detail("append_only_file"), target.bin_dir.as_deref().unwrap_or_default());
-        let mut words = vec![path.as_str(), detail("path"), append, bin];
+        let (append_only_file, bin) =
+            (detail("append_only_file"), target.bin_dir.as_deref().unwrap_or_default());
+        let mut args = vec![path.as_str(), detail("path"), append_only_file, bin];
         let flags = [("-s", &target.socket), ("-h", &target.host), ("-p", &target.port)];
-        words.extend(flags.iter().filter_map(|(flag, value)| Some([*flag, value.as_deref()?])).flatten());
-        let mut commands = vec![target.script(ENSURE_STOPPED, &words)];
-        let mut files = vec![(self.chosen_shard()?, path.clone(), append)];
+        args.extend(flags.iter().filter_map(|(flag, value)| Some([*flag, value.as_deref()?])).flatten());
+        let mut commands = vec![target.script(ENSURE_STOPPED, &args)];
+        let mut files = vec![(self.chosen_shard()?, path.clone(), append_only_file)];
         let dir = path.rfind('/').map_or("", |at| &path[..=at]);
-        let others = self.files(SHARD).filter(|_| target.databases.is_empty());
+        let others = self.files(SHARD_ROLE).filter(|_| target.databases.is_empty());
         files.extend(others.map(|file| (file.path.as_str(), format!("{dir}{}.rdb", file.subject), "")));
         if files.iter().skip(1).any(|(_, path, _)| path[dir.len()..].contains('/')) {
             return invalid_request(format!("{} has a shard with an invalid name", self.attachment.name));
         }
         commands.extend(files.iter().flat_map(|(_, path, _)| self.fail_if_exists(path)));
         // The server's own file comes last, so that it exists only if the others do.
-        for (file, path, append) in files.iter().rev() {
-            let part = temporary_path(path);
-            commands.push(CommandLine { stdin: self.entry(file), ..target.script(WRITE_REDIS, &[&part]) });
-            commands.push(target.script(CHECK_REDIS, &[&part, bin]));
-            commands.push(target.script(PLACE_REDIS, &[&part, path, append]));
+        for (file, path, append_only_file) in files.iter().rev() {
+            let temp_path = temporary_path(path);
+            commands.push(CommandLine {
+                stdin: self.stdin_from(file),
+                ..target.script(WRITE_REDIS, &[&temp_path])
+            });
+            commands.push(target.script(CHECK_REDIS, &[&temp_path, bin]));
+            commands.push(target.script(PLACE_REDIS, &[&temp_path, path, append_only_file]));
         }
         let others = if files.len() > 1 { ", and the other shards beside it" } else { "" };
         Ok(vec![self.write_file_action(&path, format!("write the dump to {path}{others}"), commands)])
@@ -67,15 +71,15 @@ impl LoadPlanner<'_> {
 
     /// The file that the server gets: its own, unless another shard is asked for.
     fn chosen_shard(&self) -> Result<&str, LoadRequestError> {
-        let shards = || self.files("dump").chain(self.files(SHARD));
+        let shards = || self.files("dump").chain(self.files(SHARD_ROLE));
         let found = match &self.target.databases[..] {
             [] => return self.file("dump"),
             [name] => shards().find(|file| file.subject == *name),
             _ => None,
         };
-        let there = shards().map(|file| file.subject.as_str()).collect::<Vec<_>>().join(", ");
+        let available = shards().map(|file| file.subject.as_str()).collect::<Vec<_>>().join(", ");
         found.map_or_else(
-            || invalid_request(format!("--only takes one of these: {there}")),
+            || invalid_request(format!("--only takes one of these: {available}")),
             |file| Ok(file.path.as_str()),
         )
     }

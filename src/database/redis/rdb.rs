@@ -8,17 +8,17 @@
 use std::io::{self, Read};
 
 /// Bytes at the end of the file: 0xFF and the checksum.
-const END_BYTES: usize = 9;
+const TRAILER_BYTES: usize = 9;
 /// Length of the optional end-of-stream marker.
-const MARK_BYTES: usize = 40;
+const END_MARKER_BYTES: usize = 40;
 /// Bytes at the start of the file that are searched for metadata.
 const HEAD_BYTES: usize = 4096;
 /// The polynomial that Redis uses (Jones), reflected.
 const POLYNOMIAL: u64 = 0x95ac_9329_ac4b_c9b5;
 
-const TABLE: [u64; 256] = table();
+const CRC_TABLE: [u64; 256] = crc_table();
 
-const fn table() -> [u64; 256] {
+const fn crc_table() -> [u64; 256] {
     let mut table = [0; 256];
     let mut index = 0;
     while index < 256 {
@@ -36,7 +36,7 @@ const fn table() -> [u64; 256] {
 
 fn crc64(mut crc: u64, bytes: &[u8]) -> u64 {
     for byte in bytes {
-        crc = TABLE[usize::from(crc as u8 ^ byte)] ^ (crc >> 8);
+        crc = CRC_TABLE[usize::from(crc as u8 ^ byte)] ^ (crc >> 8);
     }
     crc
 }
@@ -49,49 +49,57 @@ pub struct RdbReader<R> {
     /// Checksum of the bytes returned so far.
     crc: u64,
     /// Bytes read but not yet returned. Enough are held back to cover the checksum and end marker.
-    held: Vec<u8>,
-    /// Number of bytes in `held` that can be returned.
-    free: usize,
-    ended: bool,
+    held_back: Vec<u8>,
+    /// Number of bytes in `held_back` that can be returned.
+    ready_len: usize,
+    has_ended: bool,
     buffer: Vec<u8>,
 }
 
 impl<R: Read> RdbReader<R> {
     pub fn new(input: R) -> Self {
         let buffer = vec![0; 64 << 10];
-        Self { input, head: Vec::new(), crc: 0, held: Vec::new(), free: 0, ended: false, buffer }
+        Self {
+            input,
+            head: Vec::new(),
+            crc: 0,
+            held_back: Vec::new(),
+            ready_len: 0,
+            has_ended: false,
+            buffer,
+        }
     }
 
     /// A metadata field, such as `repl-offset`.
     pub fn field(&self, name: &str) -> Option<String> {
-        fields(&self.head).into_iter().find(|(key, _)| key == name).map(|(_, value)| value)
+        parse_fields(&self.head).into_iter().find(|(key, _)| key == name).map(|(_, value)| value)
     }
 
     fn fill(&mut self) -> io::Result<()> {
         let len = self.input.read(&mut self.buffer)?;
         let room = HEAD_BYTES.saturating_sub(self.head.len());
         self.head.extend_from_slice(&self.buffer[..len.min(room)]);
-        self.held.extend_from_slice(&self.buffer[..len]);
+        self.held_back.extend_from_slice(&self.buffer[..len]);
         if len > 0 {
-            self.free = self.held.len().saturating_sub(END_BYTES + MARK_BYTES);
+            self.ready_len = self.held_back.len().saturating_sub(TRAILER_BYTES + END_MARKER_BYTES);
             return Ok(());
         }
-        self.ended = true;
-        let broken = |what: &str| Err(io::Error::other(what.to_owned()));
+        self.has_ended = true;
+        let fail = |what: &str| Err(io::Error::other(what.to_owned()));
         if !self.head.starts_with(b"REDIS") && !self.head.starts_with(b"VALKEY") {
-            return broken("this is not a Redis file");
+            return fail("this is not a Redis file");
         }
-        for end in [self.held.len(), self.held.len().saturating_sub(MARK_BYTES)] {
-            if self.is_whole(&self.held[..end]) {
-                self.held.truncate(end);
-                self.free = end;
+        for end in [self.held_back.len(), self.held_back.len().saturating_sub(END_MARKER_BYTES)] {
+            if self.has_valid_trailer(&self.held_back[..end]) {
+                self.held_back.truncate(end);
+                self.ready_len = end;
                 return Ok(());
             }
         }
-        broken("the Redis file is truncated, or its checksum is wrong")
+        fail("the Redis file is truncated, or its checksum is wrong")
     }
 
-    fn is_whole(&self, rest: &[u8]) -> bool {
+    fn has_valid_trailer(&self, rest: &[u8]) -> bool {
         let Some((data, sum)) = rest.split_last_chunk::<8>() else { return false };
         let expected = u64::from_le_bytes(*sum);
         data.last() == Some(&0xff) && (expected == 0 || expected == crc64(self.crc, data))
@@ -99,30 +107,30 @@ impl<R: Read> RdbReader<R> {
 }
 
 impl<R: Read> Read for RdbReader<R> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        while self.free == 0 && !self.ended {
+    fn read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
+        while self.ready_len == 0 && !self.has_ended {
             self.fill()?;
         }
-        let len = into.len().min(self.free);
-        into[..len].copy_from_slice(&self.held[..len]);
-        self.crc = crc64(self.crc, &self.held[..len]);
-        self.held.drain(..len);
-        self.free -= len;
+        let len = buf.len().min(self.ready_len);
+        buf[..len].copy_from_slice(&self.held_back[..len]);
+        self.crc = crc64(self.crc, &self.held_back[..len]);
+        self.held_back.drain(..len);
+        self.ready_len -= len;
         Ok(len)
     }
 }
 
 /// Parses the metadata fields at the start of the file.
-fn fields(head: &[u8]) -> Vec<(String, String)> {
-    let mut found = Vec::new();
+fn parse_fields(head: &[u8]) -> Vec<(String, String)> {
+    let mut fields = Vec::new();
     let mut rest = head.get(9..).unwrap_or_default();
     while let Some((0xfa, after)) = rest.split_first().map(|(code, after)| (*code, after)) {
         let Some((key, after)) = text(after) else { break };
         let Some((value, after)) = text(after) else { break };
-        found.push((key, value));
+        fields.push((key, value));
         rest = after;
     }
-    found
+    fields
 }
 
 /// Reads a string, which may be encoded as a number; returns the rest too.
@@ -174,7 +182,7 @@ mod tests {
     fn a_whole_file_passes_and_a_mark_behind_it_is_cut_off() {
         for file in [sample(true), sample(false)] {
             assert_eq!(read(&file).unwrap(), file);
-            let marked: Vec<u8> = file.iter().copied().chain([b'a'; MARK_BYTES]).collect();
+            let marked: Vec<u8> = file.iter().copied().chain([b'a'; END_MARKER_BYTES]).collect();
             assert_eq!(read(&marked).unwrap(), file);
         }
     }

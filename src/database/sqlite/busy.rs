@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engine::repo::tree::sqlite::is_sqlite;
 use engine::sys::command::{ChildInput, Invocation};
-use engine::sys::open_files::{identity, other_processes, service};
+use engine::sys::open_files::{identity, other_processes, systemd_service};
 
 use crate::sqlite::uri;
 
@@ -19,7 +19,7 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 /// skipped.
 pub fn files(is_wanted: impl Fn(&Path) -> bool) -> BTreeSet<PathBuf> {
     let mut files = BTreeSet::new();
-    for holder in other_processes().iter().filter(|holder| service(holder.pid).is_some()) {
+    for holder in other_processes().iter().filter(|holder| systemd_service(holder.pid).is_some()) {
         let written = holder.writable_files();
         let paths = holder.descriptors().filter_map(|link| fs::read_link(link.path()).ok());
         files.extend(
@@ -31,9 +31,9 @@ pub fn files(is_wanted: impl Fn(&Path) -> bool) -> BTreeSet<PathBuf> {
 }
 
 fn is_busy(path: &Path) -> bool {
-    let is_recent = |ending: &&str| {
+    let is_recent = |suffix: &&str| {
         let mut file = path.as_os_str().to_owned();
-        file.push(ending);
+        file.push(suffix);
         fs::metadata(file)
             .and_then(|found| found.modified())
             .is_ok_and(|time| time.elapsed().unwrap_or_default() < IDLE_AFTER)
@@ -43,8 +43,8 @@ fn is_busy(path: &Path) -> bool {
 
 /// Fails with the reason unless `sqlite3` can read the file while its service runs.
 pub fn ensure_readable(path: &Path) -> Result<(), String> {
-    let words = ["-cmd".into(), ".timeout 5000".into(), uri(path), "PRAGMA schema_version".into()];
-    match Invocation::new("sqlite3", words)
+    let args = ["-cmd".into(), ".timeout 5000".into(), uri(path), "PRAGMA schema_version".into()];
+    match Invocation::new("sqlite3", args)
         .without_secrets()
         .with_timeout(QUERY_TIMEOUT)
         .run(ChildInput::Nothing, None)

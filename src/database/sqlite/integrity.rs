@@ -28,20 +28,21 @@ const BENIGN_FINDINGS: [&str; 3] = ["not in PRIMARY KEY order", "inverted index"
 /// The result for the regular file `path` of `size_bytes`; `None` if it is not a SQLite database in use.
 pub fn check(path: &Path, size_bytes: u64, interrupt: &Interrupt) -> Option<CheckResult> {
     let name = path.file_name()?.to_string_lossy().to_lowercase();
-    let is_named = EXTENSIONS.iter().any(|extension| path.extension().is_some_and(|own| own == *extension));
+    let has_sqlite_extension =
+        EXTENSIONS.iter().any(|extension| path.extension().is_some_and(|own| own == *extension));
     let has_whole_pages = size_bytes.is_multiple_of(PAGE_MIN_BYTES);
     if size_bytes == 0
-        || !is_named && !has_whole_pages
+        || !has_sqlite_extension && !has_whole_pages
         || KNOWN_CORRUPT_NAMES.iter().any(|word| name.contains(word))
     {
         return None;
     }
     let file = match File::open(path) {
         Ok(file) => file,
-        Err(error) => return is_named.then(|| CheckResult::not_checked(error.to_string())),
+        Err(error) => return has_sqlite_extension.then(|| CheckResult::not_checked(error.to_string())),
     };
     if bytes_at::<16>(&file, 0).is_none_or(|start| start != HEADER) {
-        return (is_named && has_btree_pages(&file))
+        return (has_sqlite_extension && has_btree_pages(&file))
             .then(|| CheckResult::failed("its header is overwritten"));
     }
     if has_super_journal(path) {
@@ -79,22 +80,23 @@ fn open(path: &Path, flags: OpenFlags, interrupt: &Interrupt) -> rusqlite::Resul
 }
 
 fn first_damage(database: &Connection) -> rusqlite::Result<Option<String>> {
-    let texts = |query: &str| -> rusqlite::Result<Vec<String>> {
+    let query_strings = |query: &str| -> rusqlite::Result<Vec<String>> {
         database.prepare(query)?.query_map([], |row| row.get(0))?.collect()
     };
     let damage_in = |scope: &str| {
-        let complaints = texts(&format!("PRAGMA quick_check({scope})"))?;
+        let findings = query_strings(&format!("PRAGMA quick_check({scope})"))?;
         let is_damage =
             |text: &String| text != "ok" && !BENIGN_FINDINGS.iter().any(|harmless| text.contains(harmless));
         let first_line = |text: String| text.lines().find(|line| !line.starts_with("***")).map(str::to_owned);
-        Ok(complaints.into_iter().find(is_damage).and_then(first_line))
+        Ok(findings.into_iter().find(is_damage).and_then(first_line))
     };
     match damage_in(&i32::MAX.to_string()) {
         Err(error) if !is_damage(&error) => {}
         result => return result,
     }
     // A virtual table needs its application's code, but keeps its data in ordinary tables.
-    let tables = texts("SELECT quote(name) FROM sqlite_schema WHERE type = 'table' AND rootpage > 0")?;
+    let tables =
+        query_strings("SELECT quote(name) FROM sqlite_schema WHERE type = 'table' AND rootpage > 0")?;
     let results: Vec<rusqlite::Result<Option<String>>> =
         tables.iter().map(|table| damage_in(table)).collect();
     let severity = |result: &rusqlite::Result<Option<String>>| match result {
@@ -111,27 +113,27 @@ fn is_damage(error: &rusqlite::Error) -> bool {
 
 /// Whether pages after the first begin as those of a b-tree do. Those of other engines and of encrypted files do not.
 fn has_btree_pages(file: &File) -> bool {
-    let starts: Vec<[u8; 8]> =
+    let page_headers: Vec<[u8; 8]> =
         (1..=16).map_while(|page| bytes_at(file, page * u64::from(PAGE_DEFAULT_BYTES))).collect();
     let is_btree = |start: &&[u8; 8]| {
         let number = |at: usize| u16::from_be_bytes([start[at], start[at + 1]]);
-        let (free_block, cells, contents) = (number(1), number(3), number(5));
+        let (free_block, cell_count, content_offset) = (number(1), number(3), number(5));
         [2, 5, 10, 13].contains(&start[0])
             && free_block < PAGE_DEFAULT_BYTES
-            && cells < PAGE_DEFAULT_BYTES / 4
-            && (8..=PAGE_DEFAULT_BYTES).contains(&contents)
+            && cell_count < PAGE_DEFAULT_BYTES / 4
+            && (8..=PAGE_DEFAULT_BYTES).contains(&content_offset)
     };
-    starts.iter().filter(is_btree).count() * 4 > starts.len()
+    page_headers.iter().filter(is_btree).count() * 4 > page_headers.len()
 }
 
 fn has_super_journal(path: &Path) -> bool {
     let mut journal = PathBuf::from(path).into_os_string();
     journal.push("-journal");
-    let end = || {
+    let read_trailer = || {
         let size = std::fs::symlink_metadata(&journal).ok().filter(|found| found.is_file())?.len();
         bytes_at(&File::open(&journal).ok()?, size.checked_sub(8)?)
     };
-    end() == Some(JOURNAL_MAGIC)
+    read_trailer() == Some(JOURNAL_MAGIC)
 }
 
 fn bytes_at<const N: usize>(file: &File, offset: u64) -> Option<[u8; N]> {

@@ -30,7 +30,7 @@ const CHECK_SQLITE: &str = script!("load/examine.sh");
 
 /// Copies tables from `$1` into `$2` by the statements that the query `$6` returns, unless the query `$7`
 /// finds them there. If there is no `$2` yet, they replace `$1`, and `PLACE_SQLITE` follows.
-const TABLES_SQLITE: &str = script!("load/tables.sh");
+const COPY_TABLES: &str = script!("load/tables.sh");
 
 /// Prints the version of the schema in `$1`, which changes when a table is replaced.
 const SCHEMA_VERSION: &str = script!("load/schema_version.sh");
@@ -42,29 +42,29 @@ impl LoadPlanner<'_> {
         let copy = self.files(COPY_ROLE).next();
         let file = copy.map_or_else(|| self.file("dump"), |file| Ok(&file.path))?;
         let (path, is_whole) = (&self.sqlite_path()?, target.tables.is_empty());
-        let part = temporary_path(path);
-        let sqlite = |more: &[&str]| {
-            let words = ["-batch", "-bail", "-init", "/dev/null", part.as_str()];
-            target.command("sqlite3", words.into_iter().chain(more.iter().copied()))
+        let temp_path = temporary_path(path);
+        let sqlite = |extra_args: &[&str]| {
+            let args = ["-batch", "-bail", "-init", "/dev/null", temp_path.as_str()];
+            target.command("sqlite3", args.into_iter().chain(extra_args.iter().copied()))
         };
         let mut commands = if is_whole { self.fail_if_exists(path) } else { Vec::new() };
         let replaces = if is_whole { "replaces" } else { "" };
-        commands.push(self.as_owner(target.script(BEGIN_SQLITE, &[&part, path, replaces])));
+        commands.push(self.as_owner(target.script(BEGIN_SQLITE, &[&temp_path, path, replaces])));
         let mut load = match copy {
-            Some(_) => self.as_owner(target.script(WRITE_SQLITE, &[&part])),
+            Some(_) => self.as_owner(target.script(WRITE_SQLITE, &[&temp_path])),
             None => sqlite(&[]),
         };
-        load.stdin = self.entry(file);
+        load.stdin = self.stdin_from(file);
         commands.push(load);
         let name = self.attachment.files.first().map_or("", |file| file.subject.as_str());
         let expect = self.expectations(name).map(|one| &one.expect);
         if copy.is_none() || expect.is_some_and(|expect| expect.contains_key(INTEGRITY_CHECK)) {
-            let examine = sqlite(&[INTEGRITY_CHECK]);
-            let words: Vec<&str> = [&part].into_iter().chain(&examine.argv).map(String::as_str).collect();
-            let script =
-                self.as_owner(target.script(&[EXIT_STATUS_VARIABLES, CHECK_SQLITE].concat(), &words));
+            let check_command = sqlite(&[INTEGRITY_CHECK]);
+            let args: Vec<&str> =
+                [&temp_path].into_iter().chain(&check_command.argv).map(String::as_str).collect();
+            let script = self.as_owner(target.script(&[EXIT_STATUS_VARIABLES, CHECK_SQLITE].concat(), &args));
             commands.push(CommandLine {
-                env: examine.env.clone(),
+                env: check_command.env.clone(),
                 stdout: StdoutHandling::UncheckedSqlite,
                 ..script
             });
@@ -72,27 +72,25 @@ impl LoadPlanner<'_> {
         for (question, text) in
             expect.into_iter().flatten().filter(|(question, _)| *question != INTEGRITY_CHECK)
         {
-            commands.push(target.must_print(&sqlite(&[question]), text));
+            commands.push(target.expect_output(&sqlite(&[question]), text));
         }
         let detail = |name: &str| self.attachment.details.get(name).map_or("", String::as_str);
         if is_whole && detail("journal_mode") == "wal" {
-            commands.push(target.must_print(&sqlite(&["PRAGMA journal_mode=wal"]), "wal"));
+            commands.push(target.expect_output(&sqlite(&["PRAGMA journal_mode=wal"]), "wal"));
         }
         let program = sqlite(&[]).argv.remove(0);
-        let place: [&str; 5] = [&part, path, detail("owner"), detail("mode"), &program];
+        let place_args: [&str; 5] = [&temp_path, path, detail("owner"), detail("mode"), &program];
         if is_whole {
-            commands.push(self.as_owner(target.script(PLACE_SQLITE, &place)));
+            commands.push(self.as_owner(target.script(PLACE_SQLITE, &place_args)));
             return Ok(vec![self.write_file_action(path, format!("load the database {path}"), commands)]);
         }
-        let (copying, looking) = self.sqlite_queries(&part);
-        let words = [&place[..], &[copying.as_str(), looking.as_str()]].concat();
+        let (copy_query, conflict_query) = self.sqlite_queries(&temp_path);
+        let args = [&place_args[..], &[copy_query.as_str(), conflict_query.as_str()]].concat();
         commands.push(
-            self.as_owner(
-                target.script(&[EXIT_STATUS_VARIABLES, TABLES_SQLITE, PLACE_SQLITE].concat(), &words),
-            ),
+            self.as_owner(target.script(&[EXIT_STATUS_VARIABLES, COPY_TABLES, PLACE_SQLITE].concat(), &args)),
         );
         let overwrites =
-            self.overwrite(Some(self.as_owner(target.script(SCHEMA_VERSION, &[path, &program]))));
+            self.overwrite_guard(Some(self.as_owner(target.script(SCHEMA_VERSION, &[path, &program]))));
         let title = format!("copy {} into {path}", target.tables.join(", "));
         Ok(vec![PlanAction { overwrites, ..self.write_file_action(path, title, commands) }])
     }
@@ -113,16 +111,17 @@ impl LoadPlanner<'_> {
         }
     }
 
-    /// A query of the copy `part` for the statements that copy the chosen tables with their row ids,
+    /// A query of the copy `temp_path` for the statements that copy the chosen tables with their row ids,
     /// counters, indexes and triggers; and a query of the destination for the tables that are in the way.
-    fn sqlite_queries(&self, part: &str) -> (String, String) {
+    fn sqlite_queries(&self, temp_path: &str) -> (String, String) {
         let literal = |text: &str| format!("'{}'", text.replace('\'', "''"));
         let names: Vec<String> =
             self.target.tables.iter().map(|name| format!("({})", literal(name))).collect();
-        let wanted = format!("WITH wanted(name) AS (VALUES {})", names.join(", "));
-        let (attach, replace) = (literal(&format!("ATTACH {} AS dump", literal(part))), self.target.replace);
-        let copying = format!(
-            r#"{wanted}, chosen AS (SELECT name, sql, printf('"%w"', name) AS quoted FROM sqlite_master
+        let wanted_cte = format!("WITH wanted(name) AS (VALUES {})", names.join(", "));
+        let (attach, replace) =
+            (literal(&format!("ATTACH {} AS dump", literal(temp_path))), self.target.replace);
+        let copy_query = format!(
+            r#"{wanted_cte}, chosen AS (SELECT name, sql, printf('"%w"', name) AS quoted FROM sqlite_master
   WHERE type = 'table' AND rootpage > 0 AND name COLLATE NOCASE IN wanted)
 SELECT text || CASE WHEN text LIKE '%--%' AND rtrim(text) NOT LIKE '%' || char(10) THEN char(10) ELSE '' END
   || ';' FROM (
@@ -145,9 +144,9 @@ UNION ALL SELECT 7, 'ANALYZE main.' || quoted FROM chosen
   WHERE EXISTS (SELECT 1 FROM sqlite_master WHERE name = 'sqlite_stat1')
 UNION ALL SELECT 8, 'COMMIT') ORDER BY step"#
         );
-        let looking = format!(
-            "{wanted} SELECT name FROM sqlite_master WHERE name COLLATE NOCASE IN wanted AND NOT {replace}"
+        let conflict_query = format!(
+            "{wanted_cte} SELECT name FROM sqlite_master WHERE name COLLATE NOCASE IN wanted AND NOT {replace}"
         );
-        (copying, looking)
+        (copy_query, conflict_query)
     }
 }

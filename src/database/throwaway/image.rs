@@ -39,47 +39,49 @@ impl ServerImage {
 }
 
 /// The name of the container that the sandbox at `root` has for the server of `dump`.
-fn container_of(root: &str, dump: &str) -> String {
+fn container_name(root: &str, dump: &str) -> String {
     format!("lifeboat-{}", hex::encode(&blake3::hash(format!("{root}/{dump}").as_bytes()).as_bytes()[..8]))
 }
 
 impl ThrowawayServer {
     /// The container in which the server runs, if it has one.
     pub fn container(&self) -> Option<ContainerExec> {
-        self.image.as_ref().map(|image| self.inside(image))
+        self.image.as_ref().map(|image| self.container_exec(image))
     }
 
-    fn inside(&self, image: &ServerImage) -> ContainerExec {
+    fn container_exec(&self, image: &ServerImage) -> ContainerExec {
         ContainerExec {
             runtime: image.runtime,
-            name: container_of(&self.root, &self.name),
+            name: container_name(&self.root, &self.name),
             account: Some(self.account.clone()),
         }
     }
 
-    pub(super) fn start_in(&self, image: &ServerImage) -> PlanAction {
-        let inside = self.inside(image);
+    pub(super) fn start_in_image(&self, image: &ServerImage) -> PlanAction {
+        let exec = self.container_exec(image);
         let (runtime, dir, port) = (image.runtime.program(), self.directory(), self.port.to_string());
-        let outside =
+        let on_host =
             |words: &[&str]| CommandLine { unconfined: true, ..CommandLine::new(words.iter().copied()) };
-        let within = |command: CommandLine| CommandLine { container: Some(inside.clone()), ..command };
-        let script = [PREPARE_INSIDE, GIVE_UP, &self.daemon.defaults().start.concat()].concat();
+        let in_container = |command: CommandLine| CommandLine { container: Some(exec.clone()), ..command };
+        let script = [PREPARE_INSIDE, GIVE_UP, &self.daemon.defaults().start_script.concat()].concat();
         let bin = self.bin_dir.as_deref().unwrap_or_default();
         let run =
-            ["sh", "-c", RUN, "sh", runtime, &inside.name, &image.name, &self.base(), &dir, &self.account];
+            ["sh", "-c", RUN, "sh", runtime, &exec.name, &image.name, &self.base_dir(), &dir, &self.account];
         let start =
             ["sh", "-c", &script, "sh", "/lifeboat", &dir, &self.account, bin, &port, self.engine.name()];
         PlanAction {
             title: format!("start a temporary server for {} in a container of {}", self.name, image.name),
             operation: vec![
-                outside(&run),
-                within(CommandLine::new(start.into_iter().chain(self.settings.iter().map(String::as_str)))),
+                on_host(&run),
+                in_container(CommandLine::new(
+                    start.into_iter().chain(self.settings.iter().map(String::as_str)),
+                )),
             ]
             .into(),
-            check: Some(DoneCheck::Succeeds(within(self.ping_command()))),
-            release: vec![outside(&[runtime, "rm", "-fv", &inside.name])],
+            check: Some(DoneCheck::Succeeds(in_container(self.ping_command()))),
+            release: vec![on_host(&[runtime, "rm", "-fv", &exec.name])],
             programs: None,
-            ..self.start()
+            ..self.start_action()
         }
     }
 }

@@ -35,7 +35,7 @@ use crate::sources::files_cache::{FilesCache, FilesCacheWriter, StatKey};
 use crate::sources::list::join;
 use crate::sources::scanned::{ListingTicket, SourceDir, WalkAction, WalkEntry};
 use crate::sources::walk::SourceWalk;
-use crate::sys::capabilities::times::{are_synthetic, is_settled};
+use crate::sys::capabilities::times::{has_synthetic_times, is_settled};
 use crate::sys::dir::StatEntry;
 use crate::sys::error::{SysError, show_path};
 use crate::sys::stat::FileKind;
@@ -50,16 +50,16 @@ pub(crate) struct AssemblerContext<'e, 'c> {
     pub uploader: &'e PackUploader<'e>,
     /// The previous backup, if it can be used.
     pub files_cache: Option<&'c FilesCache>,
-    pub sources: usize,
+    pub source_count: usize,
     /// True if the job's `freeze` is in effect while the sources are read.
     pub is_frozen: bool,
     /// True if all chunks in the files cache are known to be stored, so they need not be looked up.
     pub all_chunks_stored: bool,
     /// Queue for small files, pieces and trees.
     pub jobs: Sender<WorkerJob<'c>>,
-    pub large: Sender<FileJob>,
+    pub large_files: Sender<FileJob>,
     /// Results of the workers.
-    pub done: Receiver<WorkerResult>,
+    pub results: Receiver<WorkerResult>,
     pub tracker: &'e BackupTracker<'e>,
     pub clock: &'e dyn Clock,
     pub interrupt: &'e Interrupt,
@@ -90,7 +90,7 @@ pub(super) fn assemble<'c>(
         copies,
     };
     let result = assembler.run(root);
-    context.tracker.keep_names(assembler.builder.names());
+    context.tracker.set_owner_names(assembler.builder.names());
     result
 }
 
@@ -117,17 +117,17 @@ impl<'c> Assembler<'_, '_, 'c> {
         let scanned = self
             .context
             .walk
-            .take(root)
+            .take_listing(root)
             .map_err(|source| BackupError::Source { path: "/".into(), source })?;
-        let frame = self.enter(scanned, None, b"/".to_vec(), None);
+        let frame = self.enter_dir(scanned, None, b"/".to_vec(), None);
         self.process_frames(vec![frame])?;
         self.rescan()?;
-        if self.unreadable_sources.len() == self.context.sources && !self.has_attached {
+        if self.unreadable_sources.len() == self.context.source_count && !self.has_attached {
             // No source was readable. Fail, because an empty snapshot would look like a successful backup.
-            let lost = self.unreadable_sources.swap_remove(0);
-            return Err(BackupError::Source { path: show_path(&lost.0), source: lost.1 });
+            let first_failure = self.unreadable_sources.swap_remove(0);
+            return Err(BackupError::Source { path: show_path(&first_failure.0), source: first_failure.1 });
         }
-        self.root.take().ok_or(BackupError::Worker)
+        self.root.take().ok_or(BackupError::WorkerPanicked)
     }
 
     /// Processes `frames` and their subdirectories, until the root tree is stored.
@@ -137,7 +137,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             self.attach(frame);
             match frame.scanned.next_entry() {
                 Some(found) => {
-                    if let Some(deeper) = self.entry(frame, found)? {
+                    if let Some(deeper) = self.process_entry(frame, found)? {
                         frame.scanned.dir.close_if_over_limit();
                         frames.push(deeper);
                     }
@@ -146,16 +146,16 @@ impl<'c> Assembler<'_, '_, 'c> {
                     let node = frame.node;
                     frame.scanned.dir.close_if_over_limit();
                     frames.pop();
-                    self.close(node)?;
+                    self.decrement_pending(node)?;
                 }
             }
-            self.drain()?;
+            self.drain_results()?;
         }
         self.end_pause()?;
         self.send_batch()?;
         while self.root.is_none() {
-            let done = self.context.done.recv().map_err(|_| BackupError::Worker)?;
-            self.handle_result(done)?;
+            let result = self.context.results.recv().map_err(|_| BackupError::WorkerPanicked)?;
+            self.handle_result(result)?;
             self.check_stopped()?;
         }
         Ok(())
@@ -163,17 +163,17 @@ impl<'c> Assembler<'_, '_, 'c> {
 
     /// Records a source that cannot be read; the other sources are still backed up.
     fn record_unreadable_source(&mut self, path: Vec<u8>, error: SysError) {
-        let what = format!("this source cannot be read: {}", error.source);
-        self.context.tracker.record_missing(&path, &what);
+        let message = format!("this source cannot be read: {}", error.source);
+        self.context.tracker.record_missing(&path, &message);
         self.unreadable_sources.push((path, error));
     }
 
     /// Inserts the attached entry into `/` once the walk reaches its position in name order.
     fn attach(&mut self, frame: &AssemblerFrame<'c>) {
-        let next = frame.scanned.entries.front().map(|found| &found.listed.name);
-        let due = |entry: &mut TreeEntry| next.is_none_or(|next| *next > entry.name);
+        let next_name = frame.scanned.entries.front().map(|found| &found.listed.name);
+        let is_due = |entry: &mut TreeEntry| next_name.is_none_or(|next| *next > entry.name);
         let Some(node) = self.nodes.get_mut(&frame.node).filter(|node| node.parent.is_none()) else { return };
-        if let Some(entry) = self.attached.take_if(due) {
+        if let Some(entry) = self.attached.take_if(is_due) {
             node.slots.push(slot(entry, self.context.clock.now()));
             node.is_unchanged = false;
         }
@@ -184,20 +184,20 @@ impl<'c> Assembler<'_, '_, 'c> {
             return Err(BackupError::Interrupted);
         }
         if self.context.stopped.load(Ordering::Acquire) {
-            return Err(BackupError::Worker);
+            return Err(BackupError::WorkerPanicked);
         }
         Ok(())
     }
 
-    fn drain(&mut self) -> Result<(), BackupError> {
-        while let Ok(done) = self.context.done.try_recv() {
-            self.handle_result(done)?;
+    fn drain_results(&mut self) -> Result<(), BackupError> {
+        while let Ok(result) = self.context.results.try_recv() {
+            self.handle_result(result)?;
         }
         Ok(())
     }
 
     /// Opens a directory.
-    fn enter(
+    fn enter_dir(
         &mut self,
         mut scanned: SourceDir,
         parent: Option<SlotId>,
@@ -207,15 +207,15 @@ impl<'c> Assembler<'_, '_, 'c> {
         let tracker = self.context.tracker;
         scanned.warnings.iter().for_each(|warning| tracker.warn(warning));
         for (name, reason) in &scanned.excluded {
-            tracker.excluded(&join(&path, name), &reason.to_string());
+            tracker.record_excluded(&join(&path, name), &reason.to_string());
         }
         if let Some(reason) = &scanned.contents_excluded {
-            tracker.excluded(&join(&path, b"*"), &reason.to_string());
+            tracker.record_excluded(&join(&path, b"*"), &reason.to_string());
         }
-        scanned.faults.iter().for_each(|(name, what)| tracker.fault(&join(&path, name), what));
+        scanned.faults.iter().for_each(|(name, what)| tracker.record_fault(&join(&path, name), what));
         scanned.vanished.iter().for_each(|(name, ino)| self.rescans.record_vanished(&path, name, *ino));
         self.rescans.visit(&scanned, &path);
-        scanned.own_fault.iter().for_each(|what| tracker.fault(&path, what));
+        scanned.metadata_fault.iter().for_each(|what| tracker.record_fault(&path, what));
         for (path, error) in std::mem::take(&mut scanned.unreachable) {
             self.record_unreadable_source(path, error);
         }
@@ -223,38 +223,49 @@ impl<'c> Assembler<'_, '_, 'c> {
         tracker.detect_database_server(&path, &scanned);
         let mut entry =
             self.builder.dir(&scanned, path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
-        let lacks = (!scanned.faults.is_empty()).then(|| "some of its entries could not be backed up".into());
+        let incomplete_fault =
+            (!scanned.faults.is_empty()).then(|| "some of its entries could not be backed up".into());
         // A suspected missing disk takes precedence, because the next backup looks for that message.
-        entry.fault = scanned.incomplete_reason.clone().or(lacks).or(entry.fault);
+        entry.fault = scanned.incomplete_reason.clone().or(incomplete_fault).or(entry.fault);
         let key = StatKey::of(&scanned.stat);
-        let mut left_out = scanned.left_out();
+        let mut omitted = scanned.omitted_entries();
         if parent.is_none() {
-            left_out.rules = self.context.walk.filter().snapshot_rules();
+            omitted.rules = self.context.walk.filter().snapshot_rules();
         }
-        let node = self.begin(parent, path, entry, key, left_out, old_line);
+        let node = self.create_node(parent, path, entry, key, omitted, old_line);
         let old = self.nodes[&node].old.as_ref().map(|old| old.entries()).unwrap_or_default();
-        AssemblerFrame { node, scanned, old }
+        AssemblerFrame { node, scanned, old_entries: old }
     }
 
     /// Creates the node of a directory whose entries have not been visited yet, and returns its number.
-    fn begin(
+    fn create_node(
         &mut self,
         parent: Option<SlotId>,
         path: Vec<u8>,
         entry: TreeEntry,
         key: StatKey,
-        mut left_out: OmittedEntries,
+        mut omitted: OmittedEntries,
         old_line: Option<&'c [u8]>,
     ) -> u64 {
         let old = self.context.files_cache.and_then(|files_cache| files_cache.directory(&path));
         let mut line = Vec::new();
-        let same = self.context.all_chunks_stored
-            && left_out.encode(&mut line).is_ok()
-            && old.as_ref().is_some_and(|old| old.left_out == line);
+        let is_unchanged = self.context.all_chunks_stored
+            && omitted.encode(&mut line).is_ok()
+            && old.as_ref().is_some_and(|old| old.omitted_line == line);
         // The walk through the directory itself counts as one pending entry.
         let (slots, pending) = (DirSlots::default(), 1);
-        let node =
-            DirNode { parent, path, entry, key, slots, left_out, pending, old, is_unchanged: same, old_line };
+        let node = DirNode {
+            parent,
+            path,
+            entry,
+            key,
+            slots,
+            omitted,
+            pending_count: pending,
+            old,
+            is_unchanged,
+            old_line,
+        };
         let number = self.next_node;
         self.next_node += 1;
         self.nodes.insert(number, node);
@@ -262,60 +273,63 @@ impl<'c> Assembler<'_, '_, 'c> {
     }
 
     /// Handles one entry; returns a frame if it is a directory to descend into.
-    fn entry(
+    fn process_entry(
         &mut self,
         frame: &mut AssemblerFrame<'c>,
-        found: WalkEntry,
+        walk_entry: WalkEntry,
     ) -> Result<Option<AssemblerFrame<'c>>, BackupError> {
-        let WalkEntry { listed, action: next, is_source } = found;
+        let WalkEntry { listed, action: next, is_source } = walk_entry;
         self.encode_finished(frame.node)?;
-        let old = frame.old.seek(&listed.name);
+        let old = frame.old_entries.seek(&listed.name);
         let key = StatKey::of(&listed.stat);
-        let leniency = self.context.options.leniency;
+        let leniency = self.context.options.ignored_metadata;
         let is_mapped = self.copies.as_ref().is_some_and(|copies| copies.is_mapped(&listed.stat));
         let unchanged =
-            old.filter(|old| old.key.matches(&key, leniency) && !old.line.is_empty() && !is_mapped);
+            old.filter(|old| old.key.matches(&key, leniency) && !old.reusable_line.is_empty() && !is_mapped);
         // Contents that are not read again are only known for the change time at which they were read.
         let reused = unchanged.filter(|_| listed.stat.kind == FileKind::File && !self.context.options.force);
         let slot =
             self.push_slot(frame.node, &listed, reused.map_or(key, |old| key.with_contents_of(&old.key)));
         if let WalkAction::BackUp = next {
             let unchanged = unchanged.filter(|_| !self.context.options.force);
-            if let Some(path) = is_source.then(|| self.disk_of(frame, &listed)).flatten() {
-                self.disk(frame, slot, listed, old.is_some(), path)?;
+            if let Some(path) = is_source.then(|| self.disk_path(frame, &listed)).flatten() {
+                self.queue_disk(frame, slot, listed, old.is_some(), path)?;
             } else if listed.stat.kind == FileKind::File {
-                self.file(frame, slot, listed, old, unchanged, is_source)?;
+                self.process_file(frame, slot, listed, old, unchanged, is_source)?;
             } else {
-                self.special(&frame.scanned.dir, slot, listed, unchanged, is_source)?;
+                self.process_special_file(&frame.scanned.dir, slot, listed, unchanged, is_source)?;
             }
             return Ok(None);
         }
         let path = join(&self.nodes[&frame.node].path, &listed.name);
-        let old_line = unchanged.map(|old| old.line);
+        let old_line = unchanged.map(|old| old.reusable_line);
         match next {
             WalkAction::BackUp => {}
-            WalkAction::Enter(ticket) => match self.context.walk.take(&ticket) {
+            WalkAction::Enter(ticket) => match self.context.walk.take_listing(&ticket) {
                 Ok(mut scanned) => {
                     if !self.report_missing_mount(&mut scanned, &path, old, key) {
                         self.report_emptied_source(&mut scanned, &path, old, is_source);
                     }
-                    return Ok(Some(self.enter(scanned, Some(slot), path, old_line)));
+                    return Ok(Some(self.enter_dir(scanned, Some(slot), path, old_line)));
                 }
-                Err(error) => self.unreadable_dir(slot, path, &listed, error, is_source)?,
+                Err(error) => self.keep_unreadable_dir(slot, path, &listed, error, is_source)?,
             },
-            WalkAction::Unreadable(error) => self.unreadable_dir(slot, path, &listed, *error, is_source)?,
+            WalkAction::Unreadable(error) => {
+                self.keep_unreadable_dir(slot, path, &listed, *error, is_source)?
+            }
             WalkAction::SkipContents(reason) => {
-                self.context.tracker.excluded(&join(&path, b"*"), &reason.to_string());
+                self.context.tracker.record_excluded(&join(&path, b"*"), &reason.to_string());
                 let entry = self.builder.empty_dir(&listed);
-                let node = self.begin(Some(slot), path, entry, key, OmittedEntries::everything(), old_line);
-                self.close(node)?;
+                let node =
+                    self.create_node(Some(slot), path, entry, key, OmittedEntries::everything(), old_line);
+                self.decrement_pending(node)?;
             }
         }
         Ok(None)
     }
 
     /// Keeps a directory that cannot be read as an entry without contents.
-    fn unreadable_dir(
+    fn keep_unreadable_dir(
         &mut self,
         slot: SlotId,
         path: Vec<u8>,
@@ -323,38 +337,39 @@ impl<'c> Assembler<'_, '_, 'c> {
         error: SysError,
         is_source: bool,
     ) -> Result<(), BackupError> {
-        let is_gone = error.is_not_found();
+        let is_deleted = error.is_not_found();
         let mut entry = self.builder.empty_dir(listed);
         entry.fault = Some(format!("its contents cannot be read: {}", error.source));
         if is_source {
             self.record_unreadable_source(path.clone(), error);
-        } else if is_gone {
+        } else if is_deleted {
             self.record_vanished(slot);
         } else {
-            self.context.tracker.unreadable(&path, &error);
+            self.context.tracker.record_unreadable(&path, &error);
         }
-        if is_gone {
-            return self.resolve(slot, EntryState::Gone);
+        if is_deleted {
+            return self.resolve(slot, EntryState::Vanished);
         }
         self.mark_untrusted(slot);
         let key = StatKey::of(&listed.stat);
-        let node = self.begin(Some(slot), path, entry, key, OmittedEntries::everything(), None);
-        self.close(node)
+        let node = self.create_node(Some(slot), path, entry, key, OmittedEntries::everything(), None);
+        self.decrement_pending(node)
     }
 
     fn push_slot(&mut self, node: u64, listed: &StatEntry, key: StatKey) -> SlotId {
-        let trusted = is_settled(self.context.clock.now(), &listed.stat) && !are_synthetic(&listed.stat);
+        let trusted =
+            is_settled(self.context.clock.now(), &listed.stat) && !has_synthetic_times(&listed.stat);
         self.rescans.record_found(key.ino());
         // A node exists until its frame is closed.
         let Some(owner) = self.nodes.get_mut(&node) else { return (node, 0) };
-        owner.pending += 1;
+        owner.pending_count += 1;
         let state = EntryState::Pending;
-        (node, owner.slots.push(EntrySlot { name: listed.name.clone(), key, trusted, state }))
+        (node, owner.slots.push(EntrySlot { name: listed.name.clone(), key, is_trusted: trusted, state }))
     }
 
     /// Encodes the finished entries of a large directory from time to time.
     fn encode_finished(&mut self, number: u64) -> Result<(), BackupError> {
-        while let Some(node) = self.nodes.get_mut(&number).filter(|node| node.slots.is_due()) {
+        while let Some(node) = self.nodes.get_mut(&number).filter(|node| node.slots.is_encoding_due()) {
             let encoded = node.slots.encode_finished();
             encoded.map_err(|source| BackupError::Tree { path: show_path(&node.path), source })?;
             // Copies are not read before the walk is over.
@@ -366,10 +381,10 @@ impl<'c> Assembler<'_, '_, 'c> {
                 self.context.files_cache.inspect(|old| old.release());
                 break;
             }
-            match self.context.done.recv_timeout(POLL_INTERVAL) {
+            match self.context.results.recv_timeout(POLL_INTERVAL) {
                 Ok(done) => self.handle_result(done)?,
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return Err(BackupError::Worker),
+                Err(RecvTimeoutError::Disconnected) => return Err(BackupError::WorkerPanicked),
             }
             self.check_stopped()?;
         }
@@ -378,7 +393,11 @@ impl<'c> Assembler<'_, '_, 'c> {
 
     fn worker_error(&self) -> BackupError {
         // If a worker failed, its reason is already in the queue.
-        self.context.done.try_iter().find_map(WorkerResult::failure).unwrap_or(BackupError::Worker)
+        self.context
+            .results
+            .try_iter()
+            .find_map(WorkerResult::into_error)
+            .unwrap_or(BackupError::WorkerPanicked)
     }
 
     fn handle_result(&mut self, done: WorkerResult) -> Result<(), BackupError> {
@@ -386,37 +405,37 @@ impl<'c> Assembler<'_, '_, 'c> {
             WorkerResult::Failed(error) => Err(error),
             WorkerResult::Tree(encoded) => {
                 let EncodedTree { node, chunks, record, faults } = encoded;
-                for (name, what) in &faults {
-                    self.context.tracker.fault(&join(&self.nodes[&node].path, name), what);
+                for (name, reason) in &faults {
+                    self.context.tracker.record_fault(&join(&self.nodes[&node].path, name), reason);
                 }
                 self.files_cache.push(&self.nodes[&node].path, &record);
-                self.tree_done(node, chunks)
+                self.on_tree_stored(node, chunks)
             }
-            WorkerResult::File(slot, result) => self.file_read(slot, result),
+            WorkerResult::File(slot, result) => self.on_file_read(slot, result),
             WorkerResult::Batch(files) => {
-                files.into_iter().try_for_each(|(slot, result)| self.file_read(slot, result))
+                files.into_iter().try_for_each(|(slot, result)| self.on_file_read(slot, result))
             }
         }
     }
 
     fn mark_untrusted(&mut self, slot: SlotId) {
         if let Some(node) = self.nodes.get_mut(&slot.0) {
-            node.slots[slot.1].trusted = false;
+            node.slots[slot.1].is_trusted = false;
         }
     }
 
     fn resolve(&mut self, slot: SlotId, state: EntryState<'c>) -> Result<(), BackupError> {
-        let node = self.nodes.get_mut(&slot.0).ok_or(BackupError::Worker)?;
+        let node = self.nodes.get_mut(&slot.0).ok_or(BackupError::WorkerPanicked)?;
         node.is_unchanged &= matches!(state, EntryState::Reused(_));
         node.slots[slot.1].state = state;
-        self.close(slot.0)
+        self.decrement_pending(slot.0)
     }
 
     /// Counts down the pending entries of directory `number` and encodes it after the last one.
-    fn close(&mut self, number: u64) -> Result<(), BackupError> {
-        let node = self.nodes.get_mut(&number).ok_or(BackupError::Worker)?;
-        node.pending -= 1;
-        if node.pending > 0 {
+    fn decrement_pending(&mut self, number: u64) -> Result<(), BackupError> {
+        let node = self.nodes.get_mut(&number).ok_or(BackupError::WorkerPanicked)?;
+        node.pending_count -= 1;
+        if node.pending_count > 0 {
             return Ok(());
         }
         if let Some(old) =
@@ -425,19 +444,19 @@ impl<'c> Assembler<'_, '_, 'c> {
             // Nothing below has changed, so the stored tree is used again.
             self.files_cache.copy(old);
             let chunks = old.chunks.clone();
-            return self.tree_done(number, chunks);
+            return self.on_tree_stored(number, chunks);
         }
         let slots = std::mem::take(&mut node.slots);
-        let left_out = std::mem::take(&mut node.left_out);
-        let job = TreeJob { node: number, path: node.path.clone(), slots, left_out };
+        let omitted = std::mem::take(&mut node.omitted);
+        let job = TreeJob { node: number, path: node.path.clone(), slots, omitted };
         self.context.jobs.send(WorkerJob::Tree(Box::new(job))).map_err(|_| self.worker_error())
     }
 
     /// Records a directory in its parent, once the directory's tree has been stored.
-    fn tree_done(&mut self, number: u64, chunks: ChunkList) -> Result<(), BackupError> {
-        let mut node = self.nodes.remove(&number).ok_or(BackupError::Worker)?;
+    fn on_tree_stored(&mut self, number: u64, chunks: ChunkList) -> Result<(), BackupError> {
+        let mut node = self.nodes.remove(&number).ok_or(BackupError::WorkerPanicked)?;
         let Some(parent) = node.parent else {
-            self.rescans.top = Some((node.entry, node.key));
+            self.rescans.root_entry = Some((node.entry, node.key));
             self.root = Some(chunks);
             return Ok(());
         };
@@ -453,7 +472,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         if let Some(owner) = self.nodes.get_mut(&parent.0) {
             let slot = &mut owner.slots[parent.1];
             // If the directory changed between stat and listing, the next backup reads it again.
-            slot.trusted &= slot.key == node.key && !has_fault;
+            slot.is_trusted &= slot.key == node.key && !has_fault;
         }
         self.resolve(parent, state)
     }

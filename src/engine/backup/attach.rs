@@ -13,7 +13,7 @@ use crate::backup::feeder::StreamFeeder;
 use crate::backup::options::BackupOptions;
 use crate::backup::tracker::BackupTracker;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::attachment::{Attachment, Contributor, DIRECTORY, Necessity, names_below};
+use crate::repo::snapshot::attachment::{Attachment, Contributor, DIRECTORY, Necessity, path_components};
 use crate::repo::tree::TreeEntry;
 use crate::repo::tree::sqlite::dumped_files;
 
@@ -37,14 +37,14 @@ pub(crate) fn check(contributors: &[Box<dyn Contributor>]) -> Result<(), BackupE
     let attachments: Vec<Attachment> = contributors.iter().map(|one| one.attachment()).collect();
     for (index, attachment) in attachments.iter().enumerate() {
         let Attachment { kind, name, path, .. } = attachment;
-        if names_below(path).is_none() {
-            let what =
+        if path_components(path).is_none() {
+            let message =
                 format!("the {kind} {name:?} cannot be attached at {path:?}: not a path below /{DIRECTORY}");
-            return Err(BackupError::Usage(what));
+            return Err(BackupError::Usage(message));
         }
-        let below = |one: &str, two: &str| format!("{one}/").starts_with(&format!("{two}/"));
-        let clash = |other: &&Attachment| below(path, &other.path) || below(&other.path, path);
-        if let Some(other) = attachments[..index].iter().find(clash) {
+        let is_below = |one: &str, two: &str| format!("{one}/").starts_with(&format!("{two}/"));
+        let overlaps = |other: &&Attachment| is_below(path, &other.path) || is_below(&other.path, path);
+        if let Some(other) = attachments[..index].iter().find(overlaps) {
             return Err(BackupError::Usage(format!(
                 "{} {:?} and {kind} {name:?} would both be stored at {path}; rename one of them",
                 other.kind, other.name
@@ -61,43 +61,47 @@ pub(crate) fn store(
     backup: &AttachContext<'_>,
 ) -> Result<StoredAttachments, BackupError> {
     let (tracker, interrupt) = (backup.tracker, backup.context.interrupt);
-    let mut top = DirTree::default();
+    let mut root = DirTree::default();
     let mut records = Vec::new();
     for contributor in contributors {
         let mut attachment = contributor.attachment();
-        let mut dir = AttachmentDir::new(feeder, backup, &attachment.path, &mut top);
+        let mut dir = AttachmentDir::new(feeder, backup, &attachment.path, &mut root);
         let result = contributor.contribute(&mut attachment, &mut dir);
         dir.finish(&mut attachment)?;
         if interrupt.is_set() {
             return Err(BackupError::Interrupted);
         }
         if let Err(error) = result {
-            let what = format!("{} {}: {error}", attachment.kind, attachment.name);
+            let message = format!("{} {}: {error}", attachment.kind, attachment.name);
             match contributor.necessity() {
-                Necessity::Required => return Err(BackupError::Attachment { what }),
-                Necessity::Expected => tracker.fault(attachment.path.as_bytes(), &what),
-                Necessity::Optional => tracker.warn(&what),
+                Necessity::Required => return Err(BackupError::Attachment { message }),
+                Necessity::Expected => tracker.record_fault(attachment.path.as_bytes(), &message),
+                Necessity::Optional => tracker.warn(&message),
             }
             attachment.fault = Some(error.to_string());
         }
         tracker.record_dumped(dumped_files(&attachment));
         records.push(attachment);
     }
-    let entry = if records.is_empty() { None } else { Some(finish(feeder, DIRECTORY.as_bytes(), b"", top)?) };
+    let entry = if records.is_empty() {
+        None
+    } else {
+        Some(store_dir_tree(feeder, DIRECTORY.as_bytes(), b"", root)?)
+    };
     Ok(StoredAttachments { entry, records })
 }
 
-fn finish(
+fn store_dir_tree(
     feeder: &mut StreamFeeder<'_, '_>,
     name: &[u8],
-    above: &[u8],
-    folder: DirTree,
+    parent_path: &[u8],
+    dir: DirTree,
 ) -> Result<TreeEntry, BackupError> {
-    let path = [above, b"/", name].concat();
-    let mut entries: Vec<TreeEntry> = folder.files.into_values().collect();
-    for (name, folder) in folder.folders {
-        entries.push(finish(feeder, &name, &path, folder)?);
+    let path = [parent_path, b"/", name].concat();
+    let mut entries: Vec<TreeEntry> = dir.files.into_values().collect();
+    for (name, subdir) in dir.subdirs {
+        entries.push(store_dir_tree(feeder, &name, &path, subdir)?);
     }
-    let chunks = feeder.tree(&path, entries)?;
-    Ok(feeder.dir(name, folder.stat.as_deref(), chunks))
+    let chunks = feeder.store_tree(&path, entries)?;
+    Ok(feeder.dir_entry(name, dir.stat.as_deref(), chunks))
 }

@@ -27,9 +27,9 @@ struct OpenBlock {
     chunks: Vec<ChecksummedChunk>,
 }
 
-/// The size of the next block of contents, given that the last shrank from `plain` to `frame` bytes.
-fn next_target(plain: usize, frame: usize) -> usize {
-    (plain.saturating_mul(limits::BLOCK_TARGET_BYTES) / frame.max(1))
+/// The size of the next block of contents, given that the last shrank from `plain_bytes` to `frame_bytes` bytes.
+fn next_target_bytes(plain_bytes: usize, frame_bytes: usize) -> usize {
+    (plain_bytes.saturating_mul(limits::BLOCK_TARGET_BYTES) / frame_bytes.max(1))
         .clamp(limits::BLOCK_TARGET_BYTES, limits::BLOCK_TARGET_MAX_BYTES)
 }
 
@@ -44,7 +44,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
     /// Stores `plain` unless the repository has it; returns its id.
     fn put(&mut self, kind: ChunkKind, plain: &[u8]) -> Result<ChunkId, BackupError> {
         assert!(plain.len() <= limits::CHUNK_MAX_BYTES);
-        let chunk = self.sum(kind, plain);
+        let chunk = self.hash_chunk(kind, plain);
         if self.uploader.claim(&chunk.id, plain.len()) {
             self.append(kind, chunk, plain)?;
         }
@@ -52,14 +52,19 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
     }
 
     /// Stores `plain`, whose id is known already, unless the repository has it.
-    pub(crate) fn put_as(&mut self, kind: ChunkKind, id: ChunkId, plain: &[u8]) -> Result<(), BackupError> {
+    pub(crate) fn put_with_id(
+        &mut self,
+        kind: ChunkKind,
+        id: ChunkId,
+        plain: &[u8],
+    ) -> Result<(), BackupError> {
         if !self.uploader.claim(&id, plain.len()) {
             return Ok(());
         }
-        self.append(kind, self.sum(kind, plain).expect_id(&id).map_err(BackupError::Compress)?, plain)
+        self.append(kind, self.hash_chunk(kind, plain).expect_id(&id).map_err(BackupError::Compress)?, plain)
     }
 
-    fn sum(&self, kind: ChunkKind, plain: &[u8]) -> ChecksummedChunk {
+    fn hash_chunk(&self, kind: ChunkKind, plain: &[u8]) -> ChecksummedChunk {
         ChecksummedChunk::of(plain, |plain| self.uploader.id_of(kind, plain))
     }
 
@@ -86,27 +91,27 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         mut piece: Vec<u8>,
         ends: &[usize],
     ) -> Result<Vec<ChunkId>, BackupError> {
-        let (mut ids, mut new) = (Vec::with_capacity(ends.len()), Vec::with_capacity(ends.len()));
+        let (mut ids, mut new_chunks) = (Vec::with_capacity(ends.len()), Vec::with_capacity(ends.len()));
         let (mut start, mut new_bytes) = (0, 0);
         for end in ends.iter().copied() {
-            let (chunk, len) = (self.sum(ChunkKind::Data, &piece[start..end]), end - start);
+            let (chunk, len) = (self.hash_chunk(ChunkKind::Data, &piece[start..end]), end - start);
             if self.uploader.claim(&chunk.id, len) {
                 if new_bytes < start {
                     piece.copy_within(start..end, new_bytes);
                 }
-                new.push(chunk);
+                new_chunks.push(chunk);
                 new_bytes += len;
             }
             ids.push(chunk.id);
             start = end;
         }
         if new_bytes >= self.uploader.block_bytes() / 4 * 3 {
-            self.store(ChunkKind::Data, &mut piece[..new_bytes], &new)?;
+            self.store(ChunkKind::Data, &mut piece[..new_bytes], &new_chunks)?;
         } else {
-            let mut at = 0;
-            for chunk in new {
-                self.append(ChunkKind::Data, chunk, &piece[at..at + chunk.len as usize])?;
-                at += chunk.len as usize;
+            let mut offset = 0;
+            for chunk in new_chunks {
+                self.append(ChunkKind::Data, chunk, &piece[offset..offset + chunk.len as usize])?;
+                offset += chunk.len as usize;
             }
         }
         buffer_pool::release(piece);
@@ -134,21 +139,21 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         Ok(ids)
     }
 
-    /// Stores the chunks at the start of `plain` that are complete, or all if it has `ended`. Adds them to
+    /// Stores the chunks at the start of `plain` that are complete, or all if it has `is_eof`. Adds them to
     /// `ids`, and returns their length.
     fn put_complete_chunks(
         &mut self,
         kind: ChunkKind,
         plain: &[u8],
-        ended: bool,
+        is_eof: bool,
         ids: &mut Vec<ChunkId>,
     ) -> Result<usize, BackupError> {
-        let mut at = 0;
-        while let Some(len) = self.uploader.chunker().first_len(&plain[at..], ended) {
-            ids.push(self.put(kind, &plain[at..at + len])?);
-            at += len;
+        let mut offset = 0;
+        while let Some(len) = self.uploader.chunker().first_chunk_len(&plain[offset..], is_eof) {
+            ids.push(self.put(kind, &plain[offset..offset + len])?);
+            offset += len;
         }
-        Ok(at)
+        Ok(offset)
     }
 
     /// Builds an entry's chunk list: inline if short, otherwise stored in separate chunks.
@@ -165,7 +170,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         self.flush_block(ChunkKind::Meta)
     }
 
-    fn open(&mut self, kind: ChunkKind) -> &mut OpenBlock {
+    fn open_block_mut(&mut self, kind: ChunkKind) -> &mut OpenBlock {
         match kind {
             ChunkKind::Data => &mut self.data,
             ChunkKind::Meta => &mut self.meta,
@@ -173,10 +178,10 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
     }
 
     fn flush_block(&mut self, kind: ChunkKind) -> Result<(), BackupError> {
-        let OpenBlock { mut plain, chunks } = std::mem::take(self.open(kind));
+        let OpenBlock { mut plain, chunks } = std::mem::take(self.open_block_mut(kind));
         let stored = if plain.is_empty() { Ok(()) } else { self.store(kind, &mut plain, &chunks) };
         plain.clear();
-        self.open(kind).plain = plain;
+        self.open_block_mut(kind).plain = plain;
         stored
     }
 
@@ -192,7 +197,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         let len = plain.len();
         let frame = self.compressor.frame(plain, chunks, &mut self.frame).map_err(BackupError::Compress)?;
         if kind == ChunkKind::Data {
-            self.uploader.block_bytes.store(next_target(len, frame.bytes()), Ordering::Relaxed);
+            self.uploader.block_bytes.store(next_target_bytes(len, frame.byte_len()), Ordering::Relaxed);
         }
         self.uploader.push_block(kind, frame, &mut self.sealed)
     }

@@ -20,7 +20,7 @@ use crate::sys::mounts::MountEntry;
 use crate::sys::stat::Stat;
 
 /// Reads in flight, and their size.
-const READERS: usize = 4;
+const READER_COUNT: usize = 4;
 const PIECE_BYTES: usize = 4 << 20;
 /// Zeros are looked for in blocks of this size.
 const BLOCK_BYTES: usize = 64 << 10;
@@ -40,14 +40,14 @@ pub(crate) struct DiskJob {
 /// The fault for a source that is a symlink to a missing device, which would otherwise silently be saved as a link.
 pub(crate) fn missing_device_fault(source: &Path) -> Option<String> {
     let target = std::fs::read_link(source).ok().filter(|_| !source.exists())?;
-    let is_of_devices = |path: &Path| path.starts_with("/dev") && !path.starts_with("/dev/shm");
-    let shown = show_path(target.as_os_str().as_bytes());
-    (is_of_devices(&target) || is_of_devices(source) && target.is_relative())
-        .then(|| format!("it is a link to the device {shown}, which does not exist"))
+    let is_device_path = |path: &Path| path.starts_with("/dev") && !path.starts_with("/dev/shm");
+    let display_path = show_path(target.as_os_str().as_bytes());
+    (is_device_path(&target) || is_device_path(source) && target.is_relative())
+        .then(|| format!("it is a link to the device {display_path}, which does not exist"))
 }
 
-/// Passes the contents of the device, without its holes, to `take` until that returns false.
-pub(crate) fn read_disk(job: &DiskJob, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<FileRead> {
+/// Passes the contents of the device, without its holes, to `sink` until that returns false.
+pub(crate) fn read_disk(job: &DiskJob, sink: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<FileRead> {
     let read_error = |why: &str| SysError::at("read", &job.path, io::Error::other(why.to_owned()));
     if !is_block_device(&job.path) {
         return Err(read_error("it is not a block device, or is no longer one"));
@@ -57,25 +57,25 @@ pub(crate) fn read_disk(job: &DiskJob, take: &mut dyn FnMut(&[u8]) -> bool) -> S
     if size == 0 {
         return Err(read_error("it has no medium"));
     }
-    let (began, before) = (SystemClock.now(), device.changed_sectors());
+    let (start_time, sectors_before) = (SystemClock.now(), device.changed_sectors());
     let use_by_others = if job.is_frozen { None } else { writable_use(&device)? };
     let mut holes = HoleDetector::new(size);
-    if !read_in_order(&device, &mut |piece| holes.push(piece, take) && take(&[]))? || !holes.end_run(take) {
+    if !read_in_order(&device, &mut |piece| holes.push(piece, sink) && sink(&[]))? || !holes.end_run(sink) {
         return Err(read_error("the backup has stopped"));
     }
-    let written =
-        (device.changed_sectors() != before).then(|| "it was written to while it was read".to_owned());
-    let hole_bytes: u64 = holes.found.iter().map(|(_, len)| len).sum();
+    let write_fault = (device.changed_sectors() != sectors_before)
+        .then(|| "it was written to while it was read".to_owned());
+    let hole_bytes: u64 = holes.ranges.iter().map(|(_, len)| len).sum();
     // The time of reading, so that no two versions look alike. Size 0 keeps the files cache from trusting it.
-    let stat = Stat { mtime: began, atime: began, nlink: 1, size: 0, ..device.stat };
+    let stat = Stat { mtime: start_time, atime: start_time, nlink: 1, size: 0, ..device.stat };
     Ok(FileRead {
-        holes: holes.found,
+        holes: holes.ranges,
         read_bytes: size - hole_bytes,
         sector_bytes: Some(device.disk.sector_bytes),
         fault: use_by_others
-            .or(written)
+            .or(write_fault)
             .map(|what| format!("{what}, so the copy may be inconsistent; {ADVICE}")),
-        ..FileRead::whole(stat, size)
+        ..FileRead::complete(stat, size)
     })
 }
 
@@ -84,11 +84,11 @@ fn writable_use(device: &BlockDevice) -> SysResult<Option<String>> {
     let mounts = device.disk.mounts();
     for mount in mounts.iter().filter(|mount| mount.is_writable) {
         if !is_frozen_ext(device, mount)? {
-            let point = show_path(mount.point.as_os_str().as_bytes());
+            let point = show_path(mount.mount_point.as_os_str().as_bytes());
             return Ok(Some(format!("it is mounted read-write at {point}")));
         }
     }
-    let is_hidden = mounts.is_empty() && device.disk.uses().is_empty() && !device.disk.is_free()?;
+    let is_hidden = mounts.is_empty() && device.disk.uses().is_empty() && !device.disk.is_unused()?;
     Ok(is_hidden.then(|| "it is in use, perhaps by a mount in another namespace".into()))
 }
 
@@ -96,48 +96,49 @@ fn writable_use(device: &BlockDevice) -> SysResult<Option<String>> {
 /// asked, but these two mark their superblock as needing recovery whenever they are mounted for writing and
 /// not frozen.
 fn is_frozen_ext(device: &BlockDevice, mount: &MountEntry) -> SysResult<bool> {
-    const SUPERBLOCK: usize = 1024;
+    const SUPERBLOCK_OFFSET: usize = 1024;
     const HAS_JOURNAL: (usize, u8) = (0x5c, 4);
     const NEEDS_RECOVERY: (usize, u8) = (0x60, 4);
     let (major, minor) = device.stat.rdev;
-    if !matches!(mount.kind.as_str(), "ext3" | "ext4") || mount.device != format!("{major}:{minor}") {
+    if !matches!(mount.fs_type.as_str(), "ext3" | "ext4") || mount.device != format!("{major}:{minor}") {
         return Ok(false);
     }
     let mut start = AlignedBuffer::new(BLOCK_BYTES);
     device.read_direct(0, BLOCK_BYTES, &mut start)?;
-    let has = |(at, bit): (usize, u8)| start.get(BLOCK_BYTES)[SUPERBLOCK + at] & bit != 0;
-    Ok(has(HAS_JOURNAL) && !has(NEEDS_RECOVERY))
+    let has_flag = |(at, bit): (usize, u8)| start.get(BLOCK_BYTES)[SUPERBLOCK_OFFSET + at] & bit != 0;
+    Ok(has_flag(HAS_JOURNAL) && !has_flag(NEEDS_RECOVERY))
 }
 
-/// Passes the whole device to `take`; returns false as soon as `take` does.
-fn read_in_order(device: &BlockDevice, take: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<bool> {
+/// Passes the whole device to `sink`; returns false as soon as `sink` does.
+fn read_in_order(device: &BlockDevice, sink: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<bool> {
     let size = device.disk.size_bytes;
     let len_at = |offset: u64| (size - offset).min(PIECE_BYTES as u64) as usize;
     thread::scope(|scope| {
-        // Each reader has two buffers, which it exchanges with the consumer, and reads every `READERS`th piece.
-        let start = |number: usize| {
-            let ((give, filled), (give_back, empty)) = (bounded(2), bounded::<AlignedBuffer>(2));
+        // Each reader has two buffers, which it exchanges with the consumer, and reads every `READER_COUNT`th piece.
+        let spawn_reader = |number: usize| {
+            let ((filled_tx, filled_rx), (empty_tx, empty_rx)) = (bounded(2), bounded::<AlignedBuffer>(2));
             scope.spawn(move || {
-                let buffers = std::iter::repeat_with(|| AlignedBuffer::new(PIECE_BYTES)).take(2).chain(empty);
-                let offsets = ((number * PIECE_BYTES) as u64..size).step_by(READERS * PIECE_BYTES);
+                let buffers =
+                    std::iter::repeat_with(|| AlignedBuffer::new(PIECE_BYTES)).take(2).chain(empty_rx);
+                let offsets = ((number * PIECE_BYTES) as u64..size).step_by(READER_COUNT * PIECE_BYTES);
                 for (offset, mut buffer) in offsets.zip(buffers) {
                     let read = device.read_direct(offset, len_at(offset), &mut buffer);
-                    if give.send(read.map(|()| buffer)).is_err() {
+                    if filled_tx.send(read.map(|()| buffer)).is_err() {
                         return;
                     }
                 }
             });
-            (filled, give_back)
+            (filled_rx, empty_tx)
         };
-        let readers: Vec<_> = (0..READERS).map(start).collect();
-        for (offset, (filled, give_back)) in (0..size).step_by(PIECE_BYTES).zip(readers.iter().cycle()) {
+        let readers: Vec<_> = (0..READER_COUNT).map(spawn_reader).collect();
+        for (offset, (filled_rx, empty_tx)) in (0..size).step_by(PIECE_BYTES).zip(readers.iter().cycle()) {
             // A reader ends early only by a panic, which the scope passes on.
-            let Ok(read) = filled.recv() else { return Ok(false) };
+            let Ok(read) = filled_rx.recv() else { return Ok(false) };
             let buffer: AlignedBuffer = read?;
-            if !take(buffer.get(len_at(offset))) {
+            if !sink(buffer.get(len_at(offset))) {
                 return Ok(false);
             }
-            let _ = give_back.send(buffer);
+            let _ = empty_tx.send(buffer);
         }
         Ok(true)
     })
@@ -145,26 +146,26 @@ fn read_in_order(device: &BlockDevice, take: &mut dyn FnMut(&[u8]) -> bool) -> S
 
 /// Turns long runs of zeros in a stream into holes.
 struct HoleDetector {
-    found: Vec<(u64, u64)>,
+    ranges: Vec<(u64, u64)>,
     /// Minimum hole size, chosen so that all holes of the device fit into its entry. Shorter runs are stored, which
     /// costs little.
     min_bytes: u64,
     position: u64,
     /// The zeros just before `position` that were not passed on.
-    zeros: u64,
+    pending_zero_bytes: u64,
 }
 
 impl HoleDetector {
     fn new(size: u64) -> Self {
         let min_bytes = size.div_ceil(limits::HOLES_MAX as u64).max(BLOCK_BYTES as u64);
-        Self { found: Vec::new(), min_bytes, position: 0, zeros: 0 }
+        Self { ranges: Vec::new(), min_bytes, position: 0, pending_zero_bytes: 0 }
     }
 
-    fn push(&mut self, piece: &[u8], take: &mut dyn FnMut(&[u8]) -> bool) -> bool {
+    fn push(&mut self, piece: &[u8], sink: &mut dyn FnMut(&[u8]) -> bool) -> bool {
         for block in piece.chunks(BLOCK_BYTES) {
             if *block == ZEROS[..block.len()] {
-                self.zeros += block.len() as u64;
-            } else if !self.end_run(take) || !take(block) {
+                self.pending_zero_bytes += block.len() as u64;
+            } else if !self.end_run(sink) || !sink(block) {
                 return false;
             }
             self.position += block.len() as u64;
@@ -173,14 +174,14 @@ impl HoleDetector {
     }
 
     /// Ends the current run of zeros: makes it a hole, or passes it on.
-    fn end_run(&mut self, take: &mut dyn FnMut(&[u8]) -> bool) -> bool {
-        let zeros = std::mem::take(&mut self.zeros);
+    fn end_run(&mut self, sink: &mut dyn FnMut(&[u8]) -> bool) -> bool {
+        let zeros = std::mem::take(&mut self.pending_zero_bytes);
         if zeros >= self.min_bytes {
-            self.found.push((self.position - zeros, zeros));
+            self.ranges.push((self.position - zeros, zeros));
             return true;
         }
         (0..zeros)
             .step_by(BLOCK_BYTES)
-            .all(|at| take(&ZEROS[..(zeros - at).min(BLOCK_BYTES as u64) as usize]))
+            .all(|at| sink(&ZEROS[..(zeros - at).min(BLOCK_BYTES as u64) as usize]))
     }
 }

@@ -25,7 +25,7 @@ pub(crate) struct EntryBuilder {
     owners: OwnerCache,
     names: OwnerNames,
     /// The number assigned to each file system seen so far, by device.
-    file_systems: HashMap<u64, u64>,
+    fs_number_by_device: HashMap<u64, u64>,
 }
 
 impl EntryBuilder {
@@ -35,7 +35,7 @@ impl EntryBuilder {
             with_atime,
             owners: OwnerCache::new(),
             names: OwnerNames::default(),
-            file_systems: HashMap::new(),
+            fs_number_by_device: HashMap::new(),
         }
     }
 
@@ -57,11 +57,11 @@ impl EntryBuilder {
         if stat.nlink < 2 {
             return None;
         }
-        let next = self.file_systems.len() as u64;
-        Some((*self.file_systems.entry(stat.dev).or_insert(next), stat.ino))
+        let next = self.fs_number_by_device.len() as u64;
+        Some((*self.fs_number_by_device.entry(stat.dev).or_insert(next), stat.ino))
     }
 
-    fn make(&mut self, name: &[u8], stat: &Stat) -> TreeEntry {
+    fn base_entry(&mut self, name: &[u8], stat: &Stat) -> TreeEntry {
         let mut entry = TreeEntry::new(name, stat);
         entry.atime = self.with_atime.then_some(stat.atime);
         self.add_names(&mut entry);
@@ -70,20 +70,20 @@ impl EntryBuilder {
 
     /// The entry of a listed directory, without its chunks.
     pub(crate) fn dir(&mut self, scanned: &SourceDir, name: &[u8]) -> TreeEntry {
-        let mut entry = self.make(name, &scanned.stat);
+        let mut entry = self.base_entry(name, &scanned.stat);
         entry.xattrs = scanned.xattrs.clone();
         entry.flags = scanned.flags;
-        entry.fault = scanned.own_fault.clone();
+        entry.fault = scanned.metadata_fault.clone();
         entry
     }
 
     /// The entry of a directory whose contents are left out.
     pub(crate) fn empty_dir(&mut self, listed: &StatEntry) -> TreeEntry {
-        self.make(&listed.name, &listed.stat)
+        self.base_entry(&listed.name, &listed.stat)
     }
 
     pub(crate) fn file(&mut self, name: &[u8], read: &FileRead) -> TreeEntry {
-        let mut entry = self.make(name, &read.stat);
+        let mut entry = self.base_entry(name, &read.stat);
         if read.stat.kind == FileKind::BlockDev {
             (entry.kind, entry.device) = (FileKind::File, Some(read.stat.rdev));
             entry.sector_bytes = read.sector_bytes;
@@ -100,7 +100,7 @@ impl EntryBuilder {
 
     /// The entry of a link, pipe, socket or device.
     pub(crate) fn special(&mut self, dir: &DirHandle, listed: &StatEntry) -> SysResult<TreeEntry> {
-        let mut entry = self.make(&listed.name, &listed.stat);
+        let mut entry = self.base_entry(&listed.name, &listed.stat);
         match listed.stat.kind {
             FileKind::Symlink => entry.target = Some(dir.read_link_child(&listed.name)?),
             FileKind::CharDev | FileKind::BlockDev => entry.device = Some(listed.stat.rdev),

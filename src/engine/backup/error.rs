@@ -47,22 +47,22 @@ pub enum BackupError {
     /// The program being backed up failed. Holds its name, how it failed, and its last messages.
     #[error("{0}; no snapshot was made, because an incomplete dump is worse than none")]
     Command(String),
-    #[error("{what}; no snapshot was made; to back up without it, set `required = false`")]
+    #[error("{message}; no snapshot was made; to back up without it, set `required = false`")]
     Attachment {
         /// Which attachment failed, and why.
-        what: String,
+        message: String,
     },
     /// Freezing or thawing the sources failed.
-    #[error("{what}; no snapshot was made")]
-    Guard { what: String },
+    #[error("{message}; no snapshot was made")]
+    Quiesce { message: String },
     /// The stream is empty.
     #[error("{name} would be empty; no snapshot was made")]
-    Empty { name: String },
+    EmptyStream { name: String },
     #[error("{name} cannot be read completely; no snapshot was made")]
     Stream { name: String, source: std::io::Error },
     /// A local state file cannot be written.
     #[error("{path:?} cannot be used")]
-    Local { path: PathBuf, source: std::io::Error },
+    LocalState { path: PathBuf, source: std::io::Error },
     /// Another run of the job is active.
     #[error(transparent)]
     Lock(#[from] FileLockError),
@@ -70,14 +70,14 @@ pub enum BackupError {
     Interrupted,
     /// A worker thread panicked.
     #[error("a worker thread exited unexpectedly; no snapshot was made")]
-    Worker,
+    WorkerPanicked,
 }
 
 impl From<ChainError> for BackupError {
     fn from(error: ChainError) -> Self {
         match error {
             ChainError::Store(error) => BackupError::Session(SessionError::Store(error)),
-            ChainError::Local(error) => BackupError::Local {
+            ChainError::Local(error) => BackupError::LocalState {
                 path: PathBuf::from("the state directory"),
                 source: std::io::Error::other(error.to_string()),
             },
@@ -87,7 +87,7 @@ impl From<ChainError> for BackupError {
 
 impl BackupError {
     /// Whether a garbage collection has invalidated the backup, which must then start over.
-    pub(crate) fn is_overtaken(&self) -> bool {
+    pub(crate) fn is_invalidated_by_gc(&self) -> bool {
         matches!(self, BackupError::Session(SessionError::InvalidatedByPrune))
     }
 

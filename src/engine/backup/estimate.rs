@@ -35,22 +35,24 @@ pub(crate) fn with_estimate<T>(
         return back_up();
     }
     let walk = SourceWalk::new(&prepared.filter, OPEN_FILES_BUDGET).redirected(&prepared.redirects);
-    let (over, (running, ended)) = (Interrupt::default(), bounded::<()>(0));
+    let (cancel, (done_tx, done_rx)) = (Interrupt::default(), bounded::<()>(0));
     thread::scope(|scope| {
         scope.spawn(|| {
-            if ended.recv_timeout(DELAY) != Err(RecvTimeoutError::Timeout) {
+            if done_rx.recv_timeout(DELAY) != Err(RecvTimeoutError::Timeout) {
                 return;
             }
             // The backup itself reports what cannot be read.
-            let (tracker, leniency) = (BackupTracker::new(&NullMonitor), IgnoredMetadata::default());
-            if let Ok(found) = dry_run(&walk, roots.clone(), None, leniency, &tracker, &over, &mut |_| {}) {
-                let (files, bytes) = (found.statistics.files_new, found.statistics.total_bytes);
+            let (tracker, ignored_metadata) = (BackupTracker::new(&NullMonitor), IgnoredMetadata::default());
+            if let Ok(report) =
+                dry_run(&walk, roots.clone(), None, ignored_metadata, &tracker, &cancel, &mut |_| {})
+            {
+                let (files, bytes) = (report.statistics.files_new, report.statistics.total_bytes);
                 monitor.event(MonitorEvent::Total { files, bytes });
             }
         });
         let result = back_up();
-        over.set();
-        drop(running);
+        cancel.set();
+        drop(done_tx);
         result
     })
 }

@@ -18,9 +18,9 @@ pub(crate) struct DirNode<'c> {
     pub entry: TreeEntry,
     pub key: StatKey,
     pub slots: DirSlots<'c>,
-    pub left_out: OmittedEntries,
+    pub omitted: OmittedEntries,
     /// Number of unfinished entries, plus one while the directory is being walked.
-    pub pending: usize,
+    pub pending_count: usize,
     pub old: Option<DirRecord<'c>>,
     /// True if every entry so far is unchanged.
     pub is_unchanged: bool,
@@ -34,7 +34,7 @@ pub(crate) struct AssemblerFrame<'c> {
     /// The entries not yet visited.
     pub scanned: SourceDir,
     /// The previous backup's entries, from the current position on.
-    pub old: EntryRecords<'c>,
+    pub old_entries: EntryRecords<'c>,
 }
 
 /// A file with several hard links.

@@ -44,16 +44,16 @@ pub struct BackupOptions {
     /// Read every file, even if the files cache says that it is unchanged.
     pub force: bool,
     /// Metadata to ignore when looking for changes.
-    pub leniency: IgnoredMetadata,
+    pub ignored_metadata: IgnoredMetadata,
     pub with_atime: bool,
     /// zstd level; 0 is the default.
-    pub level: i32,
+    pub compression_level: i32,
     /// Accept an empty stream. By default that is an error, because a valid dump is never empty.
     pub allow_empty: bool,
     /// Threads that read and compress; 0 means one per CPU.
     pub threads: usize,
     /// The program's version, for the snapshot's record.
-    pub tool: String,
+    pub tool_version: String,
 }
 
 impl BackupOptions {

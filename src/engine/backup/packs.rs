@@ -21,7 +21,7 @@ use crate::store::draft::ObjectDraft;
 use crate::store::key::ObjectKey;
 
 pub(crate) struct OpenPack {
-    contents: PackLayout,
+    layout: PackLayout,
     sealer: StreamSealer,
     target_bytes: usize,
     shared: Arc<SharedPack>,
@@ -36,7 +36,7 @@ struct SharedPack {
 
 /// A reserved range in a pack, and the data to write there.
 pub(crate) struct PackPart<'a> {
-    portion: PieceBatch<'a>,
+    batch: PieceBatch<'a>,
     shared: Arc<SharedPack>,
 }
 
@@ -49,46 +49,46 @@ pub(crate) struct FinishedPack {
 
 impl OpenPack {
     pub(crate) fn create(repository: &Repository, kind: ChunkKind) -> Result<Self, BackupError> {
-        let (name, held_bytes) = (new_name(kind), MemoryBudget::current().pack_bytes());
+        let (name, in_memory_bytes) = (new_name(kind), MemoryBudget::current().pack_bytes());
         let key =
             ObjectKey::new(pack_key(&name)).map_err(|source| BackupError::Pack { pack: name, source })?;
         let sealer =
             StreamSealer::create(repository.keyring().pack_recipient(kind)).map_err(BackupError::Crypto)?;
-        let draft = ObjectDraft::begin(repository.client(), key, capacity_for(held_bytes));
-        let target_bytes = if draft.is_in_memory() { held_bytes } else { limits::PACK_TARGET_BYTES };
+        let draft = ObjectDraft::begin(repository.client(), key, capacity_for(in_memory_bytes));
+        let target_bytes = if draft.is_in_memory() { in_memory_bytes } else { limits::PACK_TARGET_BYTES };
         let shared = Arc::new(SharedPack { name, draft, description: OnceLock::new() });
-        Ok(Self { contents: PackLayout::new(kind), sealer, target_bytes, shared })
+        Ok(Self { layout: PackLayout::new(kind), sealer, target_bytes, shared })
     }
 
     pub(crate) fn push<'a>(&mut self, frame: BlockFrame<'a>) -> PackPart<'a> {
-        self.contents.push(frame.bytes(), frame.rows);
-        PackPart { portion: self.sealer.push(&frame.parts), shared: Arc::clone(&self.shared) }
+        self.layout.push(frame.byte_len(), frame.rows);
+        PackPart { batch: self.sealer.push(&frame.parts), shared: Arc::clone(&self.shared) }
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.contents.is_full(self.target_bytes)
+        self.layout.is_full(self.target_bytes)
     }
 
     pub(crate) fn frame_bytes(&self) -> usize {
-        self.contents.frame_bytes()
+        self.layout.frame_bytes()
     }
 
     /// Closes the pack; the given empty buffer receives its directory and padding.
     pub(crate) fn close(self, trailer: &mut Vec<u8>) -> PackPart<'_> {
         let frame_bytes = self.frame_bytes();
-        let directory = self.contents.finish(trailer);
+        let directory = self.layout.finish(trailer);
         let sealed_len = sealed_len(frame_bytes + trailer.len()) as u64;
         let row = PackRow { name: self.shared.name, kind: directory.kind, sealed_len };
         self.shared.description.get_or_init(|| (row, directory));
-        PackPart { portion: self.sealer.finish(trailer), shared: self.shared }
+        PackPart { batch: self.sealer.finish(trailer), shared: self.shared }
     }
 }
 
 impl PackPart<'_> {
     /// Encrypts the part in `buffer`, and writes it. Returns the pack if this was its last part.
     pub(crate) fn write(self, buffer: &mut Vec<u8>) -> Result<Option<FinishedPack>, BackupError> {
-        let Self { portion, shared } = self;
-        let written = portion.write(buffer, |offset, bytes| shared.draft.write_at(offset, bytes));
+        let Self { batch, shared } = self;
+        let written = batch.write(buffer, |offset, bytes| shared.draft.write_at(offset, bytes));
         written.map_err(|source| BackupError::Pack { pack: shared.name, source })?;
         let Some(SharedPack { draft, description, .. }) = Arc::into_inner(shared) else { return Ok(None) };
         Ok(description.into_inner().map(|(row, directory)| FinishedPack { draft, row, directory }))

@@ -13,7 +13,7 @@ use crate::backup::prepare::PreparedSources;
 use crate::backup::staging::StagedCopies;
 use crate::backup::tracker::BackupTracker;
 use crate::backup::uploader::PackUploader;
-use crate::backup::worker::{WorkerResult, piece_queue, read_large, work};
+use crate::backup::worker::{WorkerResult, piece_queue, read_large, run_worker};
 use crate::repo::tree::{ChunkList, TreeEntry};
 use crate::sources::files_cache::{FilesCache, FilesCacheWriter};
 use crate::sources::root::RootNode;
@@ -31,8 +31,8 @@ pub(super) struct BackupPass<'p> {
     /// The entry of `/.lifeboat`.
     pub attached: Option<&'p TreeEntry>,
     /// The files cache of an earlier backup or pass.
-    pub old: Option<&'p FilesCache>,
-    /// True if all chunks in `old` are known to be stored.
+    pub old_cache: Option<&'p FilesCache>,
+    /// True if all chunks in `old_cache` are known to be stored.
     pub all_chunks_stored: bool,
 }
 
@@ -45,42 +45,42 @@ impl BackupPass<'_> {
     ) -> Result<ChunkList, BackupError> {
         let Self { uploader, prepared, roots, .. } = *self;
         // Reusable buffers are pooled. Without this call, other large buffers would stay in each worker's heap.
-        memory::return_large_buffers();
+        memory::release_large_allocations_on_free();
         let stopped = AtomicBool::new(false);
         let walk = SourceWalk::new(&prepared.filter, process::raise_open_files_limit())
             .reserving_attachment_dir(self.attached.is_some())
             .redirected(&prepared.redirects);
-        let threads = parallel::workers(self.options.threads);
+        let threads = parallel::worker_count(self.options.threads);
         let (jobs, job_queue) = bounded(2 * threads);
-        let (large, large_queue) = bounded(16);
+        let (large_files, large_queue) = bounded(16);
         let (pieces, piece_queue) = piece_queue(threads);
-        let (done_sender, done) = unbounded();
+        let (result_sender, results) = unbounded();
         thread::scope(|scope| {
             for _ in 0..threads {
-                let (queues, done) = (vec![job_queue.clone(), piece_queue.clone()], done_sender.clone());
+                let (queues, results) = (vec![job_queue.clone(), piece_queue.clone()], result_sender.clone());
                 let (walk, stopped) = (&walk, &stopped);
-                scope.spawn(move || work(uploader, queues, &done, stopped));
+                scope.spawn(move || run_worker(uploader, queues, &results, stopped));
                 scope.spawn(move || walk.run_helper());
             }
             drop((job_queue, piece_queue));
-            let (reports, stop) = (done_sender.clone(), &stopped);
+            let (large_results, stop) = (result_sender.clone(), &stopped);
             let monitor = self.context.monitor;
             scope.spawn(move || {
                 process::name_thread(c"read-large");
-                read_large(uploader, &large_queue, &pieces, &reports, stop, monitor)
+                read_large(uploader, &large_queue, &pieces, &large_results, stop, monitor)
             });
-            drop(done_sender);
+            drop(result_sender);
             let context = assemble::AssemblerContext {
                 options: self.options,
                 walk: &walk,
                 uploader,
-                files_cache: self.old,
-                sources: roots.sources().len(),
+                files_cache: self.old_cache,
+                source_count: roots.sources().len(),
                 is_frozen: prepared.is_frozen,
                 all_chunks_stored: self.all_chunks_stored,
                 jobs,
-                large,
-                done,
+                large_files,
+                results,
                 tracker: self.tracker,
                 clock: self.context.clock,
                 interrupt: self.context.interrupt,
@@ -92,10 +92,10 @@ impl BackupPass<'_> {
                 stopped.store(true, Ordering::Release);
             }
             walk.stop();
-            let assemble::AssemblerContext { jobs, large, done, .. } = context;
-            drop((jobs, large));
+            let assemble::AssemblerContext { jobs, large_files, results, .. } = context;
+            drop((jobs, large_files));
             // Workers flush their blocks before they end, so their errors arrive last.
-            match (result, done.iter().find_map(WorkerResult::failure)) {
+            match (result, results.iter().find_map(WorkerResult::into_error)) {
                 (Ok(_), Some(error)) => Err(error),
                 (result, _) => result,
             }

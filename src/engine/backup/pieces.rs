@@ -20,9 +20,9 @@ pub(crate) struct FilePiece {
     file: Arc<LargeFile>,
     number: usize,
     data: Vec<u8>,
-    ends: Vec<usize>,
+    chunk_ends: Vec<usize>,
     /// Set in the last piece: the file's metadata.
-    last: Option<Box<FileRead>>,
+    final_read: Option<Box<FileRead>>,
 }
 
 struct LargeFile {
@@ -32,12 +32,12 @@ struct LargeFile {
 
 #[derive(Default)]
 struct PieceProgress {
-    /// The chunks of the first `joined` pieces.
+    /// The chunks of the first `joined_count` pieces.
     ids: SpillVec<ChunkId>,
-    joined: usize,
+    joined_count: usize,
     /// Pieces that were stored before an earlier one.
-    early: BTreeMap<usize, Vec<ChunkId>>,
-    total: Option<usize>,
+    out_of_order: BTreeMap<usize, Vec<ChunkId>>,
+    piece_count: Option<usize>,
     read: Option<Box<FileRead>>,
 }
 
@@ -49,25 +49,25 @@ pub(crate) struct PieceSplitter<'k> {
     number: usize,
     data: Vec<u8>,
     /// Ends of the chunks found in `data`.
-    ends: Vec<usize>,
+    chunk_ends: Vec<usize>,
 }
 
 impl<'k> PieceSplitter<'k> {
     pub(crate) fn new(uploader: &'k PackUploader<'k>, slot: SlotId) -> Self {
         let file = Arc::new(LargeFile { slot, progress: Mutex::default() });
         let (target_bytes, data) = begin_piece(uploader);
-        Self { uploader, target_bytes, file, number: 0, data, ends: Vec::new() }
+        Self { uploader, target_bytes, file, number: 0, data, chunk_ends: Vec::new() }
     }
 
     /// Starts the file with chunks that are already stored.
-    pub(crate) fn with_known(self, ids: &[ChunkId]) -> Self {
+    pub(crate) fn with_stored_chunks(self, ids: &[ChunkId]) -> Self {
         self.file.progress.lock().unwrap_or_else(PoisonError::into_inner).ids.extend_from_slice(ids);
         self
     }
 
     /// Adds more of the stream, and passes complete pieces to the callback.
-    pub(crate) fn push(&mut self, more: &[u8], emit: &mut dyn FnMut(FilePiece)) {
-        for part in more.chunks(READ_BYTES) {
+    pub(crate) fn push(&mut self, bytes: &[u8], emit: &mut dyn FnMut(FilePiece)) {
+        for part in bytes.chunks(READ_BYTES) {
             self.data.extend_from_slice(part);
             self.process_appended(emit);
         }
@@ -81,7 +81,7 @@ impl<'k> PieceSplitter<'k> {
     /// Passes a piece to the callback if one is complete.
     pub(crate) fn process_appended(&mut self, emit: &mut dyn FnMut(FilePiece)) {
         self.cut(false);
-        if let Some(end) = self.ends.last().filter(|end| **end >= self.target_bytes) {
+        if let Some(end) = self.chunk_ends.last().filter(|end| **end >= self.target_bytes) {
             let (target_bytes, mut next) = begin_piece(self.uploader);
             next.extend_from_slice(&self.data[*end..]);
             self.target_bytes = target_bytes;
@@ -89,19 +89,25 @@ impl<'k> PieceSplitter<'k> {
         }
     }
 
-    fn cut(&mut self, ended: bool) {
-        let mut at = self.ends.last().copied().unwrap_or(0);
-        while let Some(len) = self.uploader.chunker().first_len(&self.data[at..], ended) {
-            at += len;
-            self.ends.push(at);
+    fn cut(&mut self, is_eof: bool) {
+        let mut offset = self.chunk_ends.last().copied().unwrap_or(0);
+        while let Some(len) = self.uploader.chunker().first_chunk_len(&self.data[offset..], is_eof) {
+            offset += len;
+            self.chunk_ends.push(offset);
         }
     }
 
-    fn split_off(&mut self, next: Vec<u8>, last: Option<Box<FileRead>>) -> FilePiece {
+    fn split_off(&mut self, next: Vec<u8>, final_read: Option<Box<FileRead>>) -> FilePiece {
         let data = std::mem::replace(&mut self.data, next);
         let number = self.number;
         self.number += 1;
-        FilePiece { file: Arc::clone(&self.file), number, data, ends: std::mem::take(&mut self.ends), last }
+        FilePiece {
+            file: Arc::clone(&self.file),
+            number,
+            data,
+            chunk_ends: std::mem::take(&mut self.chunk_ends),
+            final_read,
+        }
     }
 
     /// Returns the last piece, with the file's metadata `read`.
@@ -125,19 +131,19 @@ pub(crate) fn store_piece(
     piece: FilePiece,
     writer: &mut BlockWriter<'_, '_>,
 ) -> Result<Option<(SlotId, Box<FileRead>)>, BackupError> {
-    let ids = writer.put_piece(piece.data, &piece.ends)?;
+    let ids = writer.put_piece(piece.data, &piece.chunk_ends)?;
     let complete = {
         let progress = &mut *piece.file.progress.lock().unwrap_or_else(PoisonError::into_inner);
-        progress.early.insert(piece.number, ids);
-        while let Some(ids) = progress.early.remove(&progress.joined) {
+        progress.out_of_order.insert(piece.number, ids);
+        while let Some(ids) = progress.out_of_order.remove(&progress.joined_count) {
             progress.ids.extend_from_slice(&ids);
-            progress.joined += 1;
+            progress.joined_count += 1;
         }
-        if let Some(read) = piece.last {
-            progress.total = Some(piece.number + 1);
+        if let Some(read) = piece.final_read {
+            progress.piece_count = Some(piece.number + 1);
             progress.read = Some(read);
         }
-        if progress.total == Some(progress.joined) {
+        if progress.piece_count == Some(progress.joined_count) {
             Some((std::mem::take(&mut progress.ids), progress.read.take()))
         } else {
             None

@@ -17,13 +17,13 @@ use crate::backup::staging::StagedCopies;
 use crate::backup::tracker::{BackupSummary, BackupTracker};
 use crate::base::monitor::{Monitor, MonitorEvent};
 use crate::base::warnings;
-use crate::repo::snapshot::attachment::{Attachment, INSTANT};
+use crate::repo::snapshot::attachment::{Attachment, POINT_IN_TIME_KEY};
 use crate::repo::tree::ChunkList;
 use crate::sources::files_cache::{FilesCache, FilesCacheHeader, FilesCacheWriter};
 use crate::sys::error::SysError;
 
 /// A live pass that takes longer is repeated, because much may have changed meanwhile.
-const SHORT_PASS: Duration = Duration::from_secs(10);
+const SHORT_PASS_MAX: Duration = Duration::from_secs(10);
 const LIVE_PASSES_MAX: usize = 3;
 
 /// Shows the progress of a live pass. Only the last pass reports warnings.
@@ -37,26 +37,26 @@ impl Monitor for ProgressOnly<'_> {
     }
 }
 
-/// Runs `pass` as described above; `scratch` is a directory for its exclusive use. Calls `guard.after` if `before` has run.
+/// Runs `pass` as described above; `scratch` is a directory for its exclusive use. Calls `hook.after` if `before` has run.
 pub(super) fn run(
     pass: BackupPass<'_>,
     files_cache: &mut FilesCacheWriter,
-    guard: &mut dyn QuiesceHook,
+    hook: &mut dyn QuiesceHook,
     scratch: &Path,
 ) -> Result<ChunkList, BackupError> {
     // A killed backup may have left copies.
     let _ = fs::remove_dir_all(scratch);
-    let result = read_live(pass, scratch).and_then(|(known, live)| {
+    let result = read_live(pass, scratch).and_then(|(live_cache, live_summary)| {
         let options = BackupOptions { force: false, ..pass.options.clone() };
-        let last = match &known {
+        let final_pass = match &live_cache {
             Some(known) => {
-                BackupPass { options: &options, old: Some(known), all_chunks_stored: true, ..pass }
+                BackupPass { options: &options, old_cache: Some(known), all_chunks_stored: true, ..pass }
             }
             None => pass,
         };
-        let root = read_paused(last, files_cache, guard, scratch)?;
-        if known.is_some() {
-            pass.tracker.add_earlier_pass(&live);
+        let root = read_paused(final_pass, files_cache, hook, scratch)?;
+        if live_cache.is_some() {
+            pass.tracker.add_earlier_pass(&live_summary);
         }
         Ok(root)
     });
@@ -67,11 +67,11 @@ pub(super) fn run(
     result
 }
 
-/// Removes the point-in-time marker from `attachments` if `state` says that consistency was not achieved.
-pub(super) fn clear_point_in_time(attachments: &mut [Attachment], state: &BackupSummary) {
-    let Some(why) = &state.inconsistency else { return };
+/// Removes the point-in-time marker from `attachments` if `summary` says that consistency was not achieved.
+pub(super) fn clear_point_in_time(attachments: &mut [Attachment], summary: &BackupSummary) {
+    let Some(why) = &summary.inconsistency else { return };
     for attachment in attachments {
-        attachment.omissions.extend(attachment.details.remove(INSTANT).map(|_| why.clone()));
+        attachment.omissions.extend(attachment.details.remove(POINT_IN_TIME_KEY).map(|_| why.clone()));
     }
 }
 
@@ -83,45 +83,54 @@ fn read_live(
     let (monitor, clock) = (ProgressOnly(pass.context.monitor), pass.context.clock);
     let (context, path) = (BackupContext { monitor: &monitor, ..*pass.context }, scratch.join("live.cat"));
     let options = BackupOptions { force: false, ..pass.options.clone() };
-    let (mut known, mut earlier) = (None::<FilesCache>, BackupSummary::default());
+    let (mut live_cache, mut earlier_summary) = (None::<FilesCache>, BackupSummary::default());
     for _ in 0..LIVE_PASSES_MAX {
-        let (begun, tracker) = (clock.elapsed(), BackupTracker::new(&monitor));
-        let (mut files_cache, live) =
+        let (start_time, tracker) = (clock.elapsed(), BackupTracker::new(&monitor));
+        let (mut files_cache, live_pass) =
             (FilesCacheWriter::create(&path), BackupPass { context: &context, tracker: &tracker, ..pass });
-        match &known {
+        match &live_cache {
             Some(known) => {
-                BackupPass { options: &options, old: Some(known), all_chunks_stored: true, ..live }
-                    .run(&mut files_cache, None)?;
-                tracker.add_earlier_pass(&earlier);
+                BackupPass {
+                    options: &options,
+                    old_cache: Some(known),
+                    all_chunks_stored: true,
+                    ..live_pass
+                }
+                .run(&mut files_cache, None)?;
+                tracker.add_earlier_pass(&earlier_summary);
             }
-            None => drop(live.run(&mut files_cache, None)?),
+            None => drop(live_pass.run(&mut files_cache, None)?),
         }
-        earlier = tracker.summary();
-        let description =
-            FilesCacheHeader { missing: earlier.missing.clone(), ..FilesCacheHeader::default() };
-        known = files_cache.finish(&description).ok().and_then(|()| FilesCache::open(&path));
+        earlier_summary = tracker.summary();
+        let header = FilesCacheHeader {
+            missing: earlier_summary.missing_paths.clone(),
+            ..FilesCacheHeader::default()
+        };
+        live_cache = files_cache.finish(&header).ok().and_then(|()| FilesCache::open(&path));
         pass.context.monitor.event(MonitorEvent::Stage("reading changed files"));
-        if known.is_none() || clock.elapsed().saturating_sub(begun) < SHORT_PASS {
+        if live_cache.is_none() || clock.elapsed().saturating_sub(start_time) < SHORT_PASS_MAX {
             break;
         }
     }
-    Ok((known, earlier))
+    Ok((live_cache, earlier_summary))
 }
 
 fn read_paused(
     pass: BackupPass<'_>,
     files_cache: &mut FilesCacheWriter,
-    guard: &mut dyn QuiesceHook,
+    hook: &mut dyn QuiesceHook,
     scratch: &Path,
 ) -> Result<ChunkList, BackupError> {
     // Finish pending uploads first, so that the trees of changed directories need not wait for a free pack.
     pass.uploader.wait_until_idle()?;
-    guard.before().map_err(|what| BackupError::Guard { what })?;
-    let (mapped, mut resumed) = (guard.mapped_inodes(), None);
-    let resume = || resumed = Some(guard.after());
-    let root = pass.run(files_cache, Some(StagedCopies::create(scratch, mapped, resume)));
+    hook.quiesce().map_err(|what| BackupError::Quiesce { message: what })?;
+    let (mapped_inodes, mut resume_result) = (hook.mapped_inodes(), None);
+    let resume = || resume_result = Some(hook.resume());
+    let root = pass.run(files_cache, Some(StagedCopies::create(scratch, mapped_inodes, resume)));
     // A failure to resume takes precedence over any other.
-    let fault = resumed.unwrap_or_else(|| guard.after()).map_err(|what| BackupError::Guard { what })?;
+    let fault = resume_result
+        .unwrap_or_else(|| hook.resume())
+        .map_err(|what| BackupError::Quiesce { message: what })?;
     fault.iter().for_each(|fault| pass.tracker.record_inconsistency(fault));
     root
 }

@@ -34,12 +34,12 @@ pub struct PreparedSources {
     /// Where the walk begins; `None` for a stream.
     pub roots: Option<RootNode>,
     /// The sources that exist, as the snapshot names them.
-    pub names: Vec<String>,
+    pub source_names: Vec<String>,
     /// All sources that the user named, including missing ones. They are part of the job's key.
-    pub(super) requested: Vec<String>,
+    pub(super) requested_names: Vec<String>,
     pub(super) filter: Filter,
     pub(super) contributors: Vec<Box<dyn Contributor>>,
-    pub(super) guard: Option<Box<dyn QuiesceHook>>,
+    pub(super) quiesce_hook: Option<Box<dyn QuiesceHook>>,
     /// True if there is a guard, or was one before the run took it.
     pub(super) is_frozen: bool,
     /// True if the guard is only for the files that change while the others are read.
@@ -50,7 +50,7 @@ pub struct PreparedSources {
     /// Warnings about sources that do not exist.
     pub(super) faults: Vec<(PathBuf, String)>,
     /// Remarks about sources that are only links, devices or pipes.
-    pub(super) remarks: Vec<String>,
+    pub(super) notices: Vec<String>,
 }
 
 impl PreparedSources {
@@ -69,33 +69,35 @@ impl PreparedSources {
     /// excludes it.
     pub fn redirected(self, redirects: Redirects, mut missing: Vec<(PathBuf, String)>) -> Self {
         let (rules, sources) = (self.filter.for_snapshot(), self.source_paths());
-        let is_out =
+        let is_excluded =
             |path: &Path| rules.evaluate_path(path.as_os_str().as_bytes(), Some(FileKind::Dir)).is_some();
         missing.retain(|(path, _)| {
-            let within = path.ancestors().take_while(|above| !sources.iter().any(|source| source == above));
-            !within.into_iter().any(is_out)
+            let ancestors_in_source =
+                path.ancestors().take_while(|above| !sources.iter().any(|source| source == above));
+            !ancestors_in_source.into_iter().any(is_excluded)
         });
         Self { redirects, missing, ..self }
     }
 
     /// Excludes lifeboat's own directories, regardless of other rules.
-    pub(super) fn excluding_own(mut self, own: [PathBuf; 2]) -> Self {
+    pub(super) fn excluding_own(mut self, own_dirs: [PathBuf; 2]) -> Self {
         // A backup of a mount of all snapshots would never end.
         let (mounts, sources) = (MountTable::read().unwrap_or_default(), self.source_paths());
-        let inside =
+        let mounts_in_sources =
             mounts.snapshot_mount_points().filter(|point| sources.iter().any(|one| point.starts_with(one)));
-        self.filter = self.filter.excluding_own(own).excluding_own(inside.map(Path::to_owned));
+        self.filter =
+            self.filter.excluding_own(own_dirs).excluding_own(mounts_in_sources.map(Path::to_owned));
         self
     }
 
-    /// Calls `guard` before and after files are read.
-    pub fn guarded(self, guard: Box<dyn QuiesceHook>) -> Self {
-        Self { guard: Some(guard), is_frozen: true, ..self }
+    /// Calls `quiesce_hook` before and after files are read.
+    pub fn with_quiesce_hook(self, quiesce_hook: Box<dyn QuiesceHook>) -> Self {
+        Self { quiesce_hook: Some(quiesce_hook), is_frozen: true, ..self }
     }
 
-    /// Reads the files first, and calls `guard` only around a final pass over those that have changed since.
-    pub fn point_in_time(self, guard: Box<dyn QuiesceHook>) -> Self {
-        Self { guard: Some(guard), is_point_in_time: true, ..self }
+    /// Reads the files first, and calls `quiesce_hook` only around a final pass over those that have changed since.
+    pub fn point_in_time(self, quiesce_hook: Box<dyn QuiesceHook>) -> Self {
+        Self { quiesce_hook: Some(quiesce_hook), is_point_in_time: true, ..self }
     }
 
     /// Attaches the files of `contributors`, which are stored first and in this order.
@@ -104,15 +106,17 @@ impl PreparedSources {
             return Ok(self);
         }
         attach::check(&contributors)?;
-        let below = |roots: &RootNode| roots.children.contains_key(DIRECTORY.as_bytes());
-        if self.roots.as_ref().is_some_and(below) || self.names.iter().any(|name| name == DIRECTORY) {
+        let has_attachments_dir = |roots: &RootNode| roots.children.contains_key(DIRECTORY.as_bytes());
+        if self.roots.as_ref().is_some_and(has_attachments_dir)
+            || self.source_names.iter().any(|name| name == DIRECTORY)
+        {
             return Err(BackupError::Usage(format!(
                 "/{DIRECTORY} cannot be a source in a backup with attachments, which are stored there"
             )));
         }
-        if self.names.is_empty() {
-            self.names = contributors.iter().map(|one| one.attachment().path).collect();
-            self.requested = self.names.clone();
+        if self.source_names.is_empty() {
+            self.source_names = contributors.iter().map(|one| one.attachment().path).collect();
+            self.requested_names = self.source_names.clone();
         }
         self.contributors.extend(contributors);
         Ok(self)
@@ -120,9 +124,9 @@ impl PreparedSources {
 }
 
 /// A remark on a source without contents to back up: a character device, pipe or socket, or a link to one.
-fn contentless_remark(path: &Path) -> Option<String> {
+fn contentless_notice(path: &Path) -> Option<String> {
     let kind = std::fs::metadata(path).ok()?.file_type();
-    let (what, can_be_read) = if kind.is_fifo() {
+    let (kind_name, can_be_read) = if kind.is_fifo() {
         ("a pipe", true)
     } else if kind.is_char_device() {
         ("a device", false)
@@ -131,10 +135,12 @@ fn contentless_remark(path: &Path) -> Option<String> {
     } else {
         return None;
     };
-    let (word, path) = (quote::for_display(path), show_path(path.as_os_str().as_bytes()));
-    let mut text = format!("{path} is {what}, and only its name is backed up, not its contents");
+    let (quoted_path, path) = (quote::for_display(path), show_path(path.as_os_str().as_bytes()));
+    let mut text = format!("{path} is {kind_name}, and only its name is backed up, not its contents");
     if can_be_read {
-        text.push_str(&format!("; to back up its contents, run `lifeboat backup --stdin --stdin-name NAME < {word}`"));
+        text.push_str(&format!(
+            "; to back up its contents, run `lifeboat backup --stdin --stdin-name NAME < {quoted_path}`"
+        ));
     }
     Some(text)
 }
@@ -144,19 +150,19 @@ pub fn prepare(options: &BackupOptions) -> Result<PreparedSources, BackupError> 
     let filter =
         Filter::new(options.filter.clone()).map_err(|error| BackupError::Usage(error.to_string()))?;
     let show = |path: &PathBuf| show_path(path.as_os_str().as_bytes());
-    let mut found = ResolvedSources::default();
-    let mut requested = Vec::new();
-    let (roots, names) = match &options.source {
+    let mut resolved = ResolvedSources::default();
+    let mut requested_names = Vec::new();
+    let (roots, source_names) = match &options.source {
         BackupSource::Paths(paths) if paths.is_empty() => {
             return Err(BackupError::Usage("there is nothing to back up: specify a path or a job".into()));
         }
         BackupSource::Paths(paths) => {
-            found = resolve(paths)?;
-            let names: Vec<String> = found.paths.iter().map(show).collect();
-            requested = names.clone();
-            requested.extend(found.missing.iter().map(|(path, _)| show(path)));
-            requested.sort();
-            (Some(std::mem::take(&mut found.root)), names)
+            resolved = resolve(paths)?;
+            let names: Vec<String> = resolved.paths.iter().map(show).collect();
+            requested_names = names.clone();
+            requested_names.extend(resolved.missing.iter().map(|(path, _)| show(path)));
+            requested_names.sort();
+            (Some(std::mem::take(&mut resolved.root)), names)
         }
         BackupSource::Stdin { name } | BackupSource::Command { name, .. } => {
             stream::check_name(name)?;
@@ -167,26 +173,26 @@ pub fn prepare(options: &BackupOptions) -> Result<PreparedSources, BackupError> 
     let fault = |(path, error): (PathBuf, SysError)| {
         (path, format!("this source cannot be found ({}); the others are backed up", error.source))
     };
-    let remark = |path: &PathBuf| {
+    let link_notice = |path: &PathBuf| {
         let path = show(path);
         format!("{path} is a link, and only the link is backed up; write {path}/ to back up its target")
     };
-    let contentless = found.paths.iter().filter_map(|path| contentless_remark(path));
-    let absent =
-        found.paths.iter().filter_map(|path| Some((path.clone(), disk::missing_device_fault(path)?)));
+    let contentless = resolved.paths.iter().filter_map(|path| contentless_notice(path));
+    let missing_devices =
+        resolved.paths.iter().filter_map(|path| Some((path.clone(), disk::missing_device_fault(path)?)));
     Ok(PreparedSources {
         damage_detector: None,
         roots,
-        requested: if requested.is_empty() { names.clone() } else { requested },
-        names,
+        requested_names: if requested_names.is_empty() { source_names.clone() } else { requested_names },
+        source_names,
         filter,
         contributors: Vec::new(),
-        guard: None,
+        quiesce_hook: None,
         is_frozen: false,
         is_point_in_time: false,
         redirects: Vec::new(),
         missing: Vec::new(),
-        remarks: found.links.iter().map(remark).chain(contentless).collect(),
-        faults: found.missing.into_iter().map(fault).chain(absent).collect(),
+        notices: resolved.links.iter().map(link_notice).chain(contentless).collect(),
+        faults: resolved.missing.into_iter().map(fault).chain(missing_devices).collect(),
     })
 }

@@ -24,7 +24,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::error::SysResult;
 use crate::sys::fd_retry::with_fd_retry;
 use crate::sys::file::read_append;
-use crate::sys::meta::writers::may_be_written;
+use crate::sys::meta::writers::may_be_open_for_writing;
 use crate::sys::meta::{flags, sparse, xattrs};
 use crate::sys::stat::Stat;
 
@@ -44,7 +44,7 @@ pub(crate) struct FileRead {
     pub stat: Stat,
     /// Whether only the ctime changed during the read. That may be a rename or chmod, or a write after which
     /// the mtime was reset.
-    pub is_touched: bool,
+    pub is_ctime_only_change: bool,
     /// Whether the file may be written through a memory mapping, which its metadata would not show.
     pub is_mapped: bool,
     pub xattrs: Vec<(Vec<u8>, Vec<u8>)>,
@@ -66,17 +66,17 @@ pub(crate) struct FileRead {
     pub has_changed: bool,
     /// Whether the file grew, and no checksum shows whether the rest is unchanged.
     pub has_unverified_growth: bool,
-    pub texture: ContentClass,
+    pub content_class: ContentClass,
     /// Whether it is a file of systemd's journal, which `journalctl` reads even if it was copied during a write.
     pub is_journal: bool,
 }
 
 impl FileRead {
     /// A read of all `size` bytes, without attributes, holes or faults.
-    pub(crate) fn whole(stat: Stat, size: u64) -> Self {
+    pub(crate) fn complete(stat: Stat, size: u64) -> Self {
         Self {
             stat,
-            is_touched: false,
+            is_ctime_only_change: false,
             is_mapped: false,
             xattrs: Vec::new(),
             flags: 0,
@@ -89,7 +89,7 @@ impl FileRead {
             fault: None,
             has_changed: false,
             has_unverified_growth: false,
-            texture: ContentClass::Unknown,
+            content_class: ContentClass::Unknown,
             is_journal: false,
         }
     }
@@ -113,7 +113,7 @@ pub(crate) trait ContentSink {
     fn buffer(&mut self) -> &mut Vec<u8>;
 
     /// The buffer has grown by `len` bytes, which may be none. Returns whether to go on.
-    fn appended(&mut self, len: usize) -> bool;
+    fn on_appended(&mut self, len: usize) -> bool;
 }
 
 /// Passes each buffer to a callback, then clears it.
@@ -124,7 +124,7 @@ impl<F: FnMut(&[u8]) -> bool> ContentSink for CallbackSink<F> {
         &mut self.0
     }
 
-    fn appended(&mut self, _: usize) -> bool {
+    fn on_appended(&mut self, _: usize) -> bool {
         let should_continue = (self.1)(&self.0);
         self.0.clear();
         should_continue
@@ -136,7 +136,7 @@ struct CountingSink<'s> {
     sink: &'s mut dyn ContentSink,
     bytes: u64,
     checksum: Option<Digest>,
-    ends: ContentSample,
+    sample: ContentSample,
 }
 
 impl ContentSink for CountingSink<'_> {
@@ -144,73 +144,76 @@ impl ContentSink for CountingSink<'_> {
         self.sink.buffer()
     }
 
-    fn appended(&mut self, len: usize) -> bool {
+    fn on_appended(&mut self, len: usize) -> bool {
         let buffer = self.sink.buffer();
         self.checksum.iter_mut().for_each(|checksum| checksum.update(&buffer[buffer.len() - len..]));
-        self.ends.feed(&buffer[buffer.len() - len..]);
+        self.sample.feed(&buffer[buffer.len() - len..]);
         self.bytes += len as u64;
-        self.sink.appended(len)
+        self.sink.on_appended(len)
     }
 }
 
-/// Reads the file `name` in `folder` into `sink`, until the sink stops it.
+/// Reads the file `name` in `walk_dir` into `sink`, until the sink stops it.
 ///
 /// To save time, a file that seems idle gets a checksum only if `is_retry` is set. Without a checksum, growth
 /// counts as a change.
 pub(crate) fn read_file(
-    folder: &WalkDir,
+    walk_dir: &WalkDir,
     name: &[u8],
     is_retry: bool,
     sink: &mut dyn ContentSink,
 ) -> SysResult<FileRead> {
-    let dir = folder.open()?;
+    let dir = walk_dir.open()?;
     let (mut file, stat) = with_fd_retry(|| dir.open_regular_child(name))?;
-    let failed = |error: io::Error| dir.error("read", name, error);
+    let read_error = |error: io::Error| dir.error("read", name, error);
     let is_recent = is_recent(&stat);
     // Only current writers matter: a process that opens the file later will update its timestamps.
-    let is_mapped = is_recent && may_be_written(&file);
+    let is_mapped = is_recent && may_be_open_for_writing(&file);
     let holes = find_holes(&file, &stat);
     let checksum = (is_recent || is_retry).then(|| Digest::new(CrcAlgorithm::Crc64Nvme));
-    let mut count = CountingSink { sink, bytes: 0, checksum, ends: ContentSample::default() };
-    let is_whole = read_content(&mut file, stat.size, &holes, &mut count).map_err(failed)?;
-    let after = Stat::of_fd(&file).map_err(|error| dir.error("look at", name, error))?;
-    let has_grown = is_whole && after.size > stat.size;
-    let mut has_changed = !has_grown && (after.size != stat.size || after.mtime != stat.mtime);
-    let beyond = if is_whole && !has_grown && !has_changed {
-        read_overrun(&file, &mut count).map_err(failed)?
+    let mut counting_sink = CountingSink { sink, bytes: 0, checksum, sample: ContentSample::default() };
+    let is_complete = read_content(&mut file, stat.size, &holes, &mut counting_sink).map_err(read_error)?;
+    let stat_after = Stat::of_fd(&file).map_err(|error| dir.error("look at", name, error))?;
+    let has_grown = is_complete && stat_after.size > stat.size;
+    let mut has_changed = !has_grown && (stat_after.size != stat.size || stat_after.mtime != stat.mtime);
+    let overrun = if is_complete && !has_grown && !has_changed {
+        read_overrun(&file, &mut counting_sink).map_err(read_error)?
     } else {
         Overrun::End(0)
     };
-    let CountingSink { sink, bytes: read_bytes, checksum, ends } = count;
-    let is_journal = is_whole && ends.head.starts_with(JOURNAL_MAGIC);
-    let (more, mut fault) = match beyond {
+    let CountingSink { sink, bytes: read_bytes, checksum, sample } = counting_sink;
+    let is_journal = is_complete && sample.head.starts_with(JOURNAL_MAGIC);
+    let (more, mut fault) = match overrun {
         Overrun::End(more) => (more, None),
-        Overrun::Endless(more) => (more, Some(format!("it appears to be endless; only its first {more} bytes are backed up"))),
+        Overrun::Endless(more) => {
+            (more, Some(format!("it appears to be endless; only its first {more} bytes are backed up")))
+        }
     };
     let size = stat.size + more;
-    if (has_grown || is_mapped) && is_whole && !has_changed && fault.is_none() {
+    if (has_grown || is_mapped) && is_complete && !has_changed && fault.is_none() {
         if file.rewind().is_err() {
             // Some FUSE files cannot seek.
             file = dir.open_regular_child(name)?.0;
         }
         let compare =
-            |first: Digest| verify_unchanged(&mut file, size, &holes, first, &mut || sink.appended(0));
-        has_changed = !checksum.map_or(Ok(false), compare).map_err(failed)?;
+            |first: Digest| verify_unchanged(&mut file, size, &holes, first, &mut || sink.on_appended(0));
+        has_changed = !checksum.map_or(Ok(false), compare).map_err(read_error)?;
     }
     if has_changed && !is_journal {
         fault = Some("it changed while it was read".into());
-    } else if !is_whole {
+    } else if !is_complete {
         fault = Some(format!("it ended after {read_bytes} of its {} bytes", stat.size));
     }
-    let (pairs, unreadable) = xattrs_and_fault(xattrs::read(&file));
+    let (xattr_pairs, xattr_fault) = xattrs_and_fault(xattrs::read(&file));
     let hole_bytes: u64 = holes.iter().map(|(_, len)| *len).sum();
     // A file that shrank is as long as the part that was read; its holes may be gone.
     let (size, holes) =
         if read_bytes + hole_bytes == size { (size, holes) } else { (read_bytes, Vec::new()) };
     Ok(FileRead {
-        is_touched: (after.size, after.mtime) == (stat.size, stat.mtime) && after.ctime != stat.ctime,
+        is_ctime_only_change: (stat_after.size, stat_after.mtime) == (stat.size, stat.mtime)
+            && stat_after.ctime != stat.ctime,
         is_mapped,
-        xattrs: pairs,
+        xattrs: xattr_pairs,
         flags: flags::get(&file).unwrap_or(0),
         holes,
         size,
@@ -218,10 +221,10 @@ pub(crate) fn read_file(
         chunks: ChunkList::default(),
         all_ids: None,
         sector_bytes: None,
-        fault: fault.or(unreadable),
+        fault: fault.or(xattr_fault),
         has_changed,
         has_unverified_growth: has_grown && !is_recent && !is_retry,
-        texture: ends.classify(),
+        content_class: sample.classify(),
         is_journal,
         stat,
     })
@@ -230,12 +233,12 @@ pub(crate) fn read_file(
 /// Reads a small file that has not changed since it was `listed` onto `buffer`, with fewer system calls than
 /// [`read_file`]. `None` if anything about it is unusual; `buffer` may have grown then.
 pub(crate) fn read_small_unchanged(
-    folder: &WalkDir,
+    walk_dir: &WalkDir,
     name: &[u8],
     listed: &Stat,
     buffer: &mut Vec<u8>,
 ) -> Option<FileRead> {
-    let (dir, start) = (folder.open().ok()?, buffer.len());
+    let (dir, start) = (walk_dir.open().ok()?, buffer.len());
     if is_recent(listed) || listed.may_have_holes() || !dir.tracks_changes_of(listed) {
         return None;
     }
@@ -251,9 +254,9 @@ pub(crate) fn read_small_unchanged(
         xattrs,
         flags: flags::get(&file).unwrap_or(0),
         fault,
-        texture: ContentClass::of_whole(contents),
+        content_class: ContentClass::of_contents(contents),
         is_journal: contents.starts_with(JOURNAL_MAGIC),
-        ..FileRead::whole(listed.clone(), listed.size)
+        ..FileRead::complete(listed.clone(), listed.size)
     })
 }
 
@@ -270,26 +273,26 @@ fn verify_unchanged(
     checksum: Digest,
     should_continue: &mut dyn FnMut() -> bool,
 ) -> io::Result<bool> {
-    let mut second = Digest::new(CrcAlgorithm::Crc64Nvme);
-    let is_whole = read_content(
+    let mut reread_checksum = Digest::new(CrcAlgorithm::Crc64Nvme);
+    let is_complete = read_content(
         file,
         size,
         holes,
         &mut CallbackSink(Vec::new(), |data: &[u8]| {
-            second.update(data);
+            reread_checksum.update(data);
             should_continue()
         }),
     )?;
-    let is_same = is_whole && second.finalize() == checksum.finalize();
+    let is_same = is_complete && reread_checksum.finalize() == checksum.finalize();
     if !is_same || holes.is_empty() {
         return Ok(is_same);
     }
     // Read the ranges that are no longer holes. Merely caching a preallocated range can make it data.
     let mut skipped = sparse::holes(&*file, size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX)?;
-    let mut at = 0;
+    let mut offset = 0;
     for (hole, len) in holes.iter().copied().chain([(size, 0)]) {
-        skipped.push((at, hole - at));
-        at = hole + len;
+        skipped.push((offset, hole - offset));
+        offset = hole + len;
     }
     skipped.sort_unstable();
     let is_zero = |data: &[u8]| data.iter().all(|byte| *byte == 0) && should_continue();
@@ -311,19 +314,19 @@ fn read_content(
     holes: &[(u64, u64)],
     sink: &mut dyn ContentSink,
 ) -> io::Result<bool> {
-    let mut at = 0;
+    let mut offset = 0;
     for (hole, len) in holes.iter().copied().chain([(size, 0)]) {
-        if at > 0 {
-            file.seek(SeekFrom::Start(at))?;
+        if offset > 0 {
+            file.seek(SeekFrom::Start(offset))?;
         }
-        while at < hole {
-            let got = read_append(file, sink.buffer(), (hole - at).min(READ_BYTES as u64) as usize)?;
-            if got == 0 || !sink.appended(got) {
+        while offset < hole {
+            let read_len = read_append(file, sink.buffer(), (hole - offset).min(READ_BYTES as u64) as usize)?;
+            if read_len == 0 || !sink.on_appended(read_len) {
                 return Ok(false);
             }
-            at += got as u64;
+            offset += read_len as u64;
         }
-        at = at.max(hole + len);
+        offset = offset.max(hole + len);
     }
     Ok(true)
 }
@@ -337,16 +340,16 @@ enum Overrun {
 }
 
 fn read_overrun(file: &File, sink: &mut dyn ContentSink) -> io::Result<Overrun> {
-    let mut more = 0;
-    while more < OVERRUN_MAX_BYTES {
+    let mut extra_bytes = 0;
+    while extra_bytes < OVERRUN_MAX_BYTES {
         // Nearly always, the first call finds nothing more.
-        let got = read_append(file, sink.buffer(), if more == 0 { 4096 } else { READ_BYTES })?;
-        more += got as u64;
-        if got == 0 || !sink.appended(got) {
-            return Ok(Overrun::End(more));
+        let read_len = read_append(file, sink.buffer(), if extra_bytes == 0 { 4096 } else { READ_BYTES })?;
+        extra_bytes += read_len as u64;
+        if read_len == 0 || !sink.on_appended(read_len) {
+            return Ok(Overrun::End(extra_bytes));
         }
     }
-    Ok(Overrun::Endless(more))
+    Ok(Overrun::Endless(extra_bytes))
 }
 
 #[cfg(test)]

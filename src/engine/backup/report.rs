@@ -9,7 +9,7 @@ use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::tree::live_servers::LiveServer;
 
 /// Maximum number of warnings kept in the report. All are counted, and shown as they occur.
-pub(crate) const WARNINGS_KEPT: usize = 1000;
+pub(crate) const KEPT_WARNINGS_MAX: usize = 1000;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct BackupReport {

@@ -9,7 +9,7 @@ use crate::repo::snapshot::session;
 
 /// Repeats `attempt`, which prepares the sources and calls `run::backup`, until its snapshot is valid. A stream that
 /// cannot be read again is not repeated. A preparation error (the outer `Err`) is not retried.
-pub fn until_valid<E: From<BackupError>>(
+pub fn retry_until_valid<E: From<BackupError>>(
     options: &BackupOptions,
     context: &BackupContext<'_>,
     mut attempt: impl FnMut() -> Result<Result<BackupReport, BackupError>, E>,
@@ -26,6 +26,6 @@ pub fn until_valid<E: From<BackupError>>(
         }
     };
     session::retry_until_valid(attempt, |error: &BackupError| {
-        error.is_overtaken() && options.source.can_be_repeated()
+        error.is_invalidated_by_gc() && options.source.can_be_repeated()
     })?
 }

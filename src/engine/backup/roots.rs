@@ -29,40 +29,40 @@ pub(crate) struct ResolvedSources {
 /// A source that is a link is stored as a link, unless its path ends with `/`. Tar, restic and borg do the
 /// same; otherwise a shell's `*` would follow each link it meets.
 pub(crate) fn resolve(sources: &[PathBuf]) -> Result<ResolvedSources, BackupError> {
-    let mut found = ResolvedSources::default();
+    let mut resolved = ResolvedSources::default();
     for source in sources {
         let path = match absolute(source) {
             Ok(path) => path,
             Err(error) => {
                 let path = std::path::absolute(source).unwrap_or_else(|_| source.clone());
-                found.missing.push((path, SysError::at("find", source, error)));
+                resolved.missing.push((path, SysError::at("find", source, error)));
                 continue;
             }
         };
-        found.root.at(&path).is_source = true;
+        resolved.root.at(&path).is_source = true;
         let mut links = BTreeSet::new();
-        let traversed = if follows_last(source) { source } else { parent_of(source) };
+        let traversed = if follows_final_symlink(source) { source } else { parent_of(source) };
         // If a link cannot be added, the source can still be found by its real path.
         let _ = add_links(traversed, &mut links);
-        links.iter().for_each(|link| found.root.at(link).is_link = true);
+        links.iter().for_each(|link| resolved.root.at(link).is_link = true);
         if path.is_symlink() && path.is_dir() {
-            found.links.push(path.clone());
+            resolved.links.push(path.clone());
         }
-        found.paths.push(path);
+        resolved.paths.push(path);
     }
-    if found.paths.is_empty() && !found.missing.is_empty() {
-        let (path, source) = found.missing.swap_remove(0);
+    if resolved.paths.is_empty() && !resolved.missing.is_empty() {
+        let (path, source) = resolved.missing.swap_remove(0);
         return Err(BackupError::Source { path: show_path(path.as_os_str().as_bytes()), source });
     }
-    found.paths.sort();
-    found.paths.dedup();
-    let is_taken = |real: PathBuf| found.paths.iter().any(|path| real.starts_with(path));
-    found.links.retain(|link| !link.canonicalize().is_ok_and(is_taken));
-    Ok(found)
+    resolved.paths.sort();
+    resolved.paths.dedup();
+    let is_inside_source = |real: PathBuf| resolved.paths.iter().any(|path| real.starts_with(path));
+    resolved.links.retain(|link| !link.canonicalize().is_ok_and(is_inside_source));
+    Ok(resolved)
 }
 
 /// Whether `source` names the target of a link rather than the link itself.
-fn follows_last(source: &Path) -> bool {
+fn follows_final_symlink(source: &Path) -> bool {
     let bytes = source.as_os_str().as_bytes();
     bytes.ends_with(b"/") || bytes.ends_with(b"/.") || source.file_name().is_none()
 }
@@ -87,7 +87,7 @@ fn add_links(path: &Path, links: &mut BTreeSet<PathBuf>) -> std::io::Result<()> 
 }
 
 fn absolute(source: &Path) -> std::io::Result<PathBuf> {
-    if follows_last(source) {
+    if follows_final_symlink(source) {
         return std::fs::canonicalize(source);
     }
     // The last component must exist, but is not resolved if it is a symlink.
@@ -96,7 +96,7 @@ fn absolute(source: &Path) -> std::io::Result<PathBuf> {
     if path != b"/" {
         path.push(b'/');
     }
-    // There is a file name: paths without one were handled by `follows_last` above.
+    // There is a file name: paths without one were handled by `follows_final_symlink` above.
     path.extend_from_slice(source.file_name().unwrap_or_default().as_bytes());
     Ok(PathBuf::from(std::ffi::OsString::from_vec(path)))
 }

@@ -52,47 +52,47 @@ pub fn backup(
     mut prepared: PreparedSources,
     context: &BackupContext<'_>,
 ) -> Result<BackupReport, BackupError> {
-    let begun = context.clock.elapsed();
+    let start_elapsed = context.clock.elapsed();
     let started = context.clock.now();
     let state_dir = repository.state_dir();
     prepared = prepared.excluding_own([repository.cache_dir(), repository.state_dir()]);
-    let job = job_key(options, &prepared.requested);
-    let _lock = lock_job(&state_dir, &job)?;
+    let key = job_key(options, &prepared.requested_names);
+    let _lock = lock_job(&state_dir, &key)?;
     unpublished::publish(&repository, &options.host, started);
-    let (mut session, indexed, gone) = repository.begin_backup(&options.host, started)?;
-    session.track_in_file(session_marker(&state_dir, &job, indexed.repository().config().disk()));
+    let (mut session, indexed, lost_packs) = repository.begin_backup(&options.host, started)?;
+    session.track_in_file(session_marker(&state_dir, &key, indexed.repository().config().disk()));
     let tracker = BackupTracker::new(context.monitor);
     warn_of_damage(&tracker, &indexed);
-    let cache_path = files_cache::path_of(&state_dir, &job);
+    let cache_path = files_cache::path_of(&state_dir, &key);
     let run = BackupRun {
         options,
         context,
         indexed: &indexed,
         session: &session,
         tracker: &tracker,
-        lost_packs: &gone,
+        lost_packs: &lost_packs,
     };
-    let outcome = run.pipeline(&mut prepared, &cache_path);
-    let PipelineOutput { root, attached, mut files_cache, old, .. } = match outcome {
+    let outcome = run.run_pipeline(&mut prepared, &cache_path);
+    let PipelineOutput { root, attached, mut files_cache, old_header, .. } = match outcome {
         Ok(outcome) => outcome,
         Err(error) => {
             session.abandon();
             return Err(error);
         }
     };
-    let mut missed = indexed.missed_packs();
-    missed.retain(|pack| !session.epoch_state().excluded.contains(pack) && !gone.contains(pack));
-    BackupRun { lost_packs: &missed, ..run }.warn_of_lost_packs(old.as_ref());
-    let state = tracker.summary();
+    let mut missed_packs = indexed.missed_packs();
+    missed_packs.retain(|pack| !session.epoch_state().excluded.contains(pack) && !lost_packs.contains(pack));
+    BackupRun { lost_packs: &missed_packs, ..run }.warn_of_lost_packs(old_header.as_ref());
+    let summary = tracker.summary();
     let mut snapshot =
-        run.build_snapshot(&prepared, started, root, &state, old.as_ref().and_then(|d| d.snapshot));
+        run.build_snapshot(&prepared, started, root, &summary, old_header.as_ref().and_then(|d| d.snapshot));
     snapshot.attachments = attached.records;
     if let Some(detect_damage) = prepared.damage_detector.take() {
         // The previous files cache describes the old files even if its entries could not be reused.
-        let before = predecessor::find(&cache_path, options, &prepared.source_paths());
+        let parent_cache = predecessor::find(&cache_path, options, &prepared.source_paths());
         detect_damage(
             &mut snapshot,
-            before.as_ref().map(|before| &before.files_cache).zip(files_cache.as_mut()),
+            parent_cache.as_ref().map(|before| &before.files_cache).zip(files_cache.as_mut()),
         );
     }
     finish(
@@ -101,11 +101,11 @@ pub fn backup(
         &tracker,
         snapshot,
         files_cache,
-        old,
+        old_header,
         options,
-        begun,
+        start_elapsed,
         context,
-        &[gone, missed].concat(),
+        &[lost_packs, missed_packs].concat(),
     )
 }
 
@@ -116,11 +116,11 @@ fn finish(
     tracker: &BackupTracker<'_>,
     mut snapshot: Snapshot,
     files_cache: Option<FilesCacheWriter>,
-    old: Option<FilesCacheHeader>,
+    old_header: Option<FilesCacheHeader>,
     options: &BackupOptions,
-    begun: Duration,
+    start_elapsed: Duration,
     context: &BackupContext<'_>,
-    gone: &[PackName],
+    lost_packs: &[PackName],
 ) -> Result<BackupReport, BackupError> {
     let (repository, epoch) = (indexed.repository(), &session.epoch_state().epoch);
     let chain = match ChainLock::acquire(repository, &options.host, epoch) {
@@ -136,8 +136,8 @@ fn finish(
         machine.tally = BackupCounter::next(&repository.state_dir(), &options.host);
     }
     snapshot.finished = context.clock.now();
-    if let Some(text) = clock::warning(snapshot.finished, &chain.stored) {
-        repository.listener().warn(&text);
+    if let Some(text) = clock::warning(snapshot.finished, &chain.stored_times) {
+        repository.monitor().warn(&text);
     }
     let (id, epoch) = (session.id(), session.epoch());
     let hash = session.commit(repository.keyring(), &snapshot)?;
@@ -147,10 +147,10 @@ fn finish(
             "cannot record this snapshot as the host's newest: {error}"
         )));
     }
-    let state = tracker.summary();
+    let summary = tracker.summary();
     if let Some(files_cache) = files_cache {
-        let names = merged_names(old, &state.names);
-        let description = FilesCacheHeader {
+        let names = merged_names(old_header, &summary.owner_names);
+        let header = FilesCacheHeader {
             repository: repository.id().to_string(),
             snapshot: Some(id),
             epoch,
@@ -158,14 +158,14 @@ fn finish(
             users: names.users,
             groups: names.groups,
             options: options.fingerprint(),
-            gone: gone.to_vec(),
-            missing: state.missing,
+            gone: lost_packs.to_vec(),
+            missing: summary.missing_paths,
             lineage: Some(predecessor::lineage(options, snapshot.sources.len())),
         };
-        if let Err(error) = files_cache.finish(&description) {
+        if let Err(error) = files_cache.finish(&header) {
             let dir = repository.state_dir();
             let why = format!("cannot write the files cache in {}: {error}", dir.display());
-            repository.listener().unusable(LocalDir::State, &why);
+            repository.monitor().report_unusable_dir(LocalDir::State, &why);
         }
     }
     Ok(BackupReport {
@@ -176,14 +176,14 @@ fn finish(
         parent: snapshot.parent,
         statistics: snapshot.statistics,
         attachments: snapshot.attachments,
-        duration_seconds: (context.clock.elapsed().saturating_sub(begun)).as_secs_f64(),
-        faults: state.faults,
+        duration_seconds: (context.clock.elapsed().saturating_sub(start_elapsed)).as_secs_f64(),
+        faults: summary.fault_count,
         missing: snapshot.missing,
-        warning_count: state.warning_count,
-        warnings: state.warnings,
-        first_faults: state.first_faults,
-        live_servers: state.live_servers,
-        changing_files: state.changing,
+        warning_count: summary.warning_count,
+        warnings: summary.warnings,
+        first_faults: summary.first_faults,
+        live_servers: summary.live_servers,
+        changing_files: summary.changing_file_count,
         live_packs: indexed.index().live_packs(),
     })
 }
@@ -204,26 +204,31 @@ struct PipelineOutput {
     root: ChunkList,
     attached: StoredAttachments,
     files_cache: Option<FilesCacheWriter>,
-    old: Option<FilesCacheHeader>,
+    old_header: Option<FilesCacheHeader>,
     /// True if no earlier backup had exactly these sources.
     is_first: bool,
 }
 
 impl BackupRun<'_> {
-    fn pipeline(
+    fn run_pipeline(
         &self,
         prepared: &mut PreparedSources,
         cache_path: &std::path::Path,
     ) -> Result<PipelineOutput, BackupError> {
         let repository = self.indexed.repository();
         let chunker = repository.chunker()?;
-        let uploader =
-            PackUploader::new(self.indexed, self.session, self.context.clock, chunker, self.options.level);
+        let uploader = PackUploader::new(
+            self.indexed,
+            self.session,
+            self.context.clock,
+            chunker,
+            self.options.compression_level,
+        );
         let result = self.store_sources(&uploader, prepared, cache_path);
         // Publish even if the backup failed, so that the next backup can reuse the stored chunks.
         let finished = match &result {
             Err(BackupError::Pack { .. } | BackupError::Session(_)) => Ok(()),
-            Err(_) => uploader.finish_with_progress(self.context.monitor, AfterUpload::Nothing),
+            Err(_) => uploader.finish_with_progress(self.context.monitor, AfterUpload::NoSnapshot),
             Ok(output) if output.is_first => {
                 uploader.finish_with_progress(self.context.monitor, AfterUpload::FirstSnapshot)
             }
@@ -239,7 +244,7 @@ impl BackupRun<'_> {
     }
 
     fn threads(&self) -> usize {
-        parallel::workers(self.options.threads)
+        parallel::worker_count(self.options.threads)
     }
 
     fn store_sources(
@@ -254,61 +259,63 @@ impl BackupRun<'_> {
             let interrupt = self.context.interrupt;
             with_feeder(uploader, self.tracker, self.context, self.threads(), |feeder| {
                 let BackupRun { options, context, tracker, .. } = *self;
-                let setting = attach::AttachContext {
+                let attach_context = attach::AttachContext {
                     repository: self.indexed.repository(),
                     options,
                     context,
                     tracker,
                 };
-                attached = attach::store(feeder, &mut prepared.contributors, &setting)?;
+                attached = attach::store(feeder, &mut prepared.contributors, &attach_context)?;
                 if prepared.roots.is_none() {
                     let stream = stream::store(feeder, self.options, interrupt)?;
                     let entries = stream.into_iter().chain(attached.entry.take()).collect();
-                    root = Some(feeder.tree(b"/", entries)?);
+                    root = Some(feeder.store_tree(b"/", entries)?);
                 }
                 Ok(())
             })?;
         }
-        let mut pause = prepared.guard.take_if(|_| prepared.is_point_in_time);
-        let mut guard = prepared.guard.take();
+        let mut pause_hook = prepared.quiesce_hook.take_if(|_| prepared.is_point_in_time);
+        let mut freeze_hook = prepared.quiesce_hook.take();
         match (root, &prepared.roots) {
             (Some(root), _) => {
-                Ok(PipelineOutput { root, attached, files_cache: None, old: None, is_first: true })
+                Ok(PipelineOutput { root, attached, files_cache: None, old_header: None, is_first: true })
             }
             (None, Some(roots)) => {
                 let entry = attached.entry.take();
-                let guarded = |result: Result<(), String>| result.map_err(|what| BackupError::Guard { what });
-                guarded(guard.as_mut().map_or(Ok(()), |guard| guard.before()))?;
+                let map_hook_error = |result: Result<(), String>| {
+                    result.map_err(|what| BackupError::Quiesce { message: what })
+                };
+                map_hook_error(freeze_hook.as_mut().map_or(Ok(()), |guard| guard.quiesce()))?;
                 warn_of_sources(self.tracker, prepared);
-                let pause = pause.as_mut().map(|guard| &mut **guard as _);
-                let walk = || self.walk(uploader, prepared, roots, (entry, pause), cache_path);
-                let before = self.tracker.summary().statistics;
-                let walked = estimate::with_estimate(prepared, roots, self.context.monitor, walk);
+                let pause_hook = pause_hook.as_mut().map(|guard| &mut **guard as _);
+                let walk = || self.walk(uploader, prepared, roots, (entry, pause_hook), cache_path);
+                let stats_before = self.tracker.summary().statistics;
+                let walk_result = estimate::with_estimate(prepared, roots, self.context.monitor, walk);
                 for pattern in prepared.filter.unmatched() {
                     let text = format!("the pattern `{}` matches nothing", show_path(pattern.as_bytes()));
                     self.context.monitor.event(MonitorEvent::Detail(&text));
                 }
                 // A pattern that lies outside the sources is harmless, so only the first backup names it.
-                let is_first = walked.as_ref().is_ok_and(|output| output.is_first);
+                let is_first = walk_result.as_ref().is_ok_and(|output| output.is_first);
                 let lints = prepared.filter.lints(&prepared.source_paths(), is_first);
-                for lint in lints.iter().filter(|_| walked.is_ok()) {
+                for lint in lints.iter().filter(|_| walk_result.is_ok()) {
                     self.tracker.warn(&lint.to_string());
                 }
-                if walked.is_ok() && attached.records.iter().all(|one| one.kind != KIND_DATABASE) {
-                    warn_of_no_files(self.tracker, &before, is_first);
+                if walk_result.is_ok() && attached.records.iter().all(|one| one.kind != KIND_DATABASE) {
+                    warn_of_no_files(self.tracker, &stats_before, is_first);
                 }
-                match guard.map_or(Ok(None), |mut guard| guard.after()) {
-                    Ok(fault) => fault.iter().for_each(|fault| self.tracker.fault(b"/", fault)),
+                match freeze_hook.map_or(Ok(None), |mut guard| guard.resume()) {
+                    Ok(fault) => fault.iter().for_each(|fault| self.tracker.record_fault(b"/", fault)),
                     // A failed thaw takes precedence over any walk error, because the machine may still be
                     // frozen.
-                    Err(what) => return Err(BackupError::Guard { what }),
+                    Err(what) => return Err(BackupError::Quiesce { message: what }),
                 }
                 let state = self.tracker.summary();
-                attached.records.iter_mut().for_each(|dump| record_torn(dump, &state.torn));
+                attached.records.iter_mut().for_each(|dump| record_torn(dump, &state.torn_paths));
                 point_in_time::clear_point_in_time(&mut attached.records, &state);
-                Ok(PipelineOutput { attached, ..walked? })
+                Ok(PipelineOutput { attached, ..walk_result? })
             }
-            (None, None) => Err(BackupError::Worker),
+            (None, None) => Err(BackupError::WorkerPanicked),
         }
     }
 
@@ -321,13 +328,13 @@ impl BackupRun<'_> {
         cache_path: &std::path::Path,
     ) -> Result<PipelineOutput, BackupError> {
         let mut files_cache = FilesCacheWriter::create(cache_path);
-        let found = predecessor::find(cache_path, self.options, &roots.sources());
-        files_cache.obsolete = found.as_ref().and_then(|found| found.obsolete.clone());
-        let found = found.filter(|found| self.is_usable(&found.files_cache.description));
-        let is_first = !found.as_ref().is_some_and(|found| found.is_exact);
-        let old = found.map(|ParentCache { files_cache, .. }| files_cache);
-        let all_chunks_stored = old.as_ref().is_some_and(|old| self.are_all_chunks_stored(&old.description));
-        self.warn_of_lost_packs(old.as_ref().map(|old| &old.description));
+        let parent_cache = predecessor::find(cache_path, self.options, &roots.sources());
+        files_cache.obsolete_path = parent_cache.as_ref().and_then(|found| found.obsolete_path.clone());
+        let parent_cache = parent_cache.filter(|found| self.is_usable(&found.files_cache.header));
+        let is_first = !parent_cache.as_ref().is_some_and(|found| found.is_exact);
+        let old_cache = parent_cache.map(|ParentCache { files_cache, .. }| files_cache);
+        let all_chunks_stored = old_cache.as_ref().is_some_and(|old| self.are_all_chunks_stored(&old.header));
+        self.warn_of_lost_packs(old_cache.as_ref().map(|old| &old.header));
         let BackupRun { options, context, tracker, .. } = *self;
         let attached = attached.as_ref();
         let pass = BackupPass {
@@ -338,7 +345,7 @@ impl BackupRun<'_> {
             prepared,
             roots,
             attached,
-            old: old.as_ref(),
+            old_cache: old_cache.as_ref(),
             all_chunks_stored,
         };
         let root = match pause {
@@ -349,12 +356,12 @@ impl BackupRun<'_> {
             }
             None => pass.run(&mut files_cache, None)?,
         };
-        let old = old.map(|old| old.description.clone());
+        let old_header = old_cache.map(|old| old.header.clone());
         Ok(PipelineOutput {
             root,
             attached: StoredAttachments::default(),
             files_cache: Some(files_cache),
-            old,
+            old_header,
             is_first,
         })
     }
@@ -372,27 +379,27 @@ impl BackupRun<'_> {
 
     /// Lost packs that the previous backup may rely on, because it did not know of the loss yet.
     fn newly_lost_packs(&self, old: Option<&FilesCacheHeader>) -> Vec<&PackName> {
-        let known: HashSet<&PackName> = old.iter().flat_map(|old| &old.gone).collect();
-        self.lost_packs.iter().filter(|pack| !known.contains(pack)).collect()
+        let known_lost: HashSet<&PackName> = old.iter().flat_map(|old| &old.gone).collect();
+        self.lost_packs.iter().filter(|pack| !known_lost.contains(pack)).collect()
     }
 
     fn warn_of_lost_packs(&self, old: Option<&FilesCacheHeader>) {
-        let mut gone = self.newly_lost_packs(old);
+        let mut lost_packs = self.newly_lost_packs(old);
         let client = self.indexed.repository().client();
-        if !gone.is_empty() && client.store().replicas().is_some() {
+        if !lost_packs.is_empty() && client.store().replicas().is_some() {
             // Ignore pruned packs: a replica that missed their deletion still has segments that list them.
             let listed = client.list_stored(ObjectKind::Segment.prefix()).unwrap_or_default();
             let segments = listed.iter().filter_map(|meta| segment_name(meta.key.as_str())).collect();
             let described = self.indexed.index().described_in(&segments);
-            gone.retain(|pack| described.contains(pack));
+            lost_packs.retain(|pack| described.contains(pack));
         }
-        let count = gone.len();
+        let count = lost_packs.len();
         // Do not warn if an unreachable replica may have the packs; its outage is reported at the end.
         if count > 0 && self.indexed.repository().client().unreachable_replicas().is_empty() {
             self.tracker.warn(&format!(
                 "{} missing or damaged; data that is still in the sources is stored again; run `lifeboat \
                  check`",
-                format::counted(count as u64, "pack is", "packs are")
+                format::pluralize(count as u64, "pack is", "packs are")
             ));
         }
     }
@@ -412,7 +419,7 @@ impl BackupRun<'_> {
         prepared: &PreparedSources,
         started: Timestamp,
         root: ChunkList,
-        state: &BackupSummary,
+        summary: &BackupSummary,
         parent: Option<crate::base::ids::SnapshotId>,
     ) -> Snapshot {
         let chain = self.session.segments();
@@ -423,8 +430,8 @@ impl BackupRun<'_> {
             time: self.options.time.unwrap_or(started),
             dating: DateClaims { began: self.options.time.map(|_| started), not_before: None },
             job: self.options.job.clone(),
-            sources: prepared.names.clone(),
-            missing: state.missing.clone(),
+            sources: prepared.source_names.clone(),
+            missing: summary.missing_paths.clone(),
             tags,
             user: self.options.user.clone(),
             root: RootChunks::encode(&root),
@@ -432,21 +439,23 @@ impl BackupRun<'_> {
             segments: chain.names.len() as u32,
             last_segment: chain.last,
             epoch: self.session.epoch(),
-            faults: state.faults,
-            statistics: state.statistics,
-            tool: self.options.tool.clone(),
+            faults: summary.fault_count,
+            statistics: summary.statistics,
+            tool: self.options.tool_version.clone(),
             machine: self.indexed.repository().machine(started),
             ..Snapshot::empty(self.session.id(), &self.options.host, started)
         }
     }
 }
 
-/// Warns if the walk added no files to the `before` statistics. Some sources, such as a spool, may really be empty.
-fn warn_of_no_files(tracker: &BackupTracker<'_>, before: &SnapshotStats, is_first: bool) {
-    let amount = |of: &SnapshotStats| (of.files_new + of.files_changed + of.files_unmodified, of.total_bytes);
-    let after = tracker.summary().statistics;
-    if amount(&after) == amount(before) && (is_first || after.excluded > 0) {
-        tracker.warn(match after.excluded {
+/// Warns if the walk added no files to the `stats_before` statistics. Some sources, such as a spool, may really be empty.
+fn warn_of_no_files(tracker: &BackupTracker<'_>, stats_before: &SnapshotStats, is_first: bool) {
+    let totals = |stats: &SnapshotStats| {
+        (stats.files_new + stats.files_changed + stats.files_unmodified, stats.total_bytes)
+    };
+    let stats_after = tracker.summary().statistics;
+    if totals(&stats_after) == totals(stats_before) && (is_first || stats_after.excluded > 0) {
+        tracker.warn(match stats_after.excluded {
             0 => "the snapshot has no files from the sources: they are empty; is a disk not mounted?",
             _ => "the snapshot has no files from the sources: all are excluded; --dry-run shows the matching rules",
         });
@@ -455,11 +464,11 @@ fn warn_of_no_files(tracker: &BackupTracker<'_>, before: &SnapshotStats, is_firs
 
 /// Shows warnings about the sources before the first one is read.
 fn warn_of_sources(tracker: &BackupTracker<'_>, prepared: &PreparedSources) {
-    prepared.remarks.iter().for_each(|remark| tracker.warn(remark));
+    prepared.notices.iter().for_each(|remark| tracker.warn(remark));
     prepared.faults.iter().for_each(|(path, what)| tracker.record_missing(path.as_os_str().as_bytes(), what));
     for (path, why) in &prepared.missing {
-        let what = format!("not in the file system snapshot: {why}; back it up in a separate job");
-        tracker.record_missing(path.as_os_str().as_bytes(), &what);
+        let message = format!("not in the file system snapshot: {why}; back it up in a separate job");
+        tracker.record_missing(path.as_os_str().as_bytes(), &message);
     }
 }
 
@@ -486,21 +495,28 @@ pub fn dry_run(
         ));
     };
     repository.keyring().require_host(&options.host).map_err(SessionError::Key)?;
-    let job = job_key(options, &prepared.requested);
+    let job = job_key(options, &prepared.requested_names);
     let path = files_cache::path_of(&repository.state_dir(), &job);
-    let found = predecessor::find(&path, options, &roots.sources()).filter(|_| !options.force);
-    let descriptors = process::raise_open_files_limit();
-    let walk = SourceWalk::new(&prepared.filter, descriptors)
+    let parent_cache = predecessor::find(&path, options, &roots.sources()).filter(|_| !options.force);
+    let fd_limit = process::raise_open_files_limit();
+    let walk = SourceWalk::new(&prepared.filter, fd_limit)
         .reserving_attachment_dir(!prepared.contributors.is_empty());
-    let files_cache = found.as_ref().map(|found| &found.files_cache);
-    let mut report =
-        dry_run::dry_run(&walk, roots, files_cache, options.leniency, &tracker, context.interrupt, on_entry)?;
+    let files_cache = parent_cache.as_ref().map(|found| &found.files_cache);
+    let mut report = dry_run::dry_run(
+        &walk,
+        roots,
+        files_cache,
+        options.ignored_metadata,
+        &tracker,
+        context.interrupt,
+        on_entry,
+    )?;
     report.unmatched_patterns = prepared.filter.unmatched();
     Ok(report)
 }
 
 fn warn_of_damage(tracker: &BackupTracker<'_>, indexed: &IndexedRepository) {
-    for damaged in indexed.index().damaged() {
+    for damaged in indexed.index().damaged_segments() {
         tracker.warn(&format!(
             "index segment {} cannot be used ({}); run `lifeboat repair`",
             damaged.name, damaged.error

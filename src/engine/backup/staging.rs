@@ -17,7 +17,7 @@ use crate::sources::list::xattrs_and_fault;
 use crate::sources::open_dirs::{OpenDirLimit, WalkDir};
 use crate::sys::dir::DirHandle;
 use crate::sys::file::create_private_dir;
-use crate::sys::meta::writers::may_be_written;
+use crate::sys::meta::writers::may_be_open_for_writing;
 use crate::sys::meta::{flags, xattrs};
 use crate::sys::space;
 use crate::sys::stat::Stat;
@@ -28,13 +28,13 @@ const RESERVE_BYTES: u64 = 256 << 20;
 pub(crate) struct StagedCopies<'r> {
     path: PathBuf,
     /// `None` if the directory cannot be created.
-    folder: Option<Arc<WalkDir>>,
+    dir: Option<Arc<WalkDir>>,
     /// The inodes of files that may have changed although their times have not.
-    mapped: HashSet<u64>,
+    mapped_inodes: HashSet<u64>,
     /// `None` once the writers have resumed.
     resume: Option<Box<dyn FnOnce() + 'r>>,
     /// The reads that are deferred until then, each with the file's size.
-    waiting: Vec<(FileJob, u64)>,
+    deferred_reads: Vec<(FileJob, u64)>,
     /// The metadata of each copied file, as a read without contents.
     originals: HashMap<SlotId, FileRead>,
     /// Files that are being read in place.
@@ -42,12 +42,20 @@ pub(crate) struct StagedCopies<'r> {
 }
 
 impl<'r> StagedCopies<'r> {
-    pub(crate) fn create(scratch: &Path, mapped: HashSet<u64>, resume: impl FnOnce() + 'r) -> Self {
+    pub(crate) fn create(scratch: &Path, mapped_inodes: HashSet<u64>, resume: impl FnOnce() + 'r) -> Self {
         let path = scratch.join("copies");
-        let dir = create_private_dir(&path).and_then(|()| DirHandle::open_root(&path)).ok();
-        let folder = dir.map(|dir| Arc::new(WalkDir::new(dir, &OpenDirLimit::for_fd_limit(u64::MAX))));
-        let (waiting, originals, in_place) = Default::default();
-        Self { path, folder, mapped, resume: Some(Box::new(resume)), waiting, originals, in_place }
+        let handle = create_private_dir(&path).and_then(|()| DirHandle::open_root(&path)).ok();
+        let folder = handle.map(|dir| Arc::new(WalkDir::new(dir, &OpenDirLimit::for_fd_limit(u64::MAX))));
+        let (deferred_reads, originals, in_place) = Default::default();
+        Self {
+            path,
+            dir: folder,
+            mapped_inodes,
+            resume: Some(Box::new(resume)),
+            deferred_reads,
+            originals,
+            in_place,
+        }
     }
 
     pub(crate) fn is_paused(&self) -> bool {
@@ -55,7 +63,7 @@ impl<'r> StagedCopies<'r> {
     }
 
     pub(crate) fn is_mapped(&self, stat: &Stat) -> bool {
-        self.mapped.contains(&stat.ino)
+        self.mapped_inodes.contains(&stat.ino)
     }
 
     pub(crate) fn is_reading_in_place(&self) -> bool {
@@ -68,16 +76,16 @@ impl<'r> StagedCopies<'r> {
             return Some(job);
         }
         let name = format!("{}-{}", job.slot.0, job.slot.1);
-        match (self.folder.clone(), self.copy(&job, &self.path.join(&name))) {
+        match (self.dir.clone(), self.copy(&job, &self.path.join(&name))) {
             (Some(dir), Ok(Some(original))) => {
                 self.originals.insert(job.slot, original);
-                self.waiting.push((FileJob { dir, name: name.into_bytes(), ..job }, size));
+                self.deferred_reads.push((FileJob { dir, name: name.into_bytes(), ..job }, size));
                 None
             }
             // A process that is not paused writes to it, so reading it now would gain nothing.
             (_, Ok(None)) => {
                 job.dir.close_if_over_limit();
-                self.waiting.push((job, size));
+                self.deferred_reads.push((job, size));
                 None
             }
             _ => {
@@ -97,18 +105,20 @@ impl<'r> StagedCopies<'r> {
         if rustix::fs::ioctl_ficlone(&copy, &file).is_err() {
             let holes = find_holes(&file, &stat);
             let needed_bytes = stat.size - holes.iter().map(|(_, len)| len).sum::<u64>();
-            if space::free(&self.path).map_err(|error| error.source)?.bytes < needed_bytes + RESERVE_BYTES {
+            if space::free(&self.path).map_err(|error| error.source)?.free_bytes
+                < needed_bytes + RESERVE_BYTES
+            {
                 return Err(io::ErrorKind::StorageFull.into());
             }
             copy_sparse(&file, &copy, stat.size, &holes)?;
         }
-        let after = Stat::of_fd(&file)?;
-        if (after.size, after.ctime) != (stat.size, stat.ctime) {
+        let stat_after = Stat::of_fd(&file)?;
+        if (stat_after.size, stat_after.ctime) != (stat.size, stat.ctime) {
             return Ok(None);
         }
         let (xattrs, fault) = xattrs_and_fault(xattrs::read(&file));
-        let (flags, is_mapped) = (flags::get(&file).unwrap_or(0), may_be_written(&file));
-        Ok(Some(FileRead { xattrs, fault, flags, is_mapped, ..FileRead::whole(stat, 0) }))
+        let (flags, is_mapped) = (flags::get(&file).unwrap_or(0), may_be_open_for_writing(&file));
+        Ok(Some(FileRead { xattrs, fault, flags, is_mapped, ..FileRead::complete(stat, 0) }))
     }
 
     /// Resumes the writers, and returns the deferred reads.
@@ -116,7 +126,7 @@ impl<'r> StagedCopies<'r> {
         if let Some(resume) = self.resume.take() {
             resume();
         }
-        std::mem::take(&mut self.waiting)
+        std::mem::take(&mut self.deferred_reads)
     }
 
     /// Notes that the file of `slot` has been read. If that was a copy, `read` gets the original's metadata.
@@ -135,14 +145,14 @@ impl<'r> StagedCopies<'r> {
 
 /// Copies `size` bytes, and leaves the `holes` as holes. Fails if the file differs from its reported size.
 fn copy_sparse(mut from: &File, mut to: &File, size: u64, holes: &[(u64, u64)]) -> io::Result<()> {
-    let mut at = 0;
+    let mut offset = 0;
     for (hole, len) in holes.iter().copied().chain([(size, 0)]) {
-        from.seek(SeekFrom::Start(at))?;
-        to.seek(SeekFrom::Start(at))?;
-        if io::copy(&mut from.take(hole - at), &mut to)? != hole - at {
+        from.seek(SeekFrom::Start(offset))?;
+        to.seek(SeekFrom::Start(offset))?;
+        if io::copy(&mut from.take(hole - offset), &mut to)? != hole - offset {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        at = hole + len;
+        offset = hole + len;
     }
     if from.read(&mut [0])? > 0 {
         return Err(io::ErrorKind::InvalidData.into());

@@ -8,14 +8,14 @@ use crate::backup::error::BackupError;
 use crate::backup::feeder::{FeedError, StreamFeeder};
 use crate::backup::options::{BackupOptions, BackupSource};
 use crate::base::monitor::Interrupt;
-use crate::repo::snapshot::attachment::is_name;
+use crate::repo::snapshot::attachment::is_valid_file_name;
 use crate::repo::tree::TreeEntry;
 use crate::sys::child_session::{ChildSession, InterruptibleStdin};
 use crate::sys::command::Invocation;
 
 /// Checks that a stream can be stored under `name`.
 pub(crate) fn check_name(name: &str) -> Result<(), BackupError> {
-    if is_name(name) {
+    if is_valid_file_name(name) {
         Ok(())
     } else {
         Err(BackupError::Usage(format!(
@@ -33,21 +33,21 @@ pub(crate) fn store(
     let (name, entry) = match &options.source {
         BackupSource::Paths(_) | BackupSource::Attachments => return Ok(None),
         BackupSource::Stdin { name } => {
-            let failed = |source| BackupError::Stream { name: name.clone(), source };
-            let mut input = InterruptibleStdin::open(interrupt).map_err(failed)?;
-            (name, read(feeder, name, &mut input, interrupt, failed)?)
+            let stream_error = |source| BackupError::Stream { name: name.clone(), source };
+            let mut input = InterruptibleStdin::open(interrupt).map_err(stream_error)?;
+            (name, read(feeder, name, &mut input, interrupt, stream_error)?)
         }
         BackupSource::Command { name, program, arguments } => {
             let invocation = Invocation::new(program, arguments).without_secrets();
             let mut output = ChildSession::start_without_stdin(&invocation, interrupt)
                 .map_err(|error| BackupError::Command(format!("{error}: {}", error.source)))?;
             // The reader returns an error at the end of the output unless the program succeeded.
-            let failed = |error: io::Error| BackupError::Command(error.to_string());
-            (name, read(feeder, name, &mut output, interrupt, failed)?)
+            let command_error = |error: io::Error| BackupError::Command(error.to_string());
+            (name, read(feeder, name, &mut output, interrupt, command_error)?)
         }
     };
     if entry.size == 0 && !options.allow_empty {
-        Err(BackupError::Empty { name: name.clone() })
+        Err(BackupError::EmptyStream { name: name.clone() })
     } else {
         Ok(Some(entry))
     }
@@ -58,11 +58,11 @@ fn read(
     name: &str,
     content: &mut dyn Read,
     interrupt: &Interrupt,
-    failed: impl FnOnce(io::Error) -> BackupError,
+    map_error: impl FnOnce(io::Error) -> BackupError,
 ) -> Result<TreeEntry, BackupError> {
-    feeder.file(name, name, content).map_err(|error| match error {
+    feeder.store_file(name, name, content).map_err(|error| match error {
         FeedError::Content(_) if interrupt.is_set() => BackupError::Interrupted,
-        FeedError::Content(error) => failed(error),
+        FeedError::Content(error) => map_error(error),
         FeedError::Fatal(error) => error,
     })
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::backup::entries::OwnerNames;
-use crate::backup::report::WARNINGS_KEPT;
+use crate::backup::report::KEPT_WARNINGS_MAX;
 use crate::backup::uploader::UploadCounts;
 use crate::base::monitor::{Monitor, MonitorEvent};
 use crate::repo::snapshot::SnapshotStats;
@@ -16,7 +16,7 @@ use crate::sys::dir::StatEntry;
 use crate::sys::error::{SysError, show_path};
 
 /// Maximum number of faults quoted in an alarm.
-const FAULTS_KEPT: usize = 10;
+const KEPT_FAULTS_MAX: usize = 10;
 
 pub(crate) struct BackupTracker<'a> {
     monitor: &'a dyn Monitor,
@@ -27,23 +27,23 @@ pub(crate) struct BackupTracker<'a> {
 pub(crate) struct BackupSummary {
     pub statistics: SnapshotStats,
     /// Number of sources that could not be read completely.
-    pub faults: u64,
+    pub fault_count: u64,
     pub warning_count: u64,
     /// The first warnings; see `WARNINGS_KEPT`.
     pub warnings: Vec<String>,
     /// The first of those warnings that are faults.
     pub first_faults: Vec<String>,
     /// Files that a dump covers, and those of them that could not be read consistently.
-    pub dumped: Vec<Vec<u8>>,
-    pub torn: Vec<Vec<u8>>,
-    pub names: OwnerNames,
+    pub dumped_paths: Vec<Vec<u8>>,
+    pub torn_paths: Vec<Vec<u8>>,
+    pub owner_names: OwnerNames,
     /// Display paths of sources and mounted disks that could not be reached.
-    pub missing: Vec<String>,
+    pub missing_paths: Vec<String>,
     pub live_servers: Vec<LiveServer>,
     /// Why the files are not from one point in time, although their writers should have been paused.
     pub inconsistency: Option<String>,
     /// The number of files that kept changing while they were read.
-    pub changing: u64,
+    pub changing_file_count: u64,
 }
 
 impl<'a> BackupTracker<'a> {
@@ -64,7 +64,7 @@ impl<'a> BackupTracker<'a> {
     pub(crate) fn warn(&self, text: &str) {
         let mut state = self.state();
         state.warning_count += 1;
-        if state.warnings.len() < WARNINGS_KEPT {
+        if state.warnings.len() < KEPT_WARNINGS_MAX {
             state.warnings.push(text.to_owned());
         }
         drop(state);
@@ -72,8 +72,8 @@ impl<'a> BackupTracker<'a> {
     }
 
     /// Records a fault: `path` is incomplete in the snapshot.
-    pub(crate) fn fault(&self, path: &[u8], what: &str) {
-        self.count_fault(&format!("{}: {what}", show_path(path)));
+    pub(crate) fn record_fault(&self, path: &[u8], reason: &str) {
+        self.count_fault(&format!("{}: {reason}", show_path(path)));
     }
 
     pub(crate) fn record_inconsistency(&self, why: &str) {
@@ -83,8 +83,8 @@ impl<'a> BackupTracker<'a> {
 
     fn count_fault(&self, text: &str) {
         let mut state = self.state();
-        state.faults += 1;
-        if state.first_faults.len() < FAULTS_KEPT {
+        state.fault_count += 1;
+        if state.first_faults.len() < KEPT_FAULTS_MAX {
             state.first_faults.push(text.to_owned());
         }
         drop(state);
@@ -93,55 +93,56 @@ impl<'a> BackupTracker<'a> {
 
     /// Counts a file that kept changing while it was read.
     pub(crate) fn count_changing(&self) {
-        self.state().changing += 1;
+        self.state().changing_file_count += 1;
     }
 
-    pub(crate) fn busy_journal(&self, path: &[u8]) {
-        let what = "journald was writing to it; the copy may lack its last entries";
-        self.monitor.event(MonitorEvent::Detail(&format!("{}: {what}", show_path(path))));
+    pub(crate) fn record_busy_journal(&self, path: &[u8]) {
+        let message = "journald was writing to it; the copy may lack its last entries";
+        self.monitor.event(MonitorEvent::Detail(&format!("{}: {message}", show_path(path))));
     }
 
     pub(crate) fn record_dumped(&self, files: Vec<Vec<u8>>) {
-        self.state().dumped.extend(files);
+        self.state().dumped_paths.extend(files);
     }
 
     /// Records that the file `path` was not read consistently: a fault, unless a dump covers it.
-    pub(crate) fn record_torn(&self, path: &[u8], what: &str) {
-        if !self.state().dumped.iter().any(|dumped| dumped == path) {
-            return self.fault(path, what);
+    pub(crate) fn record_torn(&self, path: &[u8], reason: &str) {
+        if !self.state().dumped_paths.iter().any(|dumped| dumped == path) {
+            return self.record_fault(path, reason);
         }
-        self.state().torn.push(path.to_vec());
-        self.monitor.event(MonitorEvent::Detail(&format!("{}: {what}; its dump is complete", show_path(path))));
+        self.state().torn_paths.push(path.to_vec());
+        self.monitor
+            .event(MonitorEvent::Detail(&format!("{}: {reason}; its dump is complete", show_path(path))));
     }
 
     /// Records a fault for a missing source or mounted disk, so that restores can report it.
-    pub(crate) fn record_missing(&self, path: &[u8], what: &str) {
-        self.state().missing.push(show_path(path));
-        self.fault(path, what);
+    pub(crate) fn record_missing(&self, path: &[u8], reason: &str) {
+        self.state().missing_paths.push(show_path(path));
+        self.record_fault(path, reason);
     }
 
     /// Records an unreadable entry. A vanished file is not a fault, as that is routine on a busy system.
-    pub(crate) fn unreadable(&self, path: &[u8], error: &SysError) {
+    pub(crate) fn record_unreadable(&self, path: &[u8], error: &SysError) {
         match error.io_kind() {
-            io::ErrorKind::NotFound => self.vanished(path),
-            _ => self.fault(path, &error.source.to_string()),
+            io::ErrorKind::NotFound => self.record_vanished(path),
+            _ => self.record_fault(path, &error.source.to_string()),
         }
     }
 
     /// Records an entry that was there when its directory was listed, and was not found afterwards.
-    pub(crate) fn vanished(&self, path: &[u8]) {
+    pub(crate) fn record_vanished(&self, path: &[u8]) {
         self.state().statistics.vanished += 1;
         self.monitor.event(MonitorEvent::Detail(&format!("{} vanished before it was read", show_path(path))));
     }
 
     /// Records a directory that the snapshot also has under an earlier name.
-    pub(crate) fn renamed(&self, path: &[u8]) {
+    pub(crate) fn record_renamed(&self, path: &[u8]) {
         self.state().statistics.renamed_dirs += 1;
-        let what = "was renamed while the backup ran; the snapshot has it under both names";
-        self.monitor.event(MonitorEvent::Detail(&format!("{} {what}", show_path(path))));
+        let message = "was renamed while the backup ran; the snapshot has it under both names";
+        self.monitor.event(MonitorEvent::Detail(&format!("{} {message}", show_path(path))));
     }
 
-    pub(crate) fn excluded(&self, path: &[u8], reason: &str) {
+    pub(crate) fn record_excluded(&self, path: &[u8], reason: &str) {
         self.state().statistics.excluded += 1;
         self.monitor.event(MonitorEvent::Detail(&format!("excluded {} ({reason})", show_path(path))));
     }
@@ -153,8 +154,8 @@ impl<'a> BackupTracker<'a> {
     /// Notes the directory `path` if a database server runs on it.
     pub(crate) fn detect_database_server(&self, path: &[u8], scanned: &SourceDir) {
         let size_of = |name: &[u8]| {
-            let at = scanned.entries.binary_search_by(|found| found.listed.name[..].cmp(name)).ok()?;
-            Some(scanned.entries[at].listed.stat.size)
+            let index = scanned.entries.binary_search_by(|found| found.listed.name[..].cmp(name)).ok()?;
+            Some(scanned.entries[index].listed.stat.size)
         };
         if let Some(family) = ServerFamily::running_in(size_of) {
             self.state().live_servers.push(LiveServer { family, path: path.to_vec() });
@@ -174,10 +175,10 @@ impl<'a> BackupTracker<'a> {
         self.monitor.event(MonitorEvent::Advance { files: 1, bytes: listed.stat.size });
     }
 
-    /// Counts a file to be read; `known` if the previous backup had one of this name.
-    pub(crate) fn count_new_or_changed(&self, known: bool) {
+    /// Counts a file to be read; `has_old_entry` if the previous backup had one of this name.
+    pub(crate) fn count_new_or_changed(&self, has_old_entry: bool) {
         let mut state = self.state();
-        if known {
+        if has_old_entry {
             state.statistics.files_changed += 1;
         } else {
             state.statistics.files_new += 1;
@@ -186,7 +187,7 @@ impl<'a> BackupTracker<'a> {
 
     /// Reports the current path to the progress display.
     pub(crate) fn set_current_path(&self, dir: &[u8], name: &[u8]) {
-        self.monitor.event(MonitorEvent::Current(&show_path(&join(dir, name))));
+        self.monitor.event(MonitorEvent::CurrentItem(&show_path(&join(dir, name))));
     }
 
     /// Recounts a changed file as unmodified, after reading showed that it matches the previous backup.
@@ -197,7 +198,7 @@ impl<'a> BackupTracker<'a> {
     }
 
     /// Counts a changed file whose size and modification time do not show the change.
-    pub(crate) fn count_disguised(&self) {
+    pub(crate) fn count_hidden_change(&self) {
         self.state().statistics.files_disguised += 1;
     }
 
@@ -207,18 +208,18 @@ impl<'a> BackupTracker<'a> {
     }
 
     /// Counts a file's length as progress, unless it is streamed, in which case it reports its own progress.
-    pub(crate) fn advance(&self, bytes: u64) {
+    pub(crate) fn advance_progress(&self, bytes: u64) {
         self.monitor.event(MonitorEvent::Advance { files: 0, bytes });
     }
 
     /// Counts the bytes of a server's file. The files themselves are not counted: they come and go by the
     /// thousand, which is no sign of an attack.
-    pub(crate) fn count_live(&self, bytes: u64, is_read: bool) {
+    pub(crate) fn count_server_bytes(&self, bytes: u64, is_read: bool) {
         self.add_size(bytes);
-        if is_read { self.count_read(bytes) } else { self.advance(bytes) }
+        if is_read { self.count_read(bytes) } else { self.advance_progress(bytes) }
     }
 
-    pub(crate) fn mark_first_of_files(&self) {
+    pub(crate) fn mark_first_file_backup(&self) {
         self.state().statistics.is_first_of_files = true;
     }
 
@@ -233,28 +234,29 @@ impl<'a> BackupTracker<'a> {
         let mut state = self.state();
         state.statistics.new_bytes = counts.new_bytes.load(Ordering::Relaxed);
         state.statistics.stored_bytes = counts.stored_bytes.load(Ordering::Relaxed);
-        state.statistics.packs = counts.packs.load(Ordering::Relaxed);
+        state.statistics.packs = counts.pack_count.load(Ordering::Relaxed);
         state.statistics.new_chunks = counts.new_chunks.load(Ordering::Relaxed);
     }
 
     /// Keeps the owner names that were written into lines.
-    pub(crate) fn keep_names(&self, names: OwnerNames) {
-        self.state().names = names;
+    pub(crate) fn set_owner_names(&self, names: OwnerNames) {
+        self.state().owner_names = names;
     }
 
     /// Adjusts this pass's counts, which are relative to the `earlier` pass, to be relative to the last backup.
     pub(crate) fn add_earlier_pass(&self, earlier: &BackupSummary) {
         let state = &mut *self.state();
-        let (own, first) = (&mut state.statistics, &earlier.statistics);
-        let files = own.files_new + own.files_changed + own.files_unmodified;
-        own.files_new = (own.files_new + first.files_new).min(files);
+        let (stats, earlier_stats) = (&mut state.statistics, &earlier.statistics);
+        let file_count = stats.files_new + stats.files_changed + stats.files_unmodified;
+        stats.files_new = (stats.files_new + earlier_stats.files_new).min(file_count);
         // Files that keep changing are counted by both.
-        own.files_changed = own.files_changed.max(first.files_changed).min(files - own.files_new);
-        own.files_unmodified = files - own.files_new - own.files_changed;
-        own.files_disguised = first.files_disguised;
-        own.read_bytes += first.read_bytes;
-        state.names.users.extend(earlier.names.users.clone());
-        state.names.groups.extend(earlier.names.groups.clone());
+        stats.files_changed =
+            stats.files_changed.max(earlier_stats.files_changed).min(file_count - stats.files_new);
+        stats.files_unmodified = file_count - stats.files_new - stats.files_changed;
+        stats.files_disguised = earlier_stats.files_disguised;
+        stats.read_bytes += earlier_stats.read_bytes;
+        state.owner_names.users.extend(earlier.owner_names.users.clone());
+        state.owner_names.groups.extend(earlier.owner_names.groups.clone());
     }
 }
 
@@ -279,11 +281,11 @@ mod tests {
         let mail = Mail::default();
         let notes = BackupTracker::new(&mail);
         let error = |kind| SysError::new("open", &b"/x"[..], io::Error::from(kind));
-        notes.unreadable(b"/x", &error(io::ErrorKind::NotFound));
+        notes.record_unreadable(b"/x", &error(io::ErrorKind::NotFound));
         let state = notes.summary();
-        assert_eq!((state.statistics.vanished, state.faults, state.warning_count), (1, 0, 0));
+        assert_eq!((state.statistics.vanished, state.fault_count, state.warning_count), (1, 0, 0));
         assert!(mail.0.lock().unwrap().is_empty());
-        notes.unreadable(b"/x", &error(io::ErrorKind::PermissionDenied));
-        assert_eq!((notes.summary().faults, mail.0.lock().unwrap().len()), (1, 1));
+        notes.record_unreadable(b"/x", &error(io::ErrorKind::PermissionDenied));
+        assert_eq!((notes.summary().fault_count, mail.0.lock().unwrap().len()), (1, 1));
     }
 }

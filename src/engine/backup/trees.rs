@@ -21,7 +21,7 @@ pub(crate) enum EntryState<'c> {
     /// A file that is still being read, or a directory that is not finished.
     Pending,
     /// The entry vanished before it was read.
-    Gone,
+    Vanished,
     /// The entry exists but cannot be backed up.
     Skipped,
     /// Unchanged: the previous backup's line.
@@ -37,7 +37,7 @@ pub(crate) struct EntrySlot<'c> {
     pub name: Vec<u8>,
     pub key: StatKey,
     /// True if the next backup can rely on the metadata to notice a change.
-    pub trusted: bool,
+    pub is_trusted: bool,
     pub state: EntryState<'c>,
 }
 
@@ -47,8 +47,8 @@ pub(crate) struct EntrySlot<'c> {
 pub(crate) struct DirSlots<'c> {
     lines: EncodedLines,
     /// The number of entries in `lines`, including those that produced no line.
-    encoded: usize,
-    open: Vec<EntrySlot<'c>>,
+    encoded_count: usize,
+    unencoded: Vec<EntrySlot<'c>>,
     /// True if entries may come out of order, so that none can be encoded before the last.
     is_unsorted: bool,
 }
@@ -57,7 +57,7 @@ pub(crate) struct DirSlots<'c> {
 struct EncodedLines {
     record: DirRecordBuilder,
     tree_bytes: u64,
-    unread: Vec<Vec<u8>>,
+    skipped_names: Vec<Vec<u8>>,
     faults: Vec<(Vec<u8>, String)>,
     last_name: Vec<u8>,
     scratch: Vec<u8>,
@@ -65,40 +65,41 @@ struct EncodedLines {
 
 impl<'c> DirSlots<'c> {
     /// Sorted entries, to which more may be added in any order.
-    pub(crate) fn of(open: Vec<EntrySlot<'c>>) -> Self {
-        Self { open, is_unsorted: true, ..Self::default() }
+    pub(crate) fn from_sorted(unencoded: Vec<EntrySlot<'c>>) -> Self {
+        Self { unencoded, is_unsorted: true, ..Self::default() }
     }
 
-    /// The entries that are not encoded yet: all, if they began with [`DirSlots::of`].
-    pub(crate) fn open(&mut self) -> &mut [EntrySlot<'c>] {
-        &mut self.open
+    /// The entries that are not encoded yet: all, if they began with [`DirSlots::from_sorted`].
+    pub(crate) fn unencoded_mut(&mut self) -> &mut [EntrySlot<'c>] {
+        &mut self.unencoded
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.encoded + self.open.len()
+        self.encoded_count + self.unencoded.len()
     }
 
     /// Adds an entry, and returns its number.
     pub(crate) fn push(&mut self, slot: EntrySlot<'c>) -> usize {
-        self.open.push(slot);
+        self.unencoded.push(slot);
         self.count() - 1
     }
 
     /// True every few thousand entries, when it is time for [`DirSlots::encode_finished`].
-    pub(crate) fn is_due(&self) -> bool {
+    pub(crate) fn is_encoding_due(&self) -> bool {
         !self.is_unsorted && self.count() > 0 && self.count().is_multiple_of(ENCODE_EVERY)
     }
 
     /// True if so many entries wait behind a pending one that no more should be added.
     pub(crate) fn is_congested(&self) -> bool {
-        self.open.len() >= 8 * ENCODE_EVERY
+        self.unencoded.len() >= 8 * ENCODE_EVERY
     }
 
     /// Encodes the entries before the first pending one. They can no longer be accessed.
     pub(crate) fn encode_finished(&mut self) -> Result<(), TreeError> {
-        let count = self.open.iter().take_while(|slot| !matches!(slot.state, EntryState::Pending)).count();
-        self.encoded += count;
-        self.open.drain(..count).try_for_each(|slot| self.lines.add(slot))
+        let count =
+            self.unencoded.iter().take_while(|slot| !matches!(slot.state, EntryState::Pending)).count();
+        self.encoded_count += count;
+        self.unencoded.drain(..count).try_for_each(|slot| self.lines.add(slot))
     }
 }
 
@@ -106,13 +107,13 @@ impl<'c> Index<usize> for DirSlots<'c> {
     type Output = EntrySlot<'c>;
 
     fn index(&self, number: usize) -> &Self::Output {
-        &self.open[number - self.encoded]
+        &self.unencoded[number - self.encoded_count]
     }
 }
 
 impl IndexMut<usize> for DirSlots<'_> {
     fn index_mut(&mut self, number: usize) -> &mut Self::Output {
-        &mut self.open[number - self.encoded]
+        &mut self.unencoded[number - self.encoded_count]
     }
 }
 
@@ -128,20 +129,20 @@ impl EncodedLines {
                 &self.scratch[..]
             }
             EntryState::Skipped => {
-                self.unread.push(slot.name);
+                self.skipped_names.push(slot.name);
                 return Ok(());
             }
-            EntryState::Pending | EntryState::Gone => return Ok(()),
+            EntryState::Pending | EntryState::Vanished => return Ok(()),
         };
         if self.last_name >= slot.name {
             // A reader would refuse the whole directory.
             return Err(TreeError::Value {
                 line: self.record.count() + 1,
-                what: "names are not in ascending order",
+                reason: "names are not in ascending order",
             });
         }
         self.tree_bytes += line.len() as u64;
-        self.record.push(&slot.name, &slot.key, line, slot.trusted);
+        self.record.push(&slot.name, &slot.key, line, slot.is_trusted);
         self.last_name = slot.name;
         Ok(())
     }
@@ -154,7 +155,7 @@ pub(crate) struct TreeJob<'c> {
     pub path: Vec<u8>,
     /// The directory's entries; none is pending.
     pub slots: DirSlots<'c>,
-    pub left_out: OmittedEntries,
+    pub omitted: OmittedEntries,
 }
 
 #[derive(Debug)]
@@ -170,33 +171,33 @@ pub(crate) fn encode_tree(
     mut job: TreeJob<'_>,
     writer: &mut BlockWriter<'_, '_>,
 ) -> Result<EncodedTree, BackupError> {
-    let failed = |source| BackupError::Tree { path: show_path(&job.path), source };
-    let DirSlots { mut lines, mut open, .. } = std::mem::take(&mut job.slots);
+    let tree_error = |source| BackupError::Tree { path: show_path(&job.path), source };
+    let DirSlots { mut lines, mut unencoded, .. } = std::mem::take(&mut job.slots);
     // Entries found by a rescan were appended out of order.
-    open.sort_by(|one, other| one.name.cmp(&other.name));
-    open.into_iter().try_for_each(|slot| lines.add(slot)).map_err(failed)?;
-    let EncodedLines { record, tree_bytes, unread, mut faults, .. } = lines;
-    job.left_out.unread.extend(unread);
-    let mut left_out = Vec::new();
-    job.left_out.encode(&mut left_out).map_err(failed)?;
-    if left_out.len() as u64 + tree_bytes > limits::TREE_MAX_BYTES {
-        job.left_out = OmittedEntries { rules: job.left_out.rules, ..OmittedEntries::everything() };
+    unencoded.sort_by(|one, other| one.name.cmp(&other.name));
+    unencoded.into_iter().try_for_each(|slot| lines.add(slot)).map_err(tree_error)?;
+    let EncodedLines { record, tree_bytes, skipped_names, mut faults, .. } = lines;
+    job.omitted.unreadable.extend(skipped_names);
+    let mut omitted_line = Vec::new();
+    job.omitted.encode(&mut omitted_line).map_err(tree_error)?;
+    if omitted_line.len() as u64 + tree_bytes > limits::TREE_MAX_BYTES {
+        job.omitted = OmittedEntries { rules: job.omitted.rules, ..OmittedEntries::everything() };
         faults.push((b"*".to_vec(), "skipped: the directory is too large for a snapshot".into()));
         let encoded = encode_tree(job, writer)?;
         return Ok(EncodedTree { faults, ..encoded });
     }
-    let ids = writer.put_joined(std::iter::once(&left_out[..]).chain(record.lines()))?;
+    let ids = writer.put_joined(std::iter::once(&omitted_line[..]).chain(record.lines()))?;
     let chunks = writer.put_list(&ids)?;
-    let record = record.finish(&chunks, &left_out);
+    let record = record.finish(&chunks, &omitted_line);
     Ok(EncodedTree { node: job.node, chunks, record, faults })
 }
 
 /// Drops or trims an entry that a reader would refuse, and returns the reason.
 fn enforce_limits(slot: &mut EntrySlot<'_>) -> Option<String> {
     let EntryState::Fresh(entry) = &mut slot.state else { return None };
-    if let Err(what) = check_entry(entry) {
-        (slot.state, slot.trusted) = (EntryState::Skipped, false);
-        return Some(format!("skipped: {what}"));
+    if let Err(reason) = check_entry(entry) {
+        (slot.state, slot.is_trusted) = (EntryState::Skipped, false);
+        return Some(format!("skipped: {reason}"));
     }
     // Base64 turns three bytes into four; names and the rest of a line are short in comparison.
     let bytes: usize =
@@ -206,7 +207,7 @@ fn enforce_limits(slot: &mut EntrySlot<'_>) -> Option<String> {
     }
     entry.xattrs.clear();
     entry.fault = Some("its extended attributes were skipped: their total size is too large".into());
-    slot.trusted = false;
+    slot.is_trusted = false;
     entry.fault.clone()
 }
 
@@ -227,7 +228,7 @@ mod tests {
                 let entry = TreeEntry::new(&name, &stat);
                 encode_entry(&entry, &mut tree).unwrap();
                 let (key, state) = (StatKey::of(&stat), EntryState::Fresh(Box::new(entry)));
-                is_encoded &= lines.add(EntrySlot { name, key, trusted: true, state }).is_ok();
+                is_encoded &= lines.add(EntrySlot { name, key, is_trusted: true, state }).is_ok();
             }
             prop_assert_eq!(is_encoded, decode_tree(&tree).is_ok());
         }

@@ -25,7 +25,7 @@ use crate::repo::snapshot::session::WriteSession;
 use crate::store::key::ObjectKey;
 
 /// The folder in the cache, with one folder for each session.
-const FOLDER: &str = "unpublished";
+const DIR_NAME: &str = "unpublished";
 /// Smaller packs are quicker to upload again than to look up.
 const PACK_MIN_BYTES: u64 = 1 << 20;
 
@@ -40,15 +40,15 @@ pub(crate) struct PackJournal<'a> {
 
 impl<'a> PackJournal<'a> {
     pub(crate) fn new(repository: &'a Repository, session: &'a WriteSession) -> Self {
-        let dir = repository.cache_dir().join(FOLDER).join(session.id().to_string());
+        let dir = repository.cache_dir().join(DIR_NAME).join(session.id().to_string());
         Self { repository, session, dir, lock: OnceLock::new() }
     }
 
     /// Records a pack that is about to be uploaded.
     pub(crate) fn record(&self, pack: PackRow, directory: &PackDirectory) {
-        let make = || DirBuilder::new().recursive(true).mode(0o700).create(&self.dir).ok();
+        let create_dir = || DirBuilder::new().recursive(true).mode(0o700).create(&self.dir).ok();
         if pack.sealed_len < PACK_MIN_BYTES
-            || self.lock.get_or_init(|| make().and_then(|()| locked(&self.dir))).is_none()
+            || self.lock.get_or_init(|| create_dir().and_then(|()| try_lock_dir(&self.dir))).is_none()
         {
             return;
         }
@@ -64,7 +64,7 @@ impl<'a> PackJournal<'a> {
     }
 
     /// Removes the record of a pack that a segment now describes.
-    pub(crate) fn published(&self, pack: &PackName) {
+    pub(crate) fn mark_published(&self, pack: &PackName) {
         if self.lock.get().is_some() {
             let _ = fs::remove_file(self.dir.join(pack.to_string()));
         }
@@ -80,15 +80,15 @@ impl Drop for PackJournal<'_> {
     }
 }
 
-fn locked(dir: &Path) -> Option<File> {
+fn try_lock_dir(dir: &Path) -> Option<File> {
     File::open(dir).ok().filter(|dir| dir.try_lock().is_ok())
 }
 
 /// Publishes the packs that dead sessions of this machine have stored. Call it before a session begins.
 pub(crate) fn publish(repository: &Repository, host: &str, now: Timestamp) {
-    let Ok(sessions) = fs::read_dir(repository.cache_dir().join(FOLDER)) else { return };
+    let Ok(sessions) = fs::read_dir(repository.cache_dir().join(DIR_NAME)) else { return };
     for dir in sessions.flatten().map(|entry| entry.path()) {
-        if let Some(_dead) = locked(&dir)
+        if let Some(_lock) = try_lock_dir(&dir)
             && publish_records(repository, &dir, host, now).is_some()
         {
             let _ = fs::remove_dir_all(&dir);
@@ -109,26 +109,26 @@ fn publish_records(repository: &Repository, dir: &Path, host: &str, now: Timesta
     let (mut rows, mut listings) = (SegmentRows::default(), HashMap::new());
     // A writer may list packs, but not stat one.
     let mut size_of = |key: &ObjectKey| {
-        let folder = format!("{}/", key.split().0);
-        if !listings.contains_key(&folder) {
-            listings.insert(folder.clone(), client.list_stored(&folder).ok()?);
+        let prefix = format!("{}/", key.split().0);
+        if !listings.contains_key(&prefix) {
+            listings.insert(prefix.clone(), client.list_stored(&prefix).ok()?);
         }
-        Some(listings[&folder].iter().find(|meta| meta.key == *key).map(|meta| meta.size))
+        Some(listings[&prefix].iter().find(|meta| meta.key == *key).map(|meta| meta.size))
     };
     for record in records.filter(is_own) {
         let [pack] = record.rows.packs[..] else { continue };
         let key = ObjectKey::new(pack_key(&pack.name)).ok()?;
-        let mut is_whole = size_of(&key)? == Some(pack.sealed_len);
+        let mut is_complete = size_of(&key)? == Some(pack.sealed_len);
         if let [sidecar] = &client.sidecar_keys(std::slice::from_ref(&key))[..]
-            && is_whole
+            && is_complete
             && size_of(sidecar)?.is_none()
         {
             // The missing sidecar is rebuilt from the pack. A writer that may not read the pack stores the chunks
             // again.
-            is_whole =
+            is_complete =
                 client.get_bounded(&key, pack.sealed_len).map(|body| client.add_sidecar(&key, &body)).is_ok();
         }
-        if is_whole {
+        if is_complete {
             rows.append(record.rows);
         }
     }

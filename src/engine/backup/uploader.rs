@@ -41,7 +41,7 @@ pub(crate) struct UploadCounts {
     pub stored_bytes: AtomicU64,
     /// The part of `stored_bytes` that the store has acknowledged.
     pub durable_bytes: AtomicU64,
-    pub packs: AtomicU64,
+    pub pack_count: AtomicU64,
 }
 
 /// The part of the pipeline that all workers share.
@@ -54,8 +54,8 @@ pub(crate) struct PackUploader<'a> {
     /// The target size of the next data block, based on the compression ratio of the last one.
     pub(super) block_bytes: AtomicUsize,
     claimed: SessionChunks,
-    data: Mutex<Option<OpenPack>>,
-    meta: Mutex<Option<OpenPack>>,
+    data_pack: Mutex<Option<OpenPack>>,
+    meta_pack: Mutex<Option<OpenPack>>,
     uploads: Mutex<VecDeque<PackUpload>>,
     durable: Mutex<DurablePacks>,
     /// Rows of segments that could not be stored.
@@ -73,7 +73,7 @@ struct PackUpload {
 /// Rows of durable packs that are not in a segment yet.
 struct DurablePacks {
     rows: SegmentRows,
-    published: Duration,
+    last_published: Duration,
 }
 
 impl<'a> PackUploader<'a> {
@@ -93,10 +93,13 @@ impl<'a> PackUploader<'a> {
             level,
             claimed: SessionChunks::default(),
             block_bytes: AtomicUsize::new(limits::BLOCK_TARGET_BYTES),
-            data: Mutex::default(),
-            meta: Mutex::default(),
+            data_pack: Mutex::default(),
+            meta_pack: Mutex::default(),
             uploads: Mutex::default(),
-            durable: Mutex::new(DurablePacks { rows: SegmentRows::default(), published: clock.elapsed() }),
+            durable: Mutex::new(DurablePacks {
+                rows: SegmentRows::default(),
+                last_published: clock.elapsed(),
+            }),
             unpublished: Mutex::default(),
             journal: PackJournal::new(repository.repository(), session),
             counts: UploadCounts::default(),
@@ -138,7 +141,7 @@ impl<'a> PackUploader<'a> {
         frame: BlockFrame<'_>,
         buffer: &mut Vec<u8>,
     ) -> Result<(), BackupError> {
-        let mut open = self.pack(kind);
+        let mut open = self.lock_pack(kind);
         let pack = match &mut *open {
             Some(pack) => pack,
             // This blocks the other workers too, which limits the number of packs in memory.
@@ -154,11 +157,11 @@ impl<'a> PackUploader<'a> {
         full.map_or(Ok(()), |pack| self.write(pack.close(&mut Vec::new()), buffer))
     }
 
-    fn pack(&self, kind: ChunkKind) -> MutexGuard<'_, Option<OpenPack>> {
+    fn lock_pack(&self, kind: ChunkKind) -> MutexGuard<'_, Option<OpenPack>> {
         // A panicking worker ends the backup; its half-filled block is never used.
         match kind {
-            ChunkKind::Data => self.data.lock(),
-            ChunkKind::Meta => self.meta.lock(),
+            ChunkKind::Data => self.data_pack.lock(),
+            ChunkKind::Meta => self.meta_pack.lock(),
         }
         .unwrap_or_else(PoisonError::into_inner)
     }
@@ -166,7 +169,7 @@ impl<'a> PackUploader<'a> {
     /// Writes `part`, and stores its pack if that is complete now.
     fn write(&self, part: PackPart<'_>, buffer: &mut Vec<u8>) -> Result<(), BackupError> {
         let Some(FinishedPack { draft, row, directory }) = part.write(buffer)? else { return Ok(()) };
-        self.counts.packs.fetch_add(1, Ordering::Relaxed);
+        self.counts.pack_count.fetch_add(1, Ordering::Relaxed);
         self.counts.stored_bytes.fetch_add(row.sealed_len, Ordering::Relaxed);
         self.journal.record(row, &directory);
         let pending = draft.create_in_background(self.repository.repository().client(), row.sealed_len);
@@ -189,13 +192,13 @@ impl<'a> PackUploader<'a> {
         self.wait_for_uploads(0)
     }
 
-    /// Waits until at most `left` packs are being stored, and collects those that are finished.
-    fn wait_for_uploads(&self, left: usize) -> Result<(), BackupError> {
+    /// Waits until at most `max_pending` packs are being stored, and collects those that are finished.
+    fn wait_for_uploads(&self, max_pending: usize) -> Result<(), BackupError> {
         loop {
             let upload = {
                 let mut uploads = self.uploads();
-                let done = uploads.front_mut().is_some_and(|upload| upload.pending.is_done());
-                if uploads.len() > left || done { uploads.pop_front() } else { None }
+                let is_done = uploads.front_mut().is_some_and(|upload| upload.pending.is_done());
+                if uploads.len() > max_pending || is_done { uploads.pop_front() } else { None }
             };
             let Some(upload) = upload else { return Ok(()) };
             let pack: PackName = upload.pack.name;
@@ -208,22 +211,22 @@ impl<'a> PackUploader<'a> {
     fn publish_if_due(&self) -> Result<(), BackupError> {
         let rows = {
             let mut durable = self.durable();
-            let late = self.clock.elapsed().saturating_sub(durable.published) >= PUBLISH_INTERVAL;
-            let many = durable.rows.chunks.len() >= MemoryBudget::current().backup_segment_chunks();
-            if durable.rows.packs.is_empty() || !(late || many) {
+            let is_overdue = self.clock.elapsed().saturating_sub(durable.last_published) >= PUBLISH_INTERVAL;
+            let is_full = durable.rows.chunks.len() >= MemoryBudget::current().backup_segment_chunks();
+            if durable.rows.packs.is_empty() || !(is_overdue || is_full) {
                 return Ok(());
             }
-            durable.published = self.clock.elapsed();
+            durable.last_published = self.clock.elapsed();
             std::mem::take(&mut durable.rows)
         };
         self.publish(rows)
     }
 
     fn publish(&self, rows: SegmentRows) -> Result<(), BackupError> {
-        if rows.packs.is_empty() { Ok(()) } else { self.publish_as(rows, false) }
+        if rows.packs.is_empty() { Ok(()) } else { self.publish_segment(rows, false) }
     }
 
-    fn publish_as(&self, mut rows: SegmentRows, is_last: bool) -> Result<(), BackupError> {
+    fn publish_segment(&self, mut rows: SegmentRows, is_last: bool) -> Result<(), BackupError> {
         let keyring = self.repository.repository().keyring();
         let publish = if is_last { WriteSession::publish_last } else { WriteSession::publish };
         let name = match publish(self.session, keyring, &mut rows) {
@@ -233,7 +236,7 @@ impl<'a> PackUploader<'a> {
                 return Err(error.into());
             }
         };
-        rows.packs.iter().for_each(|pack| self.journal.published(&pack.name));
+        rows.packs.iter().for_each(|pack| self.journal.mark_published(&pack.name));
         // From here on the index knows these chunks, and the session can forget them.
         self.repository.index().add_segment(name, &mut rows);
         self.claimed.release(rows.chunks.iter().map(|chunk| &chunk.id));
@@ -244,23 +247,24 @@ impl<'a> PackUploader<'a> {
     /// even on a full disk, because unfinished packs are removed first. Errors are ignored, so that the
     /// original failure is the one reported.
     pub(crate) fn salvage(&self) {
-        drop((self.pack(ChunkKind::Data).take(), self.pack(ChunkKind::Meta).take()));
+        drop((self.lock_pack(ChunkKind::Data).take(), self.lock_pack(ChunkKind::Meta).take()));
         let uploads = std::mem::take(&mut *self.uploads());
         for upload in uploads {
             if upload.pending.wait().is_ok() {
                 self.durable().rows.add_pack(upload.pack, &upload.directory);
             }
         }
-        let mut left = std::mem::take(&mut *self.unpublished.lock().unwrap_or_else(PoisonError::into_inner));
-        left.push(std::mem::take(&mut self.durable().rows));
-        for rows in left {
+        let mut unpublished =
+            std::mem::take(&mut *self.unpublished.lock().unwrap_or_else(PoisonError::into_inner));
+        unpublished.push(std::mem::take(&mut self.durable().rows));
+        for rows in unpublished {
             let _ = self.publish(rows);
         }
     }
 
     /// Makes everything durable and publishes it. Call it after every `BlockWriter` has been flushed.
     pub(crate) fn finish(&self) -> Result<(), BackupError> {
-        self.finish_with_progress(&NullMonitor, AfterUpload::Nothing)
+        self.finish_with_progress(&NullMonitor, AfterUpload::NoSnapshot)
     }
 
     /// Like `finish`, and reports upload progress to `monitor`.
@@ -271,7 +275,8 @@ impl<'a> PackUploader<'a> {
     ) -> Result<(), BackupError> {
         let kinds = [ChunkKind::Data, ChunkKind::Meta];
         let report = || {
-            let open = kinds.iter().filter_map(|kind| self.pack(*kind).as_ref().map(OpenPack::frame_bytes));
+            let open =
+                kinds.iter().filter_map(|kind| self.lock_pack(*kind).as_ref().map(OpenPack::frame_bytes));
             let open_bytes: usize = open.sum();
             let total_bytes = self.counts.stored_bytes.load(Ordering::Relaxed) + open_bytes as u64;
             monitor.event(MonitorEvent::Uploaded {
@@ -281,21 +286,21 @@ impl<'a> PackUploader<'a> {
         };
         for kind in kinds {
             report();
-            let pack = self.pack(kind).take();
+            let pack = self.lock_pack(kind).take();
             pack.map_or(Ok(()), |pack| self.write(pack.close(&mut Vec::new()), &mut Vec::new()))?;
         }
-        for left in (0..UPLOADS_MAX).rev() {
+        for max_pending in (0..UPLOADS_MAX).rev() {
             report();
-            self.wait_for_uploads(left)?;
+            self.wait_for_uploads(max_pending)?;
         }
         report();
         let rows = std::mem::take(&mut self.durable().rows);
         let has_stored = !rows.packs.is_empty() || !self.session.segments().names.is_empty();
         match next {
-            AfterUpload::FirstSnapshot => self.publish_as(rows, true),
+            AfterUpload::FirstSnapshot => self.publish_segment(rows, true),
             // A snapshot that has stored nothing equals an earlier one, so the extra request is skipped.
-            AfterUpload::Snapshot if has_stored => self.publish_as(rows, true),
-            AfterUpload::Snapshot | AfterUpload::Nothing => self.publish(rows),
+            AfterUpload::Snapshot if has_stored => self.publish_segment(rows, true),
+            AfterUpload::Snapshot | AfterUpload::NoSnapshot => self.publish(rows),
         }
     }
 }
@@ -307,5 +312,5 @@ pub(crate) enum AfterUpload {
     FirstSnapshot,
     Snapshot,
     /// No snapshot, or one that the caller announces itself.
-    Nothing,
+    NoSnapshot,
 }

@@ -29,7 +29,7 @@ pub(crate) const SMALL_FILE_MAX_BYTES: u64 = 2 << 20;
 const GROWN_FILE_BYTES: usize = 8 << 20;
 
 /// Maximum number of times to read a file that keeps changing.
-const READS_MAX: usize = 4;
+const READ_ATTEMPTS_MAX: usize = 4;
 
 /// Maximum size of a large file that is retried once after a write in place. Covers systemd's journal files.
 const RETRIED_MAX_BYTES: u64 = 128 << 20;
@@ -40,7 +40,7 @@ pub(crate) struct FileJob {
     pub dir: Arc<WalkDir>,
     pub name: Vec<u8>,
     /// Its metadata from the walk, if the file is small and is read in place.
-    pub listed: Option<Stat>,
+    pub listed_stat: Option<Stat>,
     /// Whether the file system's ctime is unreliable.
     pub ignore_ctime: bool,
     /// The device to read instead, if the source is one.
@@ -50,7 +50,7 @@ pub(crate) struct FileJob {
 impl FileJob {
     /// Whether a ctime change, and nothing else, suggests that the file was modified during `read`.
     fn is_torn(&self, read: &FileRead) -> bool {
-        read.is_touched && !self.ignore_ctime
+        read.is_ctime_only_change && !self.ignore_ctime
     }
 }
 
@@ -71,7 +71,7 @@ pub(crate) enum WorkerResult {
 }
 
 impl WorkerResult {
-    pub(crate) fn failure(self) -> Option<BackupError> {
+    pub(crate) fn into_error(self) -> Option<BackupError> {
         if let WorkerResult::Failed(error) = self { Some(error) } else { None }
     }
 }
@@ -89,67 +89,68 @@ fn next_job<'c>(queues: &mut Vec<Receiver<WorkerJob<'c>>>) -> Option<WorkerJob<'
             select.recv(queue);
         }
         let ready = select.select();
-        let at = ready.index();
-        match ready.recv(&queues[at]) {
+        let index = ready.index();
+        match ready.recv(&queues[index]) {
             Ok(job) => return Some(job),
-            Err(_) => drop(queues.swap_remove(at)),
+            Err(_) => drop(queues.swap_remove(index)),
         }
     }
     None
 }
 
 /// Processes jobs until there are no more; run by each worker thread.
-pub(crate) fn work(
+pub(crate) fn run_worker(
     uploader: &PackUploader<'_>,
     mut queues: Vec<Receiver<WorkerJob<'_>>>,
-    done: &Sender<WorkerResult>,
+    results: &Sender<WorkerResult>,
     stopped: &AtomicBool,
 ) {
     let result = BlockWriter::new(uploader).and_then(|mut writer| {
-        let mut small = SmallFileSink::default();
+        let mut sink = SmallFileSink::default();
         while let Some(job) = next_job(&mut queues) {
             if stopped.load(Ordering::Acquire) {
                 continue;
             }
-            let answer = |answer| {
+            let send_result = |answer| {
                 // If nobody is listening, the backup has already failed.
-                let _ = done.send(answer);
+                let _ = results.send(answer);
             };
             match job {
                 WorkerJob::Batch(files) => {
-                    let store = |file: &FileJob| {
-                        Ok((file.slot, store_small(file, &mut writer, &mut small, stopped)?))
-                    };
-                    answer(WorkerResult::Batch(files.iter().map(store).collect::<Result<_, BackupError>>()?));
+                    let store =
+                        |file: &FileJob| Ok((file.slot, store_small(file, &mut writer, &mut sink, stopped)?));
+                    send_result(WorkerResult::Batch(
+                        files.iter().map(store).collect::<Result<_, BackupError>>()?,
+                    ));
                 }
                 WorkerJob::Piece(piece) => {
                     if let Some((slot, read)) = store_piece(piece, &mut writer)? {
-                        answer(WorkerResult::File(slot, Ok(read)));
+                        send_result(WorkerResult::File(slot, Ok(read)));
                     }
                 }
-                WorkerJob::Tree(tree) => answer(WorkerResult::Tree(encode_tree(*tree, &mut writer)?)),
+                WorkerJob::Tree(tree) => send_result(WorkerResult::Tree(encode_tree(*tree, &mut writer)?)),
             }
         }
         writer.flush()
     });
     if let Err(error) = result {
-        let _ = done.send(WorkerResult::Failed(error));
+        let _ = results.send(WorkerResult::Failed(error));
     }
 }
 
 fn store_small(
     file: &FileJob,
     writer: &mut BlockWriter<'_, '_>,
-    small: &mut SmallFileSink,
+    sink: &mut SmallFileSink,
     stopped: &AtomicBool,
 ) -> Result<SysResult<Box<FileRead>>, BackupError> {
-    let read = read_small(file, small);
-    if small.has_grown() {
+    let read = read_small(file, sink);
+    if sink.has_grown() {
         return stream_inline(file, writer, stopped);
     }
     Ok(match read {
         Ok(mut read) => {
-            let ids = writer.put_all(ChunkKind::Data, small.contents())?;
+            let ids = writer.put_all(ChunkKind::Data, sink.contents())?;
             read.chunks = writer.put_list(&ids)?;
             Ok(Box::new(read))
         }
@@ -183,31 +184,31 @@ impl ContentSink for SmallFileSink {
         &mut self.buffer
     }
 
-    fn appended(&mut self, _: usize) -> bool {
+    fn on_appended(&mut self, _: usize) -> bool {
         !self.has_grown()
     }
 }
 
 /// Reads a small file, retrying if it changes.
-fn read_small(file: &FileJob, small: &mut SmallFileSink) -> SysResult<FileRead> {
-    small.clear();
+fn read_small(file: &FileJob, sink: &mut SmallFileSink) -> SysResult<FileRead> {
+    sink.clear();
     if let Some(read) = file
-        .listed
+        .listed_stat
         .as_ref()
-        .and_then(|stat| read_small_unchanged(&file.dir, &file.name, stat, &mut small.buffer))
+        .and_then(|stat| read_small_unchanged(&file.dir, &file.name, stat, &mut sink.buffer))
     {
         return Ok(read);
     }
-    let mut reads = 0;
+    let mut attempts = 0;
     loop {
-        reads += 1;
-        small.clear();
-        let mut read = read_file(&file.dir, &file.name, reads > 1, small)?;
+        attempts += 1;
+        sink.clear();
+        let mut read = read_file(&file.dir, &file.name, attempts > 1, sink)?;
         let has_changed = read.has_changed || file.is_torn(&read);
-        if !has_changed || small.has_grown() {
+        if !has_changed || sink.has_grown() {
             return Ok(read);
         }
-        if reads == READS_MAX {
+        if attempts == READ_ATTEMPTS_MAX {
             read.mark_changed();
             return Ok(read);
         }
@@ -230,7 +231,7 @@ fn stream_inline(
     match (stored?, streamed) {
         (_, Err(error)) => Ok(Err(error)),
         (Some((_, read)), Ok(())) => Ok(Ok(read)),
-        (None, Ok(())) => Err(BackupError::Worker),
+        (None, Ok(())) => Err(BackupError::WorkerPanicked),
     }
 }
 
@@ -239,7 +240,7 @@ pub(crate) fn read_large<'c>(
     uploader: &PackUploader<'_>,
     files: &Receiver<FileJob>,
     jobs: &Sender<WorkerJob<'c>>,
-    done: &Sender<WorkerResult>,
+    results: &Sender<WorkerResult>,
     stopped: &AtomicBool,
     monitor: &dyn Monitor,
 ) {
@@ -249,7 +250,7 @@ pub(crate) fn read_large<'c>(
         }
         let mut emit = |piece| drop(jobs.send(WorkerJob::Piece(piece)));
         if let Err(error) = stream_file(uploader, &file, stopped, monitor, &mut emit) {
-            let _ = done.send(WorkerResult::File(file.slot, Err(error)));
+            let _ = results.send(WorkerResult::File(file.slot, Err(error)));
         }
     }
 }
@@ -266,7 +267,7 @@ impl LargeFileSink<'_> {
     /// Appends data that was read elsewhere; returns whether to continue.
     fn push(&mut self, data: &[u8]) -> bool {
         self.pieces.push(data, self.emit);
-        self.appended(data.len())
+        self.on_appended(data.len())
     }
 }
 
@@ -275,7 +276,7 @@ impl ContentSink for LargeFileSink<'_> {
         self.pieces.buffer()
     }
 
-    fn appended(&mut self, len: usize) -> bool {
+    fn on_appended(&mut self, len: usize) -> bool {
         self.pieces.process_appended(self.emit);
         self.monitor.event(MonitorEvent::Advance { files: 0, bytes: len as u64 });
         !self.stopped.load(Ordering::Acquire)
@@ -289,27 +290,27 @@ fn stream_file(
     monitor: &dyn Monitor,
     emit: &mut dyn FnMut(FilePiece),
 ) -> SysResult<()> {
-    let mut reads = 0;
+    let mut attempts = 0;
     loop {
         let (pieces, monitor) =
-            (PieceSplitter::new(uploader, file.slot), if reads == 0 { monitor } else { &NullMonitor });
-        let mut large = LargeFileSink { pieces, emit: &mut *emit, stopped, monitor };
+            (PieceSplitter::new(uploader, file.slot), if attempts == 0 { monitor } else { &NullMonitor });
+        let mut sink = LargeFileSink { pieces, emit: &mut *emit, stopped, monitor };
         let mut read = match &file.disk {
-            Some(disk) => read_disk(disk, &mut |data| large.push(data))?,
-            None => read_file(&file.dir, &file.name, reads > 0, &mut large)?,
+            Some(disk) => read_disk(disk, &mut |data| sink.push(data))?,
+            None => read_file(&file.dir, &file.name, attempts > 0, &mut sink)?,
         };
         let hole_bytes = read.size.saturating_sub(read.read_bytes);
         monitor.event(MonitorEvent::Advance { files: 0, bytes: hole_bytes });
-        reads += 1;
-        let is_worth_retry = read.has_changed && reads == 1 && read.size <= RETRIED_MAX_BYTES;
+        attempts += 1;
+        let is_worth_retry = read.has_changed && attempts == 1 && read.size <= RETRIED_MAX_BYTES;
         if file.is_torn(&read) || read.has_unverified_growth || is_worth_retry {
             // Retry. Usually the file was only renamed or appended to, so little new data is stored.
-            if reads < READS_MAX && !stopped.load(Ordering::Acquire) {
+            if attempts < READ_ATTEMPTS_MAX && !stopped.load(Ordering::Acquire) {
                 continue;
             }
             read.mark_changed();
         }
-        (large.emit)(large.pieces.finish(Box::new(read)));
+        (sink.emit)(sink.pieces.finish(Box::new(read)));
         return Ok(());
     }
 }

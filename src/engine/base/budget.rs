@@ -49,19 +49,19 @@ impl MemoryBudget {
         self.0 < 512 << 20
     }
 
-    /// The limit minus `PROGRAM_BYTES`, divided by `parts` and capped at `max`.
-    fn share(self, parts: u64, max: usize) -> usize {
-        usize::try_from((self.0 - PROGRAM_BYTES) / parts).unwrap_or(usize::MAX).min(max)
+    /// The limit minus `PROGRAM_BYTES`, divided by `divisor` and capped at `max_bytes`.
+    fn share(self, divisor: u64, max_bytes: usize) -> usize {
+        usize::try_from((self.0 - PROGRAM_BYTES) / divisor).unwrap_or(usize::MAX).min(max_bytes)
     }
 
-    /// Threads that compress or decompress, on a machine with `cpus` processors.
-    pub(crate) fn workers(self, cpus: usize) -> usize {
-        self.share(4 * WORKER_BYTES, cpus).max(cpus.min(2))
+    /// Threads that compress or decompress, on a machine with `cpu_count` processors.
+    pub(crate) fn worker_count(self, cpu_count: usize) -> usize {
+        self.share(4 * WORKER_BYTES, cpu_count).max(cpu_count.min(2))
     }
 
     /// Whether all workers can have the tables that the highest zstd levels require.
-    pub(crate) fn has_room_for_large_tables(self, cpus: usize) -> bool {
-        self.share(2 * LARGE_WORKER_BYTES, cpus) >= self.workers(cpus)
+    pub(crate) fn has_room_for_large_tables(self, cpu_count: usize) -> bool {
+        self.share(2 * LARGE_WORKER_BYTES, cpu_count) >= self.worker_count(cpu_count)
     }
 
     /// Memory for chunks that are buffered until they can share a block with their other versions.
@@ -125,7 +125,7 @@ mod tests {
         #[test]
         fn the_shares_of_a_command_stay_within_the_limit(limit in (128u64 << 20)..(4 << 30), cpus in 1usize..256) {
             let budget = MemoryBudget::new(limit);
-            let workers = budget.workers(cpus) * WORKER_BYTES as usize;
+            let workers = budget.worker_count(cpus) * WORKER_BYTES as usize;
             let chunks = budget.segment_chunks() * UNPUBLISHED_CHUNK_BYTES as usize;
             let tables = 5 * budget.table_bytes();
             let backup = workers + 5 * budget.pack_bytes() + chunks;
@@ -134,7 +134,7 @@ mod tests {
             for used in [backup, planning, writing] {
                 prop_assert!(PROGRAM_BYTES + used as u64 <= limit, "{used} of {limit}");
             }
-            prop_assert!((1..=cpus).contains(&budget.workers(cpus)));
+            prop_assert!((1..=cpus).contains(&budget.worker_count(cpus)));
         }
     }
 
@@ -144,6 +144,6 @@ mod tests {
         assert!(least.pack_bytes() > limits::BLOCK_TARGET_BYTES && least.segment_chunks() > 10_000);
         assert!(least.cache_bytes().min(least.fetch_bytes()) > limits::BLOCK_TARGET_MAX_BYTES);
         assert_eq!(most.pack_bytes(), limits::PACK_TARGET_BYTES);
-        assert_eq!((most.segment_chunks(), most.workers(200)), (limits::SEGMENT_TARGET_CHUNKS, 200));
+        assert_eq!((most.segment_chunks(), most.worker_count(200)), (limits::SEGMENT_TARGET_CHUNKS, 200));
     }
 }

@@ -14,7 +14,7 @@ use crate::base::budget::MemoryBudget;
 const BUFFER_MIN_BYTES: usize = 1 << 20;
 const PAGE_BYTES: usize = 4096;
 /// Number of size classes per power of two. Rounding up makes similar buffers interchangeable.
-const CLASSES: usize = 4;
+const CLASSES_PER_DOUBLING: usize = 4;
 
 static POOL: BufferPool = BufferPool(Mutex::new(Vec::new()));
 
@@ -24,14 +24,14 @@ struct BufferPool(Mutex<Vec<Vec<u8>>>);
 impl BufferPool {
     /// The smallest buffer with room for `bytes`, unless more than half of it would be wasted.
     fn take(&self, bytes: usize) -> Option<Vec<u8>> {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buffers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let fits = |buffer: &Vec<u8>| (bytes..=bytes.saturating_mul(2)).contains(&buffer.capacity());
-        let (at, _) = kept
+        let (index, _) = buffers
             .iter()
             .enumerate()
             .filter(|(_, buffer)| fits(buffer))
             .min_by_key(|(_, buffer)| buffer.capacity())?;
-        Some(kept.remove(at))
+        Some(buffers.remove(index))
     }
 
     fn release(&self, mut buffer: Vec<u8>) {
@@ -40,11 +40,11 @@ impl BufferPool {
             return;
         }
         buffer.clear();
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.push(buffer);
+        let mut buffers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        buffers.push(buffer);
         // The oldest buffers are the least likely to fit current requests.
-        while kept.iter().map(Vec::capacity).sum::<usize>() > max_bytes {
-            drop(kept.remove(0));
+        while buffers.iter().map(Vec::capacity).sum::<usize>() > max_bytes {
+            drop(buffers.remove(0));
         }
     }
 }
@@ -60,7 +60,7 @@ pub(crate) fn take(bytes: usize) -> Vec<u8> {
 
 /// `bytes`, rounded up to the next size class.
 fn size_class(bytes: usize) -> usize {
-    let step = bytes.checked_next_power_of_two().map_or(1, |power| power / 2 / CLASSES).max(1);
+    let step = bytes.checked_next_power_of_two().map_or(1, |power| power / 2 / CLASSES_PER_DOUBLING).max(1);
     bytes.checked_next_multiple_of(step).unwrap_or(bytes)
 }
 

@@ -16,12 +16,12 @@ pub enum CheckResult {
 }
 
 impl CheckResult {
-    pub fn failed(why: impl Into<String>) -> Self {
-        Self::Failed { why: why.into() }
+    pub fn failed(reason: impl Into<String>) -> Self {
+        Self::Failed { why: reason.into() }
     }
 
-    pub fn not_checked(why: impl Into<String>) -> Self {
-        Self::NotChecked { why: why.into() }
+    pub fn not_checked(reason: impl Into<String>) -> Self {
+        Self::NotChecked { why: reason.into() }
     }
 
     pub fn label(&self) -> &'static str {
@@ -32,7 +32,7 @@ impl CheckResult {
         }
     }
 
-    pub fn why(&self) -> Option<&str> {
+    pub fn reason(&self) -> Option<&str> {
         match self {
             Self::Passed => None,
             Self::Failed { why } | Self::NotChecked { why } => Some(why),
@@ -77,7 +77,7 @@ impl CheckRecord {
 impl fmt::Display for CheckRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.result.label(), self.subject)?;
-        self.result.why().map_or(Ok(()), |why| write!(f, ": {why}"))
+        self.result.reason().map_or(Ok(()), |why| write!(f, ": {why}"))
     }
 }
 

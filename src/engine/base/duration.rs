@@ -4,31 +4,32 @@ use std::time::Duration;
 
 /// Parses numbers with units, largest first (`90s`, `1h30m`, `7d`). The error says what was expected.
 pub fn parse(text: &str) -> Result<Duration, String> {
-    const EXPECTED: &str = "expected a duration: a number followed by s, m, h, d or w, such as 90s or 1h30m";
+    const SYNTAX_ERROR: &str =
+        "expected a duration: a number followed by s, m, h, d or w, such as 90s or 1h30m";
     let mut rest = text.trim();
     let mut seconds = 0u64;
     let mut last_unit = u64::MAX;
     if rest.is_empty() {
-        return Err(EXPECTED.into());
+        return Err(SYNTAX_ERROR.into());
     }
     while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit()).ok_or(EXPECTED)?;
-        let count: u64 = rest[..digits].parse().map_err(|_| EXPECTED.to_owned())?;
-        let unit = match rest[digits..].chars().next() {
+        let digit_count = rest.find(|c: char| !c.is_ascii_digit()).ok_or(SYNTAX_ERROR)?;
+        let count: u64 = rest[..digit_count].parse().map_err(|_| SYNTAX_ERROR.to_owned())?;
+        let unit_seconds = match rest[digit_count..].chars().next() {
             Some('s') => 1,
             Some('m') => 60,
             Some('h') => 3600,
             Some('d') => 86_400,
             Some('w') => 604_800,
-            _ => return Err(EXPECTED.into()),
+            _ => return Err(SYNTAX_ERROR.into()),
         };
-        if unit >= last_unit {
-            return Err(EXPECTED.into());
+        if unit_seconds >= last_unit {
+            return Err(SYNTAX_ERROR.into());
         }
-        last_unit = unit;
-        let part = count.checked_mul(unit).ok_or("this duration is too long")?;
-        seconds = seconds.checked_add(part).ok_or("this duration is too long")?;
-        rest = &rest[digits + 1..];
+        last_unit = unit_seconds;
+        let part_seconds = count.checked_mul(unit_seconds).ok_or("this duration is too long")?;
+        seconds = seconds.checked_add(part_seconds).ok_or("this duration is too long")?;
+        rest = &rest[digit_count + 1..];
     }
     Ok(Duration::from_secs(seconds))
 }
@@ -37,10 +38,10 @@ pub fn parse(text: &str) -> Result<Duration, String> {
 pub fn format_duration(duration: Duration) -> String {
     let mut seconds = duration.as_secs();
     let mut text = String::new();
-    for (unit, length) in [("w", 604_800), ("d", 86_400), ("h", 3600), ("m", 60), ("s", 1)] {
-        if seconds >= length {
-            text.push_str(&format!("{}{unit}", seconds / length));
-            seconds %= length;
+    for (unit, unit_seconds) in [("w", 604_800), ("d", 86_400), ("h", 3600), ("m", 60), ("s", 1)] {
+        if seconds >= unit_seconds {
+            text.push_str(&format!("{}{unit}", seconds / unit_seconds));
+            seconds %= unit_seconds;
         }
     }
     if text.is_empty() { "0s".into() } else { text }

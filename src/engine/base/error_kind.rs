@@ -85,13 +85,11 @@ impl ErrorKind {
     }
 
     /// One line for the manual's EXIT STATUS section.
-    pub fn meaning(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             ErrorKind::Failed => "failed; the error message gives the cause",
             ErrorKind::Usage => "the command line or the configuration is wrong",
-            ErrorKind::Partial => {
-                "partial: done, except for the listed items, such as unreadable sources"
-            }
+            ErrorKind::Partial => "partial: done, except for the listed items, such as unreadable sources",
             ErrorKind::Damage => "damage found in the repository",
             ErrorKind::Objective => "an objective was missed (RPO, RTO, drill overdue)",
             ErrorKind::Degraded => "degraded: done and safe, but a replica is down or behind",

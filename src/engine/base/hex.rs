@@ -19,12 +19,12 @@ pub fn decode<const N: usize>(text: &str) -> Option<[u8; N]> {
     }
     let mut bytes = [0; N];
     for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
-        *byte = digit(pair[0])? << 4 | digit(pair[1])?;
+        *byte = digit_value(pair[0])? << 4 | digit_value(pair[1])?;
     }
     Some(bytes)
 }
 
-fn digit(character: u8) -> Option<u8> {
+fn digit_value(character: u8) -> Option<u8> {
     match character {
         b'0'..=b'9' => Some(character - b'0'),
         b'a'..=b'f' => Some(character - b'a' + 10),
@@ -42,11 +42,11 @@ pub fn percent_encode_component(text: &str) -> String {
     percent_encode_except(text.as_bytes(), b"-._~")
 }
 
-/// Percent-encodes all but letters, digits and `kept`.
-pub fn percent_encode_except(bytes: &[u8], kept: &[u8]) -> String {
+/// Percent-encodes all but letters, digits and `safe_chars`.
+pub fn percent_encode_except(bytes: &[u8], safe_chars: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for byte in bytes {
-        if byte.is_ascii_alphanumeric() || kept.contains(byte) {
+        if byte.is_ascii_alphanumeric() || safe_chars.contains(byte) {
             text.push(char::from(*byte));
         } else {
             text.push_str(&format!("%{byte:02X}"));

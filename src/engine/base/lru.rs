@@ -8,9 +8,9 @@ use std::hash::Hash;
 
 pub struct Lru<K, V> {
     values: HashMap<K, LruEntry<V>>,
-    by_use: BTreeMap<u64, K>,
-    clock: u64,
-    bytes: u64,
+    keys_by_last_use: BTreeMap<u64, K>,
+    use_counter: u64,
+    total_bytes: u64,
     limit_bytes: u64,
     largest: Option<(K, u64)>,
 }
@@ -25,9 +25,9 @@ impl<K: Copy + Eq + Hash, V: Clone> Lru<K, V> {
     pub fn new(limit_bytes: u64) -> Self {
         Self {
             values: HashMap::new(),
-            by_use: BTreeMap::new(),
-            clock: 0,
-            bytes: 0,
+            keys_by_last_use: BTreeMap::new(),
+            use_counter: 0,
+            total_bytes: 0,
             limit_bytes,
             largest: None,
         }
@@ -35,36 +35,36 @@ impl<K: Copy + Eq + Hash, V: Clone> Lru<K, V> {
 
     pub fn get(&mut self, key: &K) -> Option<V> {
         let entry = self.values.get_mut(key)?;
-        if entry.last_used != self.clock {
-            self.by_use.remove(&entry.last_used);
-            self.clock += 1;
-            entry.last_used = self.clock;
-            self.by_use.insert(self.clock, *key);
+        if entry.last_used != self.use_counter {
+            self.keys_by_last_use.remove(&entry.last_used);
+            self.use_counter += 1;
+            entry.last_used = self.use_counter;
+            self.keys_by_last_use.insert(self.use_counter, *key);
         }
         Some(entry.value.clone())
     }
 
     pub fn insert(&mut self, key: K, value: V, bytes: u64) {
         self.remove(&key);
-        self.clock += 1;
-        self.by_use.insert(self.clock, key);
-        self.values.insert(key, LruEntry { value, bytes, last_used: self.clock });
-        self.bytes += bytes;
+        self.use_counter += 1;
+        self.keys_by_last_use.insert(self.use_counter, key);
+        self.values.insert(key, LruEntry { value, bytes, last_used: self.use_counter });
+        self.total_bytes += bytes;
         loop {
             if self.largest.is_none_or(|(_, most)| bytes > most) {
                 self.largest = Some((key, bytes));
             }
-            let counted = self.bytes - self.largest.map_or(0, |(_, most)| most);
-            let oldest = self.by_use.values().next().copied();
-            let Some(oldest) = oldest.filter(|_| counted > self.limit_bytes) else { return };
+            let counted_bytes = self.total_bytes - self.largest.map_or(0, |(_, most)| most);
+            let oldest = self.keys_by_last_use.values().next().copied();
+            let Some(oldest) = oldest.filter(|_| counted_bytes > self.limit_bytes) else { return };
             self.remove(&oldest);
         }
     }
 
     pub(crate) fn remove(&mut self, key: &K) {
         let Some(entry) = self.values.remove(key) else { return };
-        self.by_use.remove(&entry.last_used);
-        self.bytes -= entry.bytes;
+        self.keys_by_last_use.remove(&entry.last_used);
+        self.total_bytes -= entry.bytes;
         self.largest.take_if(|(heaviest, _)| heaviest == key);
     }
 }

@@ -15,11 +15,11 @@ pub enum MonitorEvent<'a> {
     /// Only uploads remain: the store has acknowledged `bytes` of `total_bytes`.
     Uploaded { bytes: u64, total_bytes: u64 },
     /// The path or object key being worked on, lossy for display.
-    Current(&'a str),
+    CurrentItem(&'a str),
     /// A problem that does not end the run; the result counts it as well.
     Warning(&'a str),
     /// A local directory cannot be used, for the given reason. The run continues, but more slowly.
-    Unusable(LocalDir, &'a str),
+    UnusableDir(LocalDir, &'a str),
     /// A remark for `--verbose`.
     Detail(&'a str),
 }
@@ -67,8 +67,8 @@ impl SharedMonitor {
     }
 
     /// Reports that the local cache or state directory cannot be used.
-    pub fn unusable(&self, directory: LocalDir, why: &str) {
-        self.0.event(MonitorEvent::Unusable(directory, why));
+    pub fn report_unusable_dir(&self, directory: LocalDir, reason: &str) {
+        self.0.event(MonitorEvent::UnusableDir(directory, reason));
     }
 }
 

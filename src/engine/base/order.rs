@@ -6,20 +6,22 @@ use std::collections::HashMap;
 pub fn topological_sort<'a, T, N: IntoIterator<Item = &'a str>>(
     items: &'a [T],
     id: impl Fn(&'a T) -> &'a str,
-    needs: impl Fn(&'a T) -> N,
+    dependencies_of: impl Fn(&'a T) -> N,
 ) -> Result<Vec<usize>, Vec<&'a str>> {
     // Reversed, so that the first item wins if an id is duplicated.
     let positions: HashMap<&str, usize> =
         items.iter().enumerate().rev().map(|(at, it)| (id(it), at)).collect();
     let position_of = |need: &str| positions.get(need).copied();
-    let needs: Vec<Vec<usize>> =
-        items.iter().map(|item| needs(item).into_iter().filter_map(position_of).collect()).collect();
+    let dependencies: Vec<Vec<usize>> = items
+        .iter()
+        .map(|item| dependencies_of(item).into_iter().filter_map(position_of).collect())
+        .collect();
     let mut done = vec![false; items.len()];
     let mut ordered = Vec::with_capacity(items.len());
     while ordered.len() < items.len() {
-        let is_ready = |at: &usize| !done[*at] && needs[*at].iter().all(|need| done[*need]);
+        let is_ready = |at: &usize| !done[*at] && dependencies[*at].iter().all(|need| done[*need]);
         let Some(next) = (0..items.len()).find(is_ready) else {
-            return Err(find_cycle(&needs, &done).into_iter().map(|at| id(&items[at])).collect());
+            return Err(find_cycle(&dependencies, &done).into_iter().map(|at| id(&items[at])).collect());
         };
         done[next] = true;
         ordered.push(next);
@@ -28,15 +30,15 @@ pub fn topological_sort<'a, T, N: IntoIterator<Item = &'a str>>(
 }
 
 /// Finds a cycle by following dependencies: every unfinished item has an unfinished dependency.
-fn find_cycle(needs: &[Vec<usize>], done: &[bool]) -> Vec<usize> {
+fn find_cycle(dependencies: &[Vec<usize>], done: &[bool]) -> Vec<usize> {
     let mut path = Vec::new();
     let mut next = done.iter().position(|done| !done);
-    while let Some(at) = next {
-        if let Some(begin) = path.iter().position(|seen| *seen == at) {
-            return path[begin..].to_vec();
+    while let Some(index) = next {
+        if let Some(cycle_start) = path.iter().position(|seen| *seen == index) {
+            return path[cycle_start..].to_vec();
         }
-        path.push(at);
-        next = needs[at].iter().copied().find(|need| !done[*need]);
+        path.push(index);
+        next = dependencies[index].iter().copied().find(|need| !done[*need]);
     }
     path
 }

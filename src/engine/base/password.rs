@@ -5,7 +5,7 @@ use std::ops::Range;
 /// Replaces the password in `address` with `***`. The password may contain any character.
 pub fn redact(address: &str) -> String {
     let mut address = address.to_owned();
-    if let Some(password) = find(&address) {
+    if let Some(password) = password_range(&address) {
         address.replace_range(password, "***");
     }
     address
@@ -16,12 +16,12 @@ pub fn redact_all(text: &str) -> String {
     text.split_inclusive(char::is_whitespace).map(redact).collect()
 }
 
-fn find(address: &str) -> Option<Range<usize>> {
+fn password_range(address: &str) -> Option<Range<usize>> {
     let end = address.rfind('@')?;
-    let (before, server) = address.split_at(end);
-    let mut starts = before.match_indices("://").chain(before.match_indices("sftp:"));
-    starts.find_map(|(at, scheme)| {
-        let (user, password) = before[at + scheme.len()..].split_once(':')?;
+    let (before_server, server) = address.split_at(end);
+    let mut scheme_matches = before_server.match_indices("://").chain(before_server.match_indices("sftp:"));
+    scheme_matches.find_map(|(at, scheme)| {
+        let (user, password) = before_server[at + scheme.len()..].split_once(':')?;
         let is_port_or_path = if scheme == "sftp:" {
             // restic writes `sftp:USER@HOST:PATH`.
             user.contains('@') || password.contains('/') || !server.split('/').next()?.contains(':')

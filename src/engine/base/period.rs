@@ -9,7 +9,7 @@ use chrono::{NaiveTime, TimeDelta, TimeZone, Timelike as _, Weekday};
 use crate::base::time::Timestamp;
 
 /// The accepted forms, for messages and help.
-pub(crate) const FORMS: &str = "2026-12-01, \"2026-12-01 06:00\", 2026-12-01T06:00:00Z, 14:06:59, yesterday, \"last tuesday\" or \"3 days ago\"";
+pub(crate) const ACCEPTED_FORMATS: &str = "2026-12-01, \"2026-12-01 06:00\", 2026-12-01T06:00:00Z, 14:06:59, yesterday, \"last tuesday\" or \"3 days ago\"";
 
 /// The period that a user's text stands for: a day, a minute or a second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,13 +38,16 @@ fn parse_with(
     resolve: fn(NaiveDateTime) -> Result<i64, String>,
 ) -> Result<TimePeriod, String> {
     let text = text.trim();
-    let zoned = text.strip_suffix(" UTC").map_or_else(|| text.to_owned(), |time| format!("{time}+00"));
-    let printed = DateTime::parse_from_str(&zoned, "%Y-%m-%d %H:%M:%S%.f%#z");
-    if let Ok(time) = DateTime::parse_from_rfc3339(text).or(printed) {
-        return Ok(second(time.timestamp(), text.contains('.').then(|| time.timestamp_subsec_nanos())));
+    let with_offset = text.strip_suffix(" UTC").map_or_else(|| text.to_owned(), |time| format!("{time}+00"));
+    let postgres_time = DateTime::parse_from_str(&with_offset, "%Y-%m-%d %H:%M:%S%.f%#z");
+    if let Ok(time) = DateTime::parse_from_rfc3339(text).or(postgres_time) {
+        return Ok(second_or_instant(
+            time.timestamp(),
+            text.contains('.').then(|| time.timestamp_subsec_nanos()),
+        ));
     }
-    let expected = || format!("expected a time such as {FORMS}");
-    let now = DateTime::from_timestamp(now.seconds, 0).ok_or_else(expected)?.with_timezone(&Local);
+    let syntax_error = || format!("expected a time such as {ACCEPTED_FORMATS}");
+    let now = DateTime::from_timestamp(now.seconds, 0).ok_or_else(syntax_error)?.with_timezone(&Local);
     // `2026-12-01T06:00` is accepted as well.
     let words = match text.split_once('T') {
         Some((day, time)) if day.len() == 10 => format!("{day} {time}"),
@@ -52,27 +55,30 @@ fn parse_with(
     };
     let words: Vec<&str> = words.split_whitespace().collect();
     if let [number, "hour" | "hours", "ago"] = words[..] {
-        let hours: u32 = number.parse().map_err(|_| expected())?;
-        let time = now.checked_sub_signed(TimeDelta::hours(hours.into())).ok_or_else(expected)?.timestamp();
+        let hours: u32 = number.parse().map_err(|_| syntax_error())?;
+        let time =
+            now.checked_sub_signed(TimeDelta::hours(hours.into())).ok_or_else(syntax_error)?.timestamp();
         return Ok(span(time, 1));
     }
     let (day, time) = match words.split_last() {
-        Some((last, before)) if last.contains(':') => (before, Some(time_of_day(last).ok_or_else(expected)?)),
+        Some((last, before)) if last.contains(':') => {
+            (before, Some(parse_time_of_day(last).ok_or_else(syntax_error)?))
+        }
         _ => (&words[..], None),
     };
     let day = match time.filter(|_| day.is_empty()) {
         // A time slightly in the future still means today: another machine's clock may differ.
         Some((time, _)) if time - now.time() > TimeDelta::hours(1) => now.date_naive().pred_opt(),
         Some(_) => Some(now.date_naive()),
-        None => day_of(day, now.date_naive()),
+        None => parse_day(day, now.date_naive()),
     };
-    let day = day.ok_or_else(expected)?;
+    let day = day.ok_or_else(syntax_error)?;
     match time {
-        Some((time, 0)) => Ok(second(resolve(day.and_time(time))?, Some(time.nanosecond()))),
+        Some((time, 0)) => Ok(second_or_instant(resolve(day.and_time(time))?, Some(time.nanosecond()))),
         Some((time, length)) => Ok(span(resolve(day.and_time(time))?, length)),
         None => {
-            let next = day.checked_add_days(Days::new(1)).ok_or_else(expected)?;
-            let (begin, end) = (midnight(day)?, midnight(next)?);
+            let next_day = day.checked_add_days(Days::new(1)).ok_or_else(syntax_error)?;
+            let (begin, end) = (start_of_day(day)?, start_of_day(next_day)?);
             Ok(span(begin, end - begin))
         }
     }
@@ -82,67 +88,68 @@ fn parse_with(
 pub(crate) fn has_day(text: &str) -> bool {
     // Any value will do for the current time.
     let parsed = parse(text, Timestamp { seconds: 1 << 31, nanos: 0 });
-    time_of_day(text.trim()).is_none() && !parsed.is_err_and(|why| why.ends_with(FORMS))
+    parse_time_of_day(text.trim()).is_none() && !parsed.is_err_and(|why| why.ends_with(ACCEPTED_FORMATS))
 }
 
 /// A whole second, or an instant in it.
-fn second(seconds: i64, nanos: Option<u32>) -> TimePeriod {
+fn second_or_instant(seconds: i64, nanos: Option<u32>) -> TimePeriod {
     let instant = nanos.map(|nanos| Timestamp { seconds, nanos: nanos.min(999_999_999) });
     instant.map_or(span(seconds, 1), |first| TimePeriod { first, last: first })
 }
 
-fn span(begin: i64, length: i64) -> TimePeriod {
-    let last = Timestamp { seconds: begin + length - 1, nanos: 999_999_999 };
+fn span(begin: i64, length_seconds: i64) -> TimePeriod {
+    let last = Timestamp { seconds: begin + length_seconds - 1, nanos: 999_999_999 };
     TimePeriod { first: Timestamp { seconds: begin, nanos: 0 }, last }
 }
 
 /// A time of day, and the length of the period that it names, in seconds; 0 for an instant.
-fn time_of_day(text: &str) -> Option<(NaiveTime, i64)> {
+fn parse_time_of_day(text: &str) -> Option<(NaiveTime, i64)> {
     let parse = |format| NaiveTime::parse_from_str(text, format).ok();
     parse("%H:%M:%S%.f")
         .map(|time| (time, i64::from(!text.contains('.'))))
         .or_else(|| Some((parse("%H:%M")?, 60)))
 }
 
-fn day_of(words: &[&str], today: NaiveDate) -> Option<NaiveDate> {
-    let back = |days: u64| today.checked_sub_days(Days::new(days));
+fn parse_day(words: &[&str], today: NaiveDate) -> Option<NaiveDate> {
+    let days_ago = |days: u64| today.checked_sub_days(Days::new(days));
     match words {
         ["today"] => Some(today),
-        ["yesterday"] => back(1),
+        ["yesterday"] => days_ago(1),
         ["last", day] => {
             let day: Weekday = day.parse().ok()?;
-            let past = today.weekday().days_since(day);
-            back(if past == 0 { 7 } else { u64::from(past) })
+            let days_since = today.weekday().days_since(day);
+            days_ago(if days_since == 0 { 7 } else { u64::from(days_since) })
         }
-        [number, "day" | "days", "ago"] => back(number.parse().ok()?),
-        [number, "week" | "weeks", "ago"] => back(number.parse::<u64>().ok()?.checked_mul(7)?),
+        [number, "day" | "days", "ago"] => days_ago(number.parse().ok()?),
+        [number, "week" | "weeks", "ago"] => days_ago(number.parse::<u64>().ok()?.checked_mul(7)?),
         [date] if date.len() == 10 => NaiveDate::parse_from_str(date, "%Y-%m-%d").ok(),
         _ => None,
     }
 }
 
 /// Seconds since 1970 at a local time; the first of two if clocks are set back.
-pub(crate) fn seconds_in(zone: &impl TimeZone, time: NaiveDateTime) -> Option<i64> {
+pub(crate) fn local_to_unix_seconds(zone: &impl TimeZone, time: NaiveDateTime) -> Option<i64> {
     instants_in(zone, time).first().map(DateTime::timestamp)
 }
 
 /// The instants at which a clock in `zone` shows `time`, in order.
 fn instants_in(zone: &impl TimeZone, time: NaiveDateTime) -> Vec<DateTime<FixedOffset>> {
-    let found = match zone.from_local_datetime(&time) {
+    let instants = match zone.from_local_datetime(&time) {
         // `Local` orders the pair by offset, and also returns a pair for the second after the repeated hour.
         LocalResult::Ambiguous(one, other) => {
             [one, other].into_iter().filter(|found| found.with_timezone(zone).naive_local() == time).collect()
         }
         found => Vec::from_iter(found.single()),
     };
-    let mut found: Vec<_> = found.iter().map(DateTime::fixed_offset).collect();
-    found.sort();
-    found
+    let mut instants: Vec<_> = instants.iter().map(DateTime::fixed_offset).collect();
+    instants.sort();
+    instants
 }
 
 fn resolve_earliest(time: NaiveDateTime) -> Result<i64, String> {
-    seconds_in(&Local, time)
-        .ok_or_else(|| format!("{time} does not exist in this time zone: the clocks are set forward at that time"))
+    local_to_unix_seconds(&Local, time).ok_or_else(|| {
+        format!("{time} does not exist in this time zone: the clocks are set forward at that time")
+    })
 }
 
 /// Like `resolve_earliest`, but rejects an ambiguous `time`.
@@ -158,7 +165,7 @@ fn resolve_unique(time: NaiveDateTime) -> Result<i64, String> {
 }
 
 /// The beginning of a day, which is later than midnight if clocks are set forward then.
-fn midnight(day: NaiveDate) -> Result<i64, String> {
+fn start_of_day(day: NaiveDate) -> Result<i64, String> {
     let begin = day.and_time(NaiveTime::MIN);
     resolve_earliest(begin).or_else(|_| resolve_earliest(begin + TimeDelta::hours(1)))
 }

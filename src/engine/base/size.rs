@@ -2,17 +2,18 @@
 
 /// Bytes: a number with an optional binary unit (`512`, `100M`, `1.5GiB`).
 pub fn parse(text: &str) -> Result<u64, String> {
-    const EXPECTED: &str = "expected a size: a number followed by K, M, G or T, such as 100M (units of 1024)";
+    const SYNTAX_ERROR: &str =
+        "expected a size: a number followed by K, M, G or T, such as 100M (units of 1024)";
     let text = text.trim();
-    let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
+    let number_len = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
+    let (number, unit) = text.split_at(number_len);
     let shift = match unit.trim().to_ascii_uppercase().as_str() {
         "" | "B" => 0,
         "K" | "KB" | "KIB" => 10,
         "M" | "MB" | "MIB" => 20,
         "G" | "GB" | "GIB" => 30,
         "T" | "TB" | "TIB" => 40,
-        _ => return Err(EXPECTED.into()),
+        _ => return Err(SYNTAX_ERROR.into()),
     };
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if whole.is_empty()
@@ -20,16 +21,17 @@ pub fn parse(text: &str) -> Result<u64, String> {
         || fraction.contains('.')
         || (shift == 0 && number.contains('.'))
     {
-        return Err(EXPECTED.into());
+        return Err(SYNTAX_ERROR.into());
     }
     let unit_bytes = 1u64 << shift;
-    let whole: u64 = whole.parse().map_err(|_| EXPECTED.to_owned())?;
+    let whole: u64 = whole.parse().map_err(|_| SYNTAX_ERROR.to_owned())?;
     let mut bytes = whole.checked_mul(unit_bytes).ok_or("this size is too large")?;
     if !fraction.is_empty() {
         let scale = 10u128.pow(fraction.len() as u32);
-        let part: u128 = fraction.parse().map_err(|_| EXPECTED.to_owned())?;
-        let part = u64::try_from(part * u128::from(unit_bytes) / scale).map_err(|_| EXPECTED.to_owned())?;
-        bytes = bytes.checked_add(part).ok_or("this size is too large")?;
+        let numerator: u128 = fraction.parse().map_err(|_| SYNTAX_ERROR.to_owned())?;
+        let fraction_bytes =
+            u64::try_from(numerator * u128::from(unit_bytes) / scale).map_err(|_| SYNTAX_ERROR.to_owned())?;
+        bytes = bytes.checked_add(fraction_bytes).ok_or("this size is too large")?;
     }
     Ok(bytes)
 }

@@ -16,110 +16,121 @@ const BOM: &[u8] = "\u{feff}".as_bytes();
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncodingError {
     #[error("line {line} is not UTF-8 text; save the file as UTF-8")]
-    Line { line: usize },
+    InvalidUtf8 { line: usize },
     #[error("the text is invalid UTF-16; save the file as UTF-8 text")]
     Utf16,
     #[error("UTF-32 is not supported; save the file as UTF-8 text")]
     Utf32,
 }
 
-/// The text in `saved`, with line feeds and without a byte order mark.
-pub fn text(saved: &[u8]) -> Result<String, EncodingError> {
-    let mut plain = bytes(saved)?;
-    String::from_utf8(std::mem::take(&mut *plain)).map_err(|error| {
-        let valid = error.utf8_error().valid_up_to();
-        let plain = Zeroizing::new(error.into_bytes());
-        EncodingError::Line { line: plain[..valid].iter().filter(|byte| **byte == b'\n').count() + 1 }
+/// The text in `raw`, with line feeds and without a byte order mark.
+pub fn text(raw: &[u8]) -> Result<String, EncodingError> {
+    let mut decoded = bytes(raw)?;
+    String::from_utf8(std::mem::take(&mut *decoded)).map_err(|error| {
+        let valid_len = error.utf8_error().valid_up_to();
+        let decoded = Zeroizing::new(error.into_bytes());
+        EncodingError::InvalidUtf8 {
+            line: decoded[..valid_len].iter().filter(|byte| **byte == b'\n').count() + 1,
+        }
     })
 }
 
 /// Like [`text`], but passes invalid UTF-8 through, for files in which one bad line must not spoil the rest.
-pub fn bytes(saved: &[u8]) -> Result<Zeroizing<Vec<u8>>, EncodingError> {
-    let mut plain = match saved {
+pub fn bytes(raw: &[u8]) -> Result<Zeroizing<Vec<u8>>, EncodingError> {
+    let mut decoded = match raw {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => return Err(EncodingError::Utf32),
         // Without a BOM, UTF-16 is detected by the zero bytes in its first two characters.
-        [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0, ..] => utf16(units(saved, u16::from_le_bytes))?,
-        [0xfe, 0xff, ..] | [0, 1..=255, 0, 1..=255, ..] => utf16(units(saved, u16::from_be_bytes))?,
-        _ => Zeroizing::new(saved.to_vec()),
+        [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0, ..] => {
+            decode_utf16(utf16_units(raw, u16::from_le_bytes))?
+        }
+        [0xfe, 0xff, ..] | [0, 1..=255, 0, 1..=255, ..] => {
+            decode_utf16(utf16_units(raw, u16::from_be_bytes))?
+        }
+        _ => Zeroizing::new(raw.to_vec()),
     };
     // In a file with line feeds, a CR on its own is data: macOS has files called `Icon\r`.
-    let has_feeds = plain.contains(&b'\n');
-    let mut kept = 0;
-    for at in if plain.starts_with(BOM) { BOM.len() } else { 0 }..plain.len() {
-        let byte = match plain[at] {
-            b'\r' if plain.get(at + 1) == Some(&b'\n') => continue,
-            b'\r' if !has_feeds => b'\n',
+    let has_line_feeds = decoded.contains(&b'\n');
+    let mut kept_len = 0;
+    for index in if decoded.starts_with(BOM) { BOM.len() } else { 0 }..decoded.len() {
+        let byte = match decoded[index] {
+            b'\r' if decoded.get(index + 1) == Some(&b'\n') => continue,
+            b'\r' if !has_line_feeds => b'\n',
             byte => byte,
         };
-        plain[kept] = byte;
-        kept += 1;
+        decoded[kept_len] = byte;
+        kept_len += 1;
     }
-    plain.truncate(kept);
-    Ok(plain)
+    decoded.truncate(kept_len);
+    Ok(decoded)
 }
 
 /// True if `one` and `other` are the same text, however each was saved.
-pub fn is_same_text(one: &[u8], other: &[u8]) -> bool {
-    one == other || bytes(one).is_ok_and(|one| bytes(other).is_ok_and(|other| one == other))
+pub fn is_same_text(left: &[u8], right: &[u8]) -> bool {
+    left == right || bytes(left).is_ok_and(|one| bytes(right).is_ok_and(|other| one == other))
 }
 
-/// The first line of `saved`, with all its spaces; what follows it need not be text.
+/// The first line of `raw`, with all its spaces; what follows it need not be text.
 ///
 /// The result is used as a repository's passphrase, so this decoding must never change. That is why UTF-16 is only
 /// detected by its byte order mark.
-pub fn secret(saved: &[u8]) -> Result<SecretText, EncodingError> {
-    let first = |unit| utf16(units(&saved[2..], unit).take_while(|unit| *unit != u16::from(b'\n')));
-    let line = match saved {
-        [0xff, 0xfe, ..] => first(u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] => first(u16::from_be_bytes)?,
+pub fn secret(raw: &[u8]) -> Result<SecretText, EncodingError> {
+    let first_utf16_line =
+        |unit| decode_utf16(utf16_units(&raw[2..], unit).take_while(|unit| *unit != u16::from(b'\n')));
+    let line = match raw {
+        [0xff, 0xfe, ..] => first_utf16_line(u16::from_le_bytes)?,
+        [0xfe, 0xff, ..] => first_utf16_line(u16::from_be_bytes)?,
         _ => {
-            let mut lines = saved.strip_prefix(BOM).unwrap_or(saved).split(|byte| *byte == b'\n');
+            let mut lines = raw.strip_prefix(BOM).unwrap_or(raw).split(|byte| *byte == b'\n');
             Zeroizing::new(lines.next().unwrap_or_default().to_vec())
         }
     };
-    let line = str::from_utf8(&line).map_err(|_| EncodingError::Line { line: 1 })?;
+    let line = str::from_utf8(&line).map_err(|_| EncodingError::InvalidUtf8 { line: 1 })?;
     let line = line.strip_suffix('\r').unwrap_or(line);
     let secret = SecretText::new(line.to_owned());
     // The first release treated the BOM as part of the line.
-    let marked = saved.starts_with(BOM).then(|| Zeroizing::new(["\u{feff}", line].concat()));
-    Ok(match marked {
+    let line_with_bom = raw.starts_with(BOM).then(|| Zeroizing::new(["\u{feff}", line].concat()));
+    Ok(match line_with_bom {
         Some(marked) => secret.with_legacy(&marked),
         None => secret,
     })
 }
 
 /// True for white space, and for the invisible marks that pasting and joining files leave behind.
-pub fn is_blank(c: char) -> bool {
+pub fn is_whitespace_or_invisible(c: char) -> bool {
     c.is_whitespace() || matches!(c, '\u{feff}' | '\u{200b}')
 }
 
 /// The entries of a list, trimmed, with their line numbers; without blank lines and `#` comments.
 pub fn entries(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let lines = (1..).zip(text.lines().map(|line| line.trim_matches(is_blank)));
+    let lines = (1..).zip(text.lines().map(|line| line.trim_matches(is_whitespace_or_invisible)));
     lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
 }
 
 /// `text` as it was before it was pasted: without indentation, trailing spaces and non-breaking spaces. For
 /// keys and certificates.
 pub fn strip_indentation(text: &str) -> String {
-    let mut flush = String::with_capacity(text.len() + 1);
-    for line in text.trim_end_matches(is_blank).lines().map(|line| line.trim_matches(is_blank)) {
-        flush.extend(line.chars().map(|c| if c == '\u{a0}' { ' ' } else { c }).chain(['\n']));
+    let mut unindented = String::with_capacity(text.len() + 1);
+    for line in text
+        .trim_end_matches(is_whitespace_or_invisible)
+        .lines()
+        .map(|line| line.trim_matches(is_whitespace_or_invisible))
+    {
+        unindented.extend(line.chars().map(|c| if c == '\u{a0}' { ' ' } else { c }).chain(['\n']));
     }
-    flush
+    unindented
 }
 
-fn units(saved: &[u8], unit: fn([u8; 2]) -> u16) -> impl Iterator<Item = u16> + Clone {
-    saved.chunks_exact(2).map(move |pair| unit([pair[0], pair[1]]))
+fn utf16_units(raw: &[u8], from_bytes: fn([u8; 2]) -> u16) -> impl Iterator<Item = u16> + Clone {
+    raw.chunks_exact(2).map(move |pair| from_bytes([pair[0], pair[1]]))
 }
 
-fn utf16(units: impl Iterator<Item = u16> + Clone) -> Result<Zeroizing<Vec<u8>>, EncodingError> {
-    let mut plain = Zeroizing::new(Vec::with_capacity(3 * units.clone().count()));
+fn decode_utf16(units: impl Iterator<Item = u16> + Clone) -> Result<Zeroizing<Vec<u8>>, EncodingError> {
+    let mut decoded = Zeroizing::new(Vec::with_capacity(3 * units.clone().count()));
     for character in char::decode_utf16(units) {
         let character = character.map_err(|_| EncodingError::Utf16)?;
-        plain.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
+        decoded.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
     }
-    Ok(plain)
+    Ok(decoded)
 }
 
 #[cfg(test)]
@@ -154,7 +165,7 @@ mod tests {
 
     #[test]
     fn what_is_not_text_is_refused_with_its_cause() {
-        assert_eq!(text(b"a\r\nB\xfcro\n"), Err(EncodingError::Line { line: 2 }));
+        assert_eq!(text(b"a\r\nB\xfcro\n"), Err(EncodingError::InvalidUtf8 { line: 2 }));
         assert_eq!(text(b"\xff\xfe\x00\xd8a\x00"), Err(EncodingError::Utf16));
         assert_eq!(text(b"\xff\xfe\0\0a\0\0\0"), Err(EncodingError::Utf32));
         assert_eq!(text(b"Icon\r\r\n").unwrap(), "Icon\r\n");

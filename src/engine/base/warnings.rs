@@ -26,6 +26,6 @@ pub fn record<T>(result: Result<T, impl Error + 'static>, consequence: &'static 
 
 /// One sentence for each consequence that was recorded since the last call.
 pub fn take() -> Vec<String> {
-    let noted = std::mem::take(&mut *WARNINGS.lock().unwrap_or_else(PoisonError::into_inner));
-    noted.into_iter().map(|(consequence, cause)| format!("{cause}; {consequence}")).collect()
+    let warnings = std::mem::take(&mut *WARNINGS.lock().unwrap_or_else(PoisonError::into_inner));
+    warnings.into_iter().map(|(consequence, cause)| format!("{cause}; {consequence}")).collect()
 }

@@ -27,7 +27,7 @@ use crate::repo::tree::sqlite::database_of_log;
 use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
 /// Maximum number of omissions listed by name; all are counted.
-const NAMED_MAX: usize = 100;
+const LISTED_MAX: usize = 100;
 pub const PARTIALLY_SAVED: &str = "this backup was not configured to save all of it";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,34 +48,37 @@ pub struct ArchiveSelection {
 pub struct ArchiveOmissions {
     pub count: u64,
     /// The first omissions, as (path, reason).
-    pub named: Vec<(String, String)>,
+    pub listed: Vec<(String, String)>,
 }
 
 impl ArchiveOmissions {
-    pub fn add(&mut self, path: &[u8], why: &str) {
+    pub fn add(&mut self, path: &[u8], reason: &str) {
         self.count += 1;
-        if self.named.len() < NAMED_MAX {
+        if self.listed.len() < LISTED_MAX {
             let name = if path.is_empty() {
                 "This folder".into()
             } else {
                 show(path.strip_prefix(b"/").unwrap_or(path))
             };
-            self.named.push((name, why.to_owned()));
+            self.listed.push((name, reason.to_owned()));
         }
     }
 
     /// Adds the entries that the backup omitted from the directory `path` of `snapshot`, unless a rule excluded them.
-    pub fn add_left_out(
+    pub fn add_skipped_entries(
         &mut self,
         directory: &DirectoryReader<'_>,
         path: &[u8],
         snapshot: &Snapshot,
     ) -> Result<(), BrowseError> {
-        let left_out = directory.left_out()?;
-        for name in &left_out.unread {
+        let omitted = directory.omitted_entries()?;
+        for name in &omitted.unreadable {
             self.add(&[path, b"/", name].concat(), "the backup could not read it");
         }
-        if left_out.rest && snapshot.records_exclusions() && directory.find(b"CACHEDIR.TAG")?.is_none() {
+        if omitted.excludes_all_others
+            && snapshot.records_exclusions()
+            && directory.find(b"CACHEDIR.TAG")?.is_none()
+        {
             self.add(path, PARTIALLY_SAVED);
         }
         Ok(())
@@ -92,20 +95,29 @@ impl ArchiveSelection {
     ) -> Result<ArchiveOmissions, BrowseError> {
         let mut omissions = ArchiveOmissions::default();
         if self.entries.is_none() {
-            omissions.add_left_out(&DirectoryReader::open(context, b"", &self.tree)?, b"", snapshot)?;
+            omissions.add_skipped_entries(
+                &DirectoryReader::open(context, b"", &self.tree)?,
+                b"",
+                snapshot,
+            )?;
         }
         let chosen = || self.entries.iter().flatten();
         for file in chosen().filter(|one| one.kind == EntryKind::File && one.fault.is_none()) {
             if !chosen().any(|log| database_of_log(&log.name) == Some(&file.name)) {
-                let mut noted = file.clone();
-                warn_of_sqlite_log(context, &self.tree, &SnapPath::default().child(&file.name), &mut noted)?;
-                noted.fault.iter().for_each(|why| omissions.add(&file.name, why));
+                let mut annotated = file.clone();
+                warn_of_sqlite_log(
+                    context,
+                    &self.tree,
+                    &SnapPath::default().child(&file.name),
+                    &mut annotated,
+                )?;
+                annotated.fault.iter().for_each(|why| omissions.add(&file.name, why));
             }
         }
         self.walk(context, &mut |path: &[u8], entry: &mut TreeEntry| {
             entry.fault.iter().for_each(|why| omissions.add(path, why));
             if entry.kind == EntryKind::Dir {
-                omissions.add_left_out(
+                omissions.add_skipped_entries(
                     &DirectoryReader::open(context, path, &entry.chunks)?,
                     path,
                     snapshot,
@@ -131,27 +143,31 @@ impl ArchiveSelection {
         out: &mut dyn Write,
     ) -> Result<(), BrowseError> {
         match format {
-            ArchiveFormat::Tar => self.pack(context, TarArchive { out, padding_bytes: 0 }),
-            ArchiveFormat::Zip => self.pack(context, ZipArchiveWriter::new(out, &Cell::new(true))),
+            ArchiveFormat::Tar => self.write_with(context, TarArchive { out, padding_bytes: 0 }),
+            ArchiveFormat::Zip => self.write_with(context, ZipArchiveWriter::new(out, &Cell::new(true))),
         }
     }
 
-    fn pack<P: ArchiveWriter>(&self, context: &BrowseContext<'_>, mut packer: P) -> Result<(), BrowseError> {
+    fn write_with<P: ArchiveWriter>(
+        &self,
+        context: &BrowseContext<'_>,
+        mut writer: P,
+    ) -> Result<(), BrowseError> {
         let feed = |feeder: &mut ChunkFeeder<'_, ArchiveMember>| {
             let mut members = MemberFeeder::new(context, feeder, P::HAS_HARD_LINKS);
             self.walk(context, &mut |path: &[u8], entry: &mut TreeEntry| members.feed(path, entry))
         };
-        let mut open: Option<(ArchiveMember, ContentWriter)> = None;
-        stream::run(context, feed, |output| match (output, &mut open) {
+        let mut open_member: Option<(ArchiveMember, ContentWriter)> = None;
+        stream::run(context, feed, |output| match (output, &mut open_member) {
             (StreamItem::Mark(member), open) => {
-                close(open.take(), packer.contents())?;
-                packer.begin(&member).map_err(BrowseError::Output)?;
+                close_member(open.take(), writer.contents())?;
+                writer.begin(&member).map_err(BrowseError::Output)?;
                 let body = ContentWriter::new(&member.entry);
                 *open = has_contents(&member).then_some((member, body));
                 Ok(())
             }
             (StreamItem::Chunk(bytes), Some((file, body))) => body
-                .write(&bytes, packer.contents())
+                .write(&bytes, writer.contents())
                 .map_err(|error| browse_error(error, &file.path, &file.entry)),
             (StreamItem::Lost(_, source), Some((file, _))) => {
                 Err(BrowseError::Read { path: show(&file.path), source })
@@ -159,8 +175,8 @@ impl ArchiveSelection {
             // Only files have chunks.
             (_, None) => Ok(()),
         })?;
-        close(open, packer.contents())?;
-        packer.finish().map_err(BrowseError::Output)
+        close_member(open_member, writer.contents())?;
+        writer.finish().map_err(BrowseError::Output)
     }
 
     fn walk(&self, context: &BrowseContext<'_>, visitor: &mut dyn TreeVisitor) -> Result<(), BrowseError> {
@@ -169,7 +185,7 @@ impl ArchiveSelection {
         };
         for entry in entries {
             let mut path = [b"/", &entry.name[..]].concat();
-            visitor.entry(&path, &mut entry.clone())?;
+            visitor.visit_entry(&path, &mut entry.clone())?;
             if entry.kind == EntryKind::Dir {
                 walk_below(context, &mut path, &entry.chunks, None, visitor)?;
             }
@@ -179,16 +195,21 @@ impl ArchiveSelection {
 }
 
 fn has_contents(member: &ArchiveMember) -> bool {
-    member.entry.kind == EntryKind::File && member.link_to.is_none()
+    member.entry.kind == EntryKind::File && member.hard_link_target.is_none()
 }
 
-fn close(open: Option<(ArchiveMember, ContentWriter)>, out: &mut dyn Write) -> Result<(), BrowseError> {
-    let Some((ArchiveMember { path, entry, .. }, mut body)) = open else { return Ok(()) };
+fn close_member(
+    open_member: Option<(ArchiveMember, ContentWriter)>,
+    out: &mut dyn Write,
+) -> Result<(), BrowseError> {
+    let Some((ArchiveMember { path, entry, .. }, mut body)) = open_member else { return Ok(()) };
     match body.finish(out).map_err(|error| browse_error(error, &path, &entry))? {
         0 => Ok(()),
-        missing => {
-            Err(BrowseError::Length { path: show(&path), expected: entry.size, actual: entry.size - missing })
-        }
+        missing => Err(BrowseError::LengthMismatch {
+            path: show(&path),
+            expected: entry.size,
+            actual: entry.size - missing,
+        }),
     }
 }
 
@@ -214,7 +235,8 @@ impl ArchiveWriter for TarArchive<'_> {
         write_zeros(self.padding_bytes, self.out)?;
         self.padding_bytes = if has_contents(member) { padding_len(member.entry.size) } else { 0 };
         self.out.write_all(
-            &member_header(&member.path, &member.entry, member.link_to.as_deref()).unwrap_or_default(),
+            &member_header(&member.path, &member.entry, member.hard_link_target.as_deref())
+                .unwrap_or_default(),
         )
     }
 

@@ -10,7 +10,7 @@ use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, TreeEntry};
 
-const ROOTS_AHEAD: usize = 32;
+const ROOT_PREFETCH_COUNT: usize = 32;
 
 #[derive(Clone, Copy)]
 pub struct BrowseContext<'a> {
@@ -27,39 +27,39 @@ impl BrowseContext<'_> {
     }
 
     /// The entries of the directory `path`, whose tree is `list`.
-    pub fn tree(&self, path: &[u8], list: &ChunkList) -> Result<Vec<TreeEntry>, BrowseError> {
+    pub fn read_tree(&self, path: &[u8], list: &ChunkList) -> Result<Vec<TreeEntry>, BrowseError> {
         self.check_interrupt()?;
         self.repository.read_tree(list).map_err(|source| read_error(path, source))
     }
 
     /// Iterates over `snapshots`, prefetching the packs of their root trees, which also contain their other new trees.
-    pub(crate) fn with_roots_ahead<'s>(
+    pub(crate) fn iter_with_prefetch<'s>(
         &self,
         snapshots: &'s [Snapshot],
     ) -> impl Iterator<Item = &'s Snapshot> {
-        snapshots.chunks(ROOTS_AHEAD).flat_map(|some| {
-            let roots = first_roots(some);
+        snapshots.chunks(ROOT_PREFETCH_COUNT).flat_map(|batch| {
+            let roots = first_roots(batch);
             // A partial index must look up the roots' locations first. Errors are reported later, when a root is read.
             let locate = |id| self.repository.locate(ChunkKind::Meta, id).map(drop);
             let _ = roots.iter().take_while(|_| !self.interrupt.is_set()).try_for_each(locate);
             self.repository.fetch_trees_ahead(&roots);
-            some
+            batch
         })
     }
 
-    /// Calls `take` for each id in `list`, in order. An indirect list is read one chunk at a time.
-    pub(crate) fn each_id(
+    /// Calls `visit` for each id in `list`, in order. An indirect list is read one chunk at a time.
+    pub(crate) fn for_each_id(
         &self,
         path: &[u8],
         list: &ChunkList,
-        mut take: impl FnMut(ChunkId) -> Result<(), BrowseError>,
+        mut visit: impl FnMut(ChunkId) -> Result<(), BrowseError>,
     ) -> Result<(), BrowseError> {
-        self.repository.each_id(
+        self.repository.for_each_id(
             list,
             |source| read_error(path, source),
             |id| {
                 self.check_interrupt()?;
-                take(id)
+                visit(id)
             },
         )
     }
@@ -77,5 +77,5 @@ pub fn root_of(snapshot: &Snapshot) -> Result<ChunkList, BrowseError> {
 
 /// The last chunk of each root tree in the first prefetch batch of `snapshots`.
 pub(super) fn first_roots(snapshots: &[Snapshot]) -> Vec<ChunkId> {
-    snapshots.iter().take(ROOTS_AHEAD).filter_map(|one| one.root.decode()?.ids.pop()).collect()
+    snapshots.iter().take(ROOT_PREFETCH_COUNT).filter_map(|one| one.root.decode()?.ids.pop()).collect()
 }

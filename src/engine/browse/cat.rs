@@ -8,12 +8,12 @@ use crate::browse::browse_context::{BrowseContext, root_of};
 use crate::browse::content::{ContentWriteError, ContentWriter};
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
-use crate::browse::row::kind_word;
+use crate::browse::row::kind_name;
 use crate::browse::stream::{self, StreamItem};
 use crate::browse::walk::look_up;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::lookup::show;
-use crate::repo::tree::sqlite::{LOG_HEADER_BYTES, LOGS, is_log};
+use crate::repo::tree::sqlite::{LOG_FORMATS, LOG_HEADER_BYTES, is_log};
 use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
 /// Writes the contents of the file `path` in `snapshot` to `out`, and returns its entry. The entry's `fault`
@@ -29,9 +29,9 @@ pub fn cat(
     let mut entry = match look_up(context, &root, path)? {
         Some(entry) if entry.kind == EntryKind::File => entry,
         Some(entry) => {
-            return Err(BrowseError::NotFile { path: path.to_string(), kind: kind_word(entry.kind) });
+            return Err(BrowseError::NotFile { path: path.to_string(), kind: kind_name(entry.kind) });
         }
-        None => return Err(BrowseError::NotFile { path: "/".into(), kind: kind_word(EntryKind::Dir) }),
+        None => return Err(BrowseError::NotFile { path: "/".into(), kind: kind_name(EntryKind::Dir) }),
     };
     write_file(context, &path.to_bytes(), &entry, out)?;
     warn_of_sqlite_log(context, &root, path, &mut entry)?;
@@ -46,18 +46,20 @@ pub fn warn_of_sqlite_log(
     path: &SnapPath,
     entry: &mut TreeEntry,
 ) -> Result<(), BrowseError> {
-    for (end, _) in LOGS {
-        let place = [&path.to_bytes()[..], end.as_bytes()].concat();
-        let Ok(Some(log)) = look_up(context, root, &SnapPath::parse(&place)?) else { continue };
+    for (suffix, _) in LOG_FORMATS {
+        let log_path = [&path.to_bytes()[..], suffix.as_bytes()].concat();
+        let Ok(Some(log)) = look_up(context, root, &SnapPath::parse(&log_path)?) else { continue };
         if log.kind != EntryKind::File || log.size <= LOG_HEADER_BYTES {
             continue;
         }
-        let first = context.repository.resolve(&log.chunks).ok().and_then(|ids| ids.first().copied());
-        let start = first.and_then(|first| context.repository.read_chunk(ChunkKind::Data, &first).ok());
-        if start.is_none_or(|start| is_log(&place, &start)) {
-            let (shown, log) = (show(&path.to_bytes()), show(&place));
+        let first_id =
+            context.repository.resolve_chunk_list(&log.chunks).ok().and_then(|ids| ids.first().copied());
+        let first_chunk =
+            first_id.and_then(|first| context.repository.read_chunk(ChunkKind::Data, &first).ok());
+        if first_chunk.is_none_or(|start| is_log(&log_path, &start)) {
+            let (database, log) = (show(&path.to_bytes()), show(&log_path));
             let text = format!(
-                "{shown}: the newest changes of this database are in {log}; `lifeboat restore` restores \
+                "{database}: the newest changes of this database are in {log}; `lifeboat restore` restores \
                  both"
             );
             context.monitor.event(MonitorEvent::Warning(&text));
@@ -79,8 +81,8 @@ pub fn write_file(
     stream::run::<()>(
         context,
         |feeder| {
-            context.each_id(path, &entry.chunks, |id| {
-                if feeder.chunk(id) { Ok(()) } else { Err(BrowseError::Interrupted) }
+            context.for_each_id(path, &entry.chunks, |id| {
+                if feeder.push_chunk(id) { Ok(()) } else { Err(BrowseError::Interrupted) }
             })
         },
         |output| match output {
@@ -92,19 +94,19 @@ pub fn write_file(
             StreamItem::Mark(()) => Ok(()),
         },
     )?;
-    let missing = body.finish(out).map_err(|error| browse_error(error, path, entry))?;
-    if missing > 0 {
-        let (expected, actual) = (entry.size, entry.size - missing);
-        return Err(BrowseError::Length { path: show(path), expected, actual });
+    let missing_bytes = body.finish(out).map_err(|error| browse_error(error, path, entry))?;
+    if missing_bytes > 0 {
+        let (expected, actual) = (entry.size, entry.size - missing_bytes);
+        return Err(BrowseError::LengthMismatch { path: show(path), expected, actual });
     }
     context.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
     out.flush().map_err(BrowseError::Output)?;
-    warn_of_fault(context, path, entry);
+    warn_if_incomplete(context, path, entry);
     Ok(())
 }
 
 /// Warns if `entry` was not backed up completely.
-pub(crate) fn warn_of_fault(context: &BrowseContext<'_>, path: &[u8], entry: &TreeEntry) {
+pub(crate) fn warn_if_incomplete(context: &BrowseContext<'_>, path: &[u8], entry: &TreeEntry) {
     if let Some(fault) = &entry.fault {
         let text = format!("{}: it is incomplete in the snapshot: {fault}", show(path));
         context.monitor.event(MonitorEvent::Warning(&text));
@@ -114,7 +116,7 @@ pub(crate) fn warn_of_fault(context: &BrowseContext<'_>, path: &[u8], entry: &Tr
 pub(super) fn browse_error(error: ContentWriteError, path: &[u8], entry: &TreeEntry) -> BrowseError {
     match error {
         ContentWriteError::Output(error) => BrowseError::Output(error),
-        ContentWriteError::TooLong => BrowseError::Length {
+        ContentWriteError::TooLong => BrowseError::LengthMismatch {
             path: show(path),
             expected: entry.size,
             actual: entry.size.saturating_add(1),

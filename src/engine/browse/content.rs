@@ -12,8 +12,8 @@ static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 pub(crate) struct ContentWriter {
     size: u64,
     position: u64,
-    holes: std::vec::IntoIter<(u64, u64)>,
-    hole: Option<(u64, u64)>,
+    later_holes: std::vec::IntoIter<(u64, u64)>,
+    next_hole: Option<(u64, u64)>,
 }
 
 #[derive(Debug)]
@@ -27,7 +27,7 @@ impl ContentWriter {
     pub(crate) fn new(entry: &TreeEntry) -> Self {
         let mut holes = entry.holes.clone().into_iter();
         let hole = holes.next();
-        Self { size: entry.size, position: 0, holes, hole }
+        Self { size: entry.size, position: 0, later_holes: holes, next_hole: hole }
     }
 
     /// Remaining bytes.
@@ -39,15 +39,15 @@ impl ContentWriter {
     pub(crate) fn write(&mut self, mut bytes: &[u8], out: &mut dyn Write) -> Result<(), ContentWriteError> {
         while !bytes.is_empty() {
             self.write_holes(out)?;
-            let end = self.hole.map_or(self.size, |(start, _)| start);
-            let room = end.saturating_sub(self.position);
-            let now = usize::try_from(room).unwrap_or(usize::MAX).min(bytes.len());
-            if now == 0 {
+            let end = self.next_hole.map_or(self.size, |(start, _)| start);
+            let available = end.saturating_sub(self.position);
+            let write_len = usize::try_from(available).unwrap_or(usize::MAX).min(bytes.len());
+            if write_len == 0 {
                 return Err(ContentWriteError::TooLong);
             }
-            let (head, rest) = bytes.split_at(now);
+            let (head, rest) = bytes.split_at(write_len);
             out.write_all(head).map_err(ContentWriteError::Output)?;
-            self.position += now as u64;
+            self.position += write_len as u64;
             bytes = rest;
         }
         Ok(())
@@ -55,11 +55,11 @@ impl ContentWriter {
 
     /// Writes `len` zeros in place of a lost chunk.
     pub(crate) fn write_lost(&mut self, len: u64, out: &mut dyn Write) -> Result<(), ContentWriteError> {
-        let mut left = len;
-        while left > 0 {
-            let now = left.min(ZEROS.len() as u64);
-            self.write(&ZEROS[..now as usize], out)?;
-            left -= now;
+        let mut remaining = len;
+        while remaining > 0 {
+            let write_len = remaining.min(ZEROS.len() as u64);
+            self.write(&ZEROS[..write_len as usize], out)?;
+            remaining -= write_len;
         }
         Ok(())
     }
@@ -71,30 +71,30 @@ impl ContentWriter {
     }
 
     /// Fills the rest with zeros.
-    pub(crate) fn fill(&mut self, out: &mut dyn Write) -> io::Result<()> {
-        let left = self.remaining_bytes();
+    pub(crate) fn pad_with_zeros(&mut self, out: &mut dyn Write) -> io::Result<()> {
+        let remaining = self.remaining_bytes();
         self.position = self.size;
-        write_zeros(left, out)
+        write_zeros(remaining, out)
     }
 
     fn write_holes(&mut self, out: &mut dyn Write) -> Result<(), ContentWriteError> {
-        while let Some((start, len)) = self.hole.filter(|(start, _)| *start <= self.position) {
+        while let Some((start, len)) = self.next_hole.filter(|(start, _)| *start <= self.position) {
             // Checked when the tree was decoded: holes are in order, separate, and within the size.
             let end = start.saturating_add(len).min(self.size);
             write_zeros(end.saturating_sub(self.position), out).map_err(ContentWriteError::Output)?;
             self.position = end;
-            self.hole = self.holes.next();
+            self.next_hole = self.later_holes.next();
         }
         Ok(())
     }
 }
 
 pub(crate) fn write_zeros(len: u64, out: &mut dyn Write) -> io::Result<()> {
-    let mut left = len;
-    while left > 0 {
-        let now = left.min(ZEROS.len() as u64);
-        out.write_all(&ZEROS[..now as usize])?;
-        left -= now;
+    let mut remaining = len;
+    while remaining > 0 {
+        let write_len = remaining.min(ZEROS.len() as u64);
+        out.write_all(&ZEROS[..write_len as usize])?;
+        remaining -= write_len;
     }
     Ok(())
 }
@@ -106,7 +106,7 @@ mod tests {
     fn body(size: u64, holes: &[(u64, u64)]) -> ContentWriter {
         let mut holes = Vec::from(holes).into_iter();
         let hole = holes.next();
-        ContentWriter { size, position: 0, holes, hole }
+        ContentWriter { size, position: 0, later_holes: holes, next_hole: hole }
     }
 
     #[test]

@@ -91,7 +91,7 @@ pub fn diff_snapshots(
     options: DiffOptions,
     visit: &mut dyn FnMut(DiffEntry) -> Result<(), BrowseError>,
 ) -> Result<DiffSummary, BrowseError> {
-    let sides = [find(context, old, path)?, find(context, new, path)?];
+    let sides = [find_start(context, old, path)?, find_start(context, new, path)?];
     let mut diff = TreeDiffer::new(*context, options, visit);
     let [old, new] = sides;
     match (old, new) {
@@ -100,8 +100,8 @@ pub fn diff_snapshots(
             diff.push(Vec::new(), Some(one), Some(NewSideDir::Tree(two)))?;
         }
         (one, two) => {
-            let (one, two) = (one.and_then(DiffStart::entry), two.and_then(DiffStart::entry));
-            diff.compare_entries(&path.to_bytes(), one, two.map(|entry| (entry, None)))?;
+            let (old_entry, new_entry) = (one.and_then(DiffStart::entry), two.and_then(DiffStart::entry));
+            diff.compare_entries(&path.to_bytes(), old_entry, new_entry.map(|entry| (entry, None)))?;
         }
     }
     diff.run()?;
@@ -122,7 +122,7 @@ impl DiffStart {
     }
 }
 
-pub(super) fn find(
+pub(super) fn find_start(
     context: &BrowseContext<'_>,
     snapshot: &Snapshot,
     path: &SnapPath,
@@ -158,8 +158,8 @@ pub(super) struct TreeDiffer<'a, 'r> {
     visit: &'a mut dyn FnMut(DiffEntry) -> Result<(), BrowseError>,
     live: Option<LiveTree<'r>>,
     /// Ignore the attachments of the old side, which do not exist in the live `/`.
-    without_attachments: bool,
-    levels: Vec<DiffFrame>,
+    ignores_attachments: bool,
+    stack: Vec<DiffFrame>,
     summary: DiffSummary,
 }
 
@@ -170,11 +170,11 @@ impl<'a, 'r> TreeDiffer<'a, 'r> {
         visit: &'a mut dyn FnMut(DiffEntry) -> Result<(), BrowseError>,
     ) -> Self {
         let summary = DiffSummary { schema: DIFF_SCHEMA, ..DiffSummary::default() };
-        Self { context, options, visit, live: None, without_attachments: false, levels: Vec::new(), summary }
+        Self { context, options, visit, live: None, ignores_attachments: false, stack: Vec::new(), summary }
     }
 
-    pub(crate) fn with_live(self, live: LiveTree<'r>, without_attachments: bool) -> Self {
-        Self { live: Some(live), without_attachments, ..self }
+    pub(crate) fn with_live(self, live: LiveTree<'r>, ignores_attachments: bool) -> Self {
+        Self { live: Some(live), ignores_attachments, ..self }
     }
 
     pub(crate) fn finish(self) -> DiffSummary {
@@ -189,30 +189,26 @@ impl<'a, 'r> TreeDiffer<'a, 'r> {
         new: Option<NewSideDir>,
     ) -> Result<(), BrowseError> {
         // With the same tree on both sides, nothing below can differ.
-        if let (Some(one), Some(NewSideDir::Tree(two))) = (&old, &new)
-            && one == two
+        if let (Some(old_tree), Some(NewSideDir::Tree(new_tree))) = (&old, &new)
+            && old_tree == new_tree
         {
             return Ok(());
         }
-        if self.levels.len() >= limits::TREE_DEPTH_MAX {
+        if self.stack.len() >= limits::TREE_DEPTH_MAX {
             return Err(BrowseError::TooDeep { path: show(&path) });
         }
         let (mut old, new) = match self.read(&path, old, new) {
             // A directory that cannot be read on one side is skipped, and the others are still compared.
-            Err(error) if error.is_partial() && !self.levels.is_empty() => {
+            Err(error) if error.is_localized_damage() && !self.stack.is_empty() => {
                 self.summary.unreadable.add(None, &error);
                 return Ok(());
             }
             read => read?,
         };
-        if self.without_attachments && path.is_empty() {
+        if self.ignores_attachments && path.is_empty() {
             old.retain(|entry| entry.name != DIRECTORY.as_bytes());
         }
-        self.levels.push(DiffFrame {
-            path,
-            old: old.into_iter().peekable(),
-            new: new.into_iter().peekable(),
-        });
+        self.stack.push(DiffFrame { path, old: old.into_iter().peekable(), new: new.into_iter().peekable() });
         Ok(())
     }
 
@@ -231,25 +227,25 @@ impl<'a, 'r> TreeDiffer<'a, 'r> {
             _ => Default::default(),
         };
         let [old, new] = differing_entries(&self.context, path, [&old.unwrap_or_default(), &tree])?;
-        let live = live.into_iter().map(|(one, at)| (one, Some(at)));
+        let live = live.into_iter().map(|(entry, location)| (entry, Some(location)));
         Ok((old, new.into_iter().map(|one| (one, None)).chain(live).collect()))
     }
 
     /// Compares everything in the directories that were descended into.
     pub(crate) fn run(&mut self) -> Result<(), BrowseError> {
-        while let Some(level) = self.levels.last_mut() {
-            let order = match (level.old.peek(), level.new.peek()) {
+        while let Some(frame) = self.stack.last_mut() {
+            let order = match (frame.old.peek(), frame.new.peek()) {
                 (None, None) => {
-                    self.levels.pop();
+                    self.stack.pop();
                     continue;
                 }
                 (Some(_), None) => std::cmp::Ordering::Less,
                 (None, Some(_)) => std::cmp::Ordering::Greater,
                 (Some(old), Some((new, _))) => old.name.cmp(&new.name),
             };
-            let old = if order.is_le() { level.old.next() } else { None };
-            let new = if order.is_ge() { level.new.next() } else { None };
-            let mut path = level.path.clone();
+            let old = if order.is_le() { frame.old.next() } else { None };
+            let new = if order.is_ge() { frame.new.next() } else { None };
+            let mut path = frame.path.clone();
             if let Some(entry) = old.as_ref().or(new.as_ref().map(|(entry, _)| entry)) {
                 push(&mut path, &entry.name);
             }
@@ -272,20 +268,20 @@ impl<'a, 'r> TreeDiffer<'a, 'r> {
             (Some(one), Some((two, _))) if one.kind != two.kind => {
                 self.emit(path, DiffKind::Type, Some(one), Some(two), vec!["type"])?;
             }
-            (Some(one), Some((_, Some(live)))) if self.was_not_entered(one, live) => return Ok(()),
-            (Some(one), Some((two, live))) => {
-                let fields = metadata_changes(one, two, live.is_some());
-                if self.contents_differ(path, one, two, live.as_ref())? {
-                    self.emit(path, DiffKind::Modified, Some(one), Some(two), fields)?;
+            (Some(one), Some((_, Some(live)))) if self.is_skipped_mount_point(one, live) => return Ok(()),
+            (Some(old_entry), Some((new_entry, live))) => {
+                let fields = metadata_changes(old_entry, new_entry, live.is_some());
+                if self.contents_differ(path, old_entry, new_entry, live.as_ref())? {
+                    self.emit(path, DiffKind::Modified, Some(old_entry), Some(new_entry), fields)?;
                 } else if !fields.is_empty() && !self.options.contents_only {
-                    self.emit(path, DiffKind::Metadata, Some(one), Some(two), fields)?;
+                    self.emit(path, DiffKind::Metadata, Some(old_entry), Some(new_entry), fields)?;
                 }
             }
             (None, None) => return Ok(()),
         }
         let old = old.filter(|entry| entry.kind == EntryKind::Dir).map(|entry| entry.chunks);
         let new = new.filter(|(entry, _)| entry.kind == EntryKind::Dir).and_then(|(entry, live)| match live
-            .map(|live| live.next)
+            .map(|live| live.action)
         {
             None => Some(NewSideDir::Tree(entry.chunks)),
             Some(WalkAction::Enter(ticket)) => Some(NewSideDir::Live(ticket)),
@@ -304,12 +300,12 @@ impl<'a, 'r> TreeDiffer<'a, 'r> {
 
     /// True for a mount point that the backup skipped. Uses the trees, because not every snapshot's rules record that
     /// the backup stayed on one file system.
-    fn was_not_entered(&self, old: &TreeEntry, live: &LiveEntry) -> bool {
+    fn is_skipped_mount_point(&self, old: &TreeEntry, live: &LiveEntry) -> bool {
         let read = || self.context.repository.read_directory(&old.chunks);
         old.kind == EntryKind::Dir
             && old.fault.is_none()
             && live.stat.is_mount_root()
-            && read().is_ok_and(|(entries, left_out)| entries.is_empty() && left_out.rest)
+            && read().is_ok_and(|(entries, left_out)| entries.is_empty() && left_out.excludes_all_others)
     }
 
     fn contents_differ(
@@ -372,9 +368,9 @@ impl<'a, 'r> TreeDiffer<'a, 'r> {
 /// Names of the metadata fields that differ, skipping fields that the live side does not provide.
 pub fn metadata_changes(old: &TreeEntry, new: &TreeEntry, is_live: bool) -> Vec<&'static str> {
     // A link's permission bits have no meaning, and differ between systems.
-    let mode = old.kind != EntryKind::Symlink && old.mode != new.mode;
-    let both = [
-        ("mode", mode),
+    let mode_differs = old.kind != EntryKind::Symlink && old.mode != new.mode;
+    let comparisons = [
+        ("mode", mode_differs),
         ("uid", old.uid != new.uid),
         ("gid", old.gid != new.gid),
         ("mtime", old.mtime != new.mtime),
@@ -383,5 +379,5 @@ pub fn metadata_changes(old: &TreeEntry, new: &TreeEntry, is_live: bool) -> Vec<
         ("group", !is_live && old.group != new.group),
         ("flags", !is_live && old.flags != new.flags),
     ];
-    both.into_iter().filter_map(|(name, differs)| differs.then_some(name)).collect()
+    comparisons.into_iter().filter_map(|(name, differs)| differs.then_some(name)).collect()
 }

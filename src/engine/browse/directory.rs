@@ -15,7 +15,7 @@ use crate::browse::browse_context::{BrowseContext, read_error};
 use crate::browse::error::BrowseError;
 use crate::repo::read::ReadError;
 use crate::repo::tree::{
-    ChunkList, FilePeek, OmittedEntries, TreeEntry, TreeError, decode_entry, decode_left_out, entry_lines,
+    ChunkList, FilePeek, OmittedEntries, TreeEntry, TreeError, decode_entry, decode_omitted, entry_lines,
 };
 use crate::sys::parallel;
 
@@ -45,17 +45,17 @@ pub struct DirectoryReader<'r> {
 
 impl<'r> DirectoryReader<'r> {
     pub fn open(context: &BrowseContext<'r>, path: &[u8], list: &ChunkList) -> Result<Self, BrowseError> {
-        let ids = context.repository.resolve(list).map_err(|source| read_error(path, source))?;
+        let ids = context.repository.resolve_chunk_list(list).map_err(|source| read_error(path, source))?;
         Ok(Self { context: *context, path: path.to_vec(), ids, last_chunk: RefCell::default() })
     }
 
-    pub fn left_out(&self) -> Result<OmittedEntries, BrowseError> {
-        decode_left_out(&self.text(0)?).map_err(|error| self.damaged(error))
+    pub fn omitted_entries(&self) -> Result<OmittedEntries, BrowseError> {
+        decode_omitted(&self.text(0)?).map_err(|error| self.damage_error(error))
     }
 
     pub fn find(&self, name: &[u8]) -> Result<Option<TreeEntry>, BrowseError> {
         Ok(self
-            .part(self.part_of(name)?, &mut |file| file.name == name)?
+            .read_part(self.part_of(name)?, &mut |file| file.name == name)?
             .into_iter()
             .find(|entry| entry.name == name))
     }
@@ -64,31 +64,33 @@ impl<'r> DirectoryReader<'r> {
     pub(crate) fn find_or_neighbours(self, name: &[u8]) -> Result<Vec<TreeEntry>, BrowseError> {
         match self.find(name)? {
             Some(entry) => Ok(vec![entry]),
-            None if self.ids.len() > SMALL_CHUNKS_MAX => self.part(self.part_of(name)?, &mut |_| true),
+            None if self.ids.len() > SMALL_CHUNKS_MAX => self.read_part(self.part_of(name)?, &mut |_| true),
             None => self.entries().collect(|_| true),
         }
     }
 
     /// Up to `count` entries, from the first whose name is not before `name`.
     pub fn entries_from(&self, name: &[u8], count: usize) -> Result<Vec<TreeEntry>, BrowseError> {
-        let (mut parts, mut found) = (self.part_of(name)?..self.ids.len(), Vec::new());
-        while let Some(part) = parts.next().filter(|_| found.len() < count) {
-            found.extend(self.part(part, &mut |_| true)?.into_iter().filter(|entry| *entry.name >= *name));
+        let (mut parts, mut entries) = (self.part_of(name)?..self.ids.len(), Vec::new());
+        while let Some(part) = parts.next().filter(|_| entries.len() < count) {
+            entries.extend(
+                self.read_part(part, &mut |_| true)?.into_iter().filter(|entry| *entry.name >= *name),
+            );
         }
-        found.truncate(count);
-        Ok(found)
+        entries.truncate(count);
+        Ok(entries)
     }
 
     /// Up to `count` entries before `name`, the nearest first.
     pub fn entries_before(&self, name: &[u8], count: usize) -> Result<Vec<TreeEntry>, BrowseError> {
-        let (mut parts, mut found) = (0..=self.part_of(name)?, Vec::new());
-        while let Some(part) = parts.next_back().filter(|_| found.len() < count) {
-            found.extend(
-                self.part(part, &mut |_| true)?.into_iter().rev().filter(|entry| *entry.name < *name),
+        let (mut parts, mut entries) = (0..=self.part_of(name)?, Vec::new());
+        while let Some(part) = parts.next_back().filter(|_| entries.len() < count) {
+            entries.extend(
+                self.read_part(part, &mut |_| true)?.into_iter().rev().filter(|entry| *entry.name < *name),
             );
         }
-        found.truncate(count);
-        Ok(found)
+        entries.truncate(count);
+        Ok(entries)
     }
 
     pub(crate) fn entries(self) -> DirectoryCursor<'r> {
@@ -96,8 +98,8 @@ impl<'r> DirectoryReader<'r> {
         DirectoryCursor {
             directory: self,
             next_part: 0,
-            unread: 0,
-            ready: Vec::new().into_iter(),
+            first_skipped_part: 0,
+            buffered_entries: Vec::new().into_iter(),
             last_name: Vec::new(),
         }
     }
@@ -130,21 +132,21 @@ impl<'r> DirectoryReader<'r> {
             text = self.text(part)?.into();
         }
         let first = entry_lines(&text).next().map(|(number, line)| decode_entry(line, number));
-        Ok(first.transpose().map_err(|error| self.damaged(error))?.map(|entry| entry.name))
+        Ok(first.transpose().map_err(|error| self.damage_error(error))?.map(|entry| entry.name))
     }
 
-    /// The entries of `part`, perhaps without the regular files that are not `wanted`.
-    fn part(
+    /// The entries of `part`, perhaps without the regular files that are not `is_wanted`.
+    fn read_part(
         &self,
         part: usize,
-        wanted: &mut dyn FnMut(FilePeek<'_>) -> bool,
+        is_wanted: &mut dyn FnMut(FilePeek<'_>) -> bool,
     ) -> Result<Vec<TreeEntry>, BrowseError> {
         let (text, mut entries) = (self.text(part)?, Vec::<TreeEntry>::new());
         for (number, line) in
-            entry_lines(&text).filter(|(_, line)| FilePeek::of_line(line).is_none_or(&mut *wanted))
+            entry_lines(&text).filter(|(_, line)| FilePeek::of_line(line).is_none_or(&mut *is_wanted))
         {
-            let entry = decode_entry(line, number).map_err(|error| self.damaged(error))?;
-            self.expect_order(entries.last().map_or(&[], |last| &last.name), &entry, number)?;
+            let entry = decode_entry(line, number).map_err(|error| self.damage_error(error))?;
+            self.check_order(entries.last().map_or(&[], |last| &last.name), &entry, number)?;
             entries.push(entry);
         }
         Ok(entries)
@@ -183,14 +185,16 @@ impl<'r> DirectoryReader<'r> {
         Ok(chunk)
     }
 
-    fn expect_order(&self, before: &[u8], entry: &TreeEntry, line: usize) -> Result<(), BrowseError> {
-        if *before >= *entry.name {
-            return Err(self.damaged(TreeError::Value { line, what: "names are not in ascending order" }));
+    fn check_order(&self, previous_name: &[u8], entry: &TreeEntry, line: usize) -> Result<(), BrowseError> {
+        if *previous_name >= *entry.name {
+            return Err(
+                self.damage_error(TreeError::Value { line, reason: "names are not in ascending order" })
+            );
         }
         Ok(())
     }
 
-    fn damaged(&self, error: TreeError) -> BrowseError {
+    fn damage_error(&self, error: TreeError) -> BrowseError {
         read_error(&self.path, ReadError::Tree(error))
     }
 }
@@ -205,15 +209,15 @@ pub(crate) struct DirectoryCursor<'r> {
     directory: DirectoryReader<'r>,
     next_part: usize,
     /// The first of the parts that were skipped just before the next one.
-    unread: usize,
-    ready: std::vec::IntoIter<TreeEntry>,
+    first_skipped_part: usize,
+    buffered_entries: std::vec::IntoIter<TreeEntry>,
     last_name: Vec<u8>,
 }
 
 impl DirectoryCursor<'_> {
     /// The next part, once all entries before it are taken.
     pub(crate) fn next_part(&self) -> Option<PartId> {
-        (self.ready.len() == 0 && self.next_part < self.directory.ids.len())
+        (self.buffered_entries.len() == 0 && self.next_part < self.directory.ids.len())
             .then(|| self.directory.part_id(self.next_part))
     }
 
@@ -221,41 +225,41 @@ impl DirectoryCursor<'_> {
         self.next_part += 1;
     }
 
-    /// Regular files that are not `wanted` may be left out.
+    /// Regular files that are not `is_wanted` may be left out.
     pub(crate) fn read_part(
         &mut self,
-        wanted: &mut dyn FnMut(FilePeek<'_>) -> bool,
+        is_wanted: &mut dyn FnMut(FilePeek<'_>) -> bool,
     ) -> Result<(), BrowseError> {
         let mut part = self.next_part;
         // A line that is longer than a chunk has begun in a part that was skipped.
-        while part > self.unread && line_len(&self.directory.chunk(part)?).is_none() {
+        while part > self.first_skipped_part && line_len(&self.directory.chunk(part)?).is_none() {
             part -= 1;
         }
-        let entries = self.directory.part(part, wanted)?;
+        let entries = self.directory.read_part(part, is_wanted)?;
         if let Some((first, last)) = entries.first().zip(entries.last()) {
-            self.directory.expect_order(&self.last_name, first, 1)?;
+            self.directory.check_order(&self.last_name, first, 1)?;
             self.last_name.clone_from(&last.name);
         }
         self.next_part += 1;
-        (self.unread, self.ready) = (self.next_part, entries.into_iter());
+        (self.first_skipped_part, self.buffered_entries) = (self.next_part, entries.into_iter());
         Ok(())
     }
 
     pub(crate) fn take(&mut self) -> Option<TreeEntry> {
-        self.ready.next()
+        self.buffered_entries.next()
     }
 
     fn collect(mut self, is_wanted: impl Fn(PartId) -> bool) -> Result<Vec<TreeEntry>, BrowseError> {
-        let mut all = Vec::new();
+        let mut entries = Vec::new();
         while let Some(part_id) = self.next_part() {
             if is_wanted(part_id) {
                 self.read_part(&mut |_| true)?;
-                all.extend(&mut self.ready);
+                entries.extend(&mut self.buffered_entries);
             } else {
                 self.skip_part();
             }
         }
-        Ok(all)
+        Ok(entries)
     }
 }
 
@@ -268,17 +272,17 @@ pub(crate) fn differing_entries(
     let sides =
         [DirectoryReader::open(context, path, trees[0])?, DirectoryReader::open(context, path, trees[1])?];
     // With a chunk that occurs twice, parts with equal ids could have different lines.
-    let repeats = sides.iter().any(|side| side.ids.iter().collect::<HashSet<_>>().len() < side.ids.len());
+    let has_repeats = sides.iter().any(|side| side.ids.iter().collect::<HashSet<_>>().len() < side.ids.len());
     let part_ids: [HashSet<PartId>; 2] =
         sides.each_ref().map(|side| (0..side.ids.len()).map(|part| side.part_id(part)).collect());
-    let differs = |part_id| repeats || part_ids.iter().any(|side| !side.contains(&part_id));
+    let differs = |part_id| has_repeats || part_ids.iter().any(|side| !side.contains(&part_id));
     let workers =
         if sides.iter().all(|side| side.ids.len() > SMALL_CHUNKS_MAX) { context.threads } else { 1 };
     let lists = sides.map(|side| ChunkList { ids: side.ids, indirect: false });
-    let read = parallel::try_map(workers, &lists, |list| {
+    let entry_lists = parallel::try_map(workers, &lists, |list| {
         DirectoryReader::open(context, path, list)?.entries().collect(differs)
     })?;
-    Ok(read.try_into().unwrap_or_default())
+    Ok(entry_lists.try_into().unwrap_or_default())
 }
 
 #[cfg(test)]

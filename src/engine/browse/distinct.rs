@@ -10,13 +10,13 @@ use crate::base::ids::ChunkId;
 use crate::index::rows::{ChunkLocation, filter_key};
 
 /// Maximum number of ids kept, which takes about 100 MB.
-const KEPT_MAX: usize = 4 << 20;
+const SAMPLE_MAX: usize = 4 << 20;
 
 #[derive(Debug, Default)]
 pub(crate) struct DistinctCounter {
-    kept: HashMap<u64, (u32, u32)>,
-    level: u32,
-    max: usize,
+    sample: HashMap<u64, (u32, u32)>,
+    sampling_level: u32,
+    max_sample_len: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,32 +31,33 @@ pub(crate) struct DistinctTotals {
 
 impl DistinctCounter {
     pub(crate) fn new() -> Self {
-        Self { kept: HashMap::new(), level: 0, max: KEPT_MAX }
+        Self { sample: HashMap::new(), sampling_level: 0, max_sample_len: SAMPLE_MAX }
     }
 
     /// Counts a chunk, ignoring duplicates.
-    pub(crate) fn add(&mut self, id: &ChunkId, place: &ChunkLocation) {
+    pub(crate) fn add(&mut self, id: &ChunkId, location: &ChunkLocation) {
         let key = filter_key(&id.0);
-        if key.trailing_zeros() < self.level {
+        if key.trailing_zeros() < self.sampling_level {
             return;
         }
         // The cast is safe: a chunk lies within its block, so its share is at most the frame length.
-        self.kept.insert(key, (place.len, place.stored_share() as u32));
-        while self.kept.len() > self.max {
-            self.level += 1;
-            let level = self.level;
-            self.kept.retain(|key, _| key.trailing_zeros() >= level);
+        self.sample.insert(key, (location.len, location.stored_share() as u32));
+        while self.sample.len() > self.max_sample_len {
+            self.sampling_level += 1;
+            let level = self.sampling_level;
+            self.sample.retain(|key, _| key.trailing_zeros() >= level);
         }
     }
 
     pub(crate) fn totals(&self) -> DistinctTotals {
-        let mut totals = DistinctTotals { is_estimate: self.level > 0, ..Default::default() };
-        let scale = |number: u64| number.saturating_mul(1u64.checked_shl(self.level).unwrap_or(u64::MAX));
-        for (raw, stored) in self.kept.values() {
+        let mut totals = DistinctTotals { is_estimate: self.sampling_level > 0, ..Default::default() };
+        let scale =
+            |number: u64| number.saturating_mul(1u64.checked_shl(self.sampling_level).unwrap_or(u64::MAX));
+        for (raw, stored) in self.sample.values() {
             totals.raw_bytes += u64::from(*raw);
             totals.stored_bytes += u64::from(*stored);
         }
-        totals.chunks = scale(self.kept.len() as u64);
+        totals.chunks = scale(self.sample.len() as u64);
         totals.raw_bytes = scale(totals.raw_bytes);
         totals.stored_bytes = scale(totals.stored_bytes);
         totals
@@ -82,7 +83,7 @@ mod tests {
         };
         let id = |n: u64| ChunkId(*blake3::hash(&n.to_le_bytes()).as_bytes());
         for (count, max, slack) in [(1000, 4096, 0.0), (200_000, 4096, 0.08)] {
-            let mut distinct = DistinctCounter { max, ..DistinctCounter::new() };
+            let mut distinct = DistinctCounter { max_sample_len: max, ..DistinctCounter::new() };
             (0..count).chain(0..count).for_each(|n| distinct.add(&id(n), &place));
             let totals = distinct.totals();
             let off = (totals.chunks as f64 - count as f64).abs() / count as f64;

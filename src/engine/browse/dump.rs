@@ -12,7 +12,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::MonitorEvent;
 use crate::browse::archive::members::{ArchiveMember, MemberFeeder};
 use crate::browse::browse_context::{BrowseContext, root_of};
-use crate::browse::cat::{warn_of_fault, warn_of_sqlite_log, write_file};
+use crate::browse::cat::{warn_if_incomplete, warn_of_sqlite_log, write_file};
 use crate::browse::content::{ContentWriteError, ContentWriter, write_zeros};
 use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
@@ -25,7 +25,7 @@ use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 
 const DUMP_SCHEMA: &str = "lifeboat.dump/1";
 /// Maximum number of damaged files listed by name; all are counted.
-const NAMED_MAX: usize = 1000;
+const LISTED_MAX: usize = 1000;
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct DumpReport {
@@ -63,7 +63,7 @@ impl DumpReport {
     fn record_incomplete(&mut self, path: &[u8], entry: &TreeEntry) {
         let Some(fault) = &entry.fault else { return };
         self.incomplete += 1;
-        if self.incomplete_entries.len() < NAMED_MAX {
+        if self.incomplete_entries.len() < LISTED_MAX {
             self.incomplete_entries.push((show(path), fault.clone()));
         }
     }
@@ -96,16 +96,17 @@ fn dump_tar(
     path: &SnapPath,
     out: &mut dyn Write,
 ) -> Result<DumpReport, BrowseError> {
-    let mut archive = TarDumper { out, context: *context, open: None, report: DumpReport::new() };
+    let mut archive = TarDumper { out, context: *context, open_member: None, report: DumpReport::new() };
     let mut unreadable = UnreadableDirs::default();
-    let walk =
-        |feeder: &mut ChunkFeeder<'_, ArchiveMember>| feed(context, root, path, feeder, &mut unreadable);
+    let walk = |feeder: &mut ChunkFeeder<'_, ArchiveMember>| {
+        feed_entries(context, root, path, feeder, &mut unreadable)
+    };
     stream::run(context, walk, |output| archive.consume(output))?;
     Ok(DumpReport { unreadable, ..archive.finish()? })
 }
 
 /// Walks the tree, and feeds a mark for each entry, followed by its chunks.
-fn feed(
+fn feed_entries(
     context: &BrowseContext<'_>,
     root: &ChunkList,
     start: &SnapPath,
@@ -120,7 +121,7 @@ fn feed(
 struct TarDumper<'a, 'r> {
     out: &'a mut dyn Write,
     context: BrowseContext<'r>,
-    open: Option<OpenMember>,
+    open_member: Option<OpenMember>,
     report: DumpReport,
 }
 
@@ -131,7 +132,7 @@ struct OpenMember {
     body: ContentWriter,
     damage: Option<String>,
     /// True if the position of the next chunk is unknown, so that nothing more can be written.
-    is_lost: bool,
+    is_position_lost: bool,
 }
 
 impl TarDumper<'_, '_> {
@@ -143,70 +144,74 @@ impl TarDumper<'_, '_> {
             }
             StreamItem::Chunk(bytes) => {
                 self.context.monitor.event(MonitorEvent::Advance { files: 0, bytes: bytes.len() as u64 });
-                let Some(open) = self.open.as_mut().filter(|open| !open.is_lost) else { return Ok(()) };
+                let Some(open) = self.open_member.as_mut().filter(|open| !open.is_position_lost) else {
+                    return Ok(());
+                };
                 let written = open.body.write(&bytes, self.out);
                 open.handle_write(written)
             }
             StreamItem::Lost(len, error) if error.kind() == ErrorKind::Damage => {
-                let Some(open) = &mut self.open else { return Ok(()) };
+                let Some(open) = &mut self.open_member else { return Ok(()) };
                 open.damage.get_or_insert_with(|| error.to_string());
                 match len {
-                    Some(len) if !open.is_lost => {
+                    Some(len) if !open.is_position_lost => {
                         let written = open.body.write_lost(u64::from(len), self.out);
                         open.handle_write(written)
                     }
                     _ => {
-                        open.is_lost = true;
+                        open.is_position_lost = true;
                         Ok(())
                     }
                 }
             }
             // A permission error or an unreachable store is not damage to this file, so abort.
             StreamItem::Lost(_, source) => {
-                let path = self.open.as_ref().map_or_else(String::new, |open| show(&open.path));
+                let path = self.open_member.as_ref().map_or_else(String::new, |open| show(&open.path));
                 Err(BrowseError::Read { path, source })
             }
         }
     }
 
     fn begin(&mut self, member: ArchiveMember) -> Result<(), BrowseError> {
-        let ArchiveMember { path, entry, link_to } = member;
-        self.context.monitor.event(MonitorEvent::Current(&show(&path)));
+        let ArchiveMember { path, entry, hard_link_target: link_to } = member;
+        self.context.monitor.event(MonitorEvent::CurrentItem(&show(&path)));
         let Some(header) = member_header(&path, &entry, link_to.as_deref()) else {
             let text = format!("{}: socket skipped: tar archives cannot store sockets", show(&path));
             self.context.monitor.event(MonitorEvent::Warning(&text));
             self.report.sockets += 1;
             return Ok(());
         };
-        warn_of_fault(&self.context, &path, &entry);
+        warn_if_incomplete(&self.context, &path, &entry);
         self.report.record_incomplete(&path, &entry);
         self.out.write_all(&header).map_err(BrowseError::Output)?;
         self.report.entries += 1;
         if entry.kind == EntryKind::File && link_to.is_none() {
             let body = ContentWriter::new(&entry);
-            self.open = Some(OpenMember { path, size: entry.size, body, damage: None, is_lost: false });
+            self.open_member =
+                Some(OpenMember { path, size: entry.size, body, damage: None, is_position_lost: false });
         }
         Ok(())
     }
 
     fn close(&mut self) -> Result<(), BrowseError> {
-        let Some(mut open) = self.open.take() else { return Ok(()) };
-        let left = open.body.finish(self.out).or_else(|error| open.handle_write(Err(error)).map(|()| 0))?;
-        if left > 0 {
-            open.damage.get_or_insert_with(|| format!("{left} bytes of its contents are missing"));
+        let Some(mut member) = self.open_member.take() else { return Ok(()) };
+        let missing_bytes =
+            member.body.finish(self.out).or_else(|error| member.handle_write(Err(error)).map(|()| 0))?;
+        if missing_bytes > 0 {
+            member.damage.get_or_insert_with(|| format!("{missing_bytes} bytes of its contents are missing"));
         }
-        open.body.fill(self.out).map_err(BrowseError::Output)?;
-        write_zeros(padding_len(open.size), self.out).map_err(BrowseError::Output)?;
-        self.report.content_bytes = self.report.content_bytes.saturating_add(open.size);
+        member.body.pad_with_zeros(self.out).map_err(BrowseError::Output)?;
+        write_zeros(padding_len(member.size), self.out).map_err(BrowseError::Output)?;
+        self.report.content_bytes = self.report.content_bytes.saturating_add(member.size);
         self.context.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
-        if let Some(why) = open.damage {
-            let path = show(&open.path);
-            self.context
-                .monitor
-                .event(MonitorEvent::Warning(&format!("{path}: {why}; the missing data is filled with zeros")));
+        if let Some(reason) = member.damage {
+            let path = show(&member.path);
+            self.context.monitor.event(MonitorEvent::Warning(&format!(
+                "{path}: {reason}; the missing data is filled with zeros"
+            )));
             self.report.damaged += 1;
-            if self.report.damaged_files.len() < NAMED_MAX {
-                self.report.damaged_files.push((path, why));
+            if self.report.damaged_files.len() < LISTED_MAX {
+                self.report.damaged_files.push((path, reason));
             }
         }
         Ok(())
@@ -222,13 +227,13 @@ impl TarDumper<'_, '_> {
 
 impl OpenMember {
     /// Handles a write result: excess data marks the file as damaged; an output error aborts the dump.
-    fn handle_write(&mut self, written: Result<(), ContentWriteError>) -> Result<(), BrowseError> {
-        match written {
+    fn handle_write(&mut self, result: Result<(), ContentWriteError>) -> Result<(), BrowseError> {
+        match result {
             Ok(()) => Ok(()),
             Err(ContentWriteError::Output(error)) => Err(BrowseError::Output(error)),
             Err(ContentWriteError::TooLong) => {
                 self.damage.get_or_insert_with(|| "its chunks are longer than the file".to_owned());
-                self.is_lost = true;
+                self.is_position_lost = true;
                 Ok(())
             }
         }

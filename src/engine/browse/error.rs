@@ -32,7 +32,7 @@ pub enum BrowseError {
     NotDirectory { path: String },
     /// The chunks of a file do not add up to its length.
     #[error("{path} should have {expected} bytes, but its chunks contain {actual}")]
-    Length {
+    LengthMismatch {
         path: String,
         /// The length recorded in the file's entry.
         expected: u64,
@@ -41,18 +41,18 @@ pub enum BrowseError {
     },
     /// The snapshot was made from one in which this directory could not be read.
     #[error("everything in {path} was lost")]
-    Lost { path: String },
+    DirectoryLost { path: String },
     #[error("{path} is nested too deeply")]
     TooDeep { path: String },
     #[error("{pattern:?} is not a valid pattern")]
-    Pattern {
+    InvalidPattern {
         /// The pattern as the user wrote it.
         pattern: String,
         source: globset::Error,
     },
     /// A path that no snapshot can have.
     #[error("{path} is not a valid path in a snapshot: it contains `.`, `..` or a NUL")]
-    Path { path: String },
+    InvalidPath { path: String },
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
     #[error("the repository cannot be read")]
@@ -73,13 +73,13 @@ impl BrowseError {
     }
 
     /// True if only this part of the snapshot is damaged, so that others can still be read.
-    pub fn is_partial(&self) -> bool {
+    pub fn is_localized_damage(&self) -> bool {
         match self {
             BrowseError::Read { source, .. } => match &**source {
                 ReadError::Fetch { source, .. } => source.affects_one_object(),
                 error => error.kind() == ErrorKind::Damage,
             },
-            BrowseError::Length { .. } | BrowseError::TooDeep { .. } => true,
+            BrowseError::LengthMismatch { .. } | BrowseError::TooDeep { .. } => true,
             _ => false,
         }
     }
@@ -87,14 +87,14 @@ impl BrowseError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             BrowseError::Read { source, .. } => source.kind(),
-            BrowseError::Length { .. } | BrowseError::Lost { .. } | BrowseError::TooDeep { .. } => {
-                ErrorKind::Damage
-            }
+            BrowseError::LengthMismatch { .. }
+            | BrowseError::DirectoryLost { .. }
+            | BrowseError::TooDeep { .. } => ErrorKind::Damage,
             BrowseError::NotFound { .. }
             | BrowseError::NotFile { .. }
             | BrowseError::NotDirectory { .. }
-            | BrowseError::Path { .. }
-            | BrowseError::Pattern { .. } => ErrorKind::Usage,
+            | BrowseError::InvalidPath { .. }
+            | BrowseError::InvalidPattern { .. } => ErrorKind::Usage,
             BrowseError::Snapshot(error) => error.kind(),
             BrowseError::Store(error) => error.kind(),
             BrowseError::System(error) => error.kind(),

@@ -36,14 +36,14 @@ pub struct FindOptions {
     pub ignore_case: bool,
     /// Any kind if empty.
     pub kinds: Vec<EntryKind>,
-    pub newer: Option<Timestamp>,
-    pub older: Option<Timestamp>,
+    pub newer_than: Option<Timestamp>,
+    pub older_than: Option<Timestamp>,
     /// Only files larger than this many bytes.
-    pub larger: Option<u64>,
+    pub larger_than: Option<u64>,
     /// Only files smaller than this many bytes.
-    pub smaller: Option<u64>,
+    pub smaller_than: Option<u64>,
     /// The directory to search; defaults to the root.
-    pub below: SnapPath,
+    pub start_dir: SnapPath,
     /// Skip entries that are unchanged from an earlier snapshot at the same path, if that saves reads.
     pub skips_repeats: bool,
 }
@@ -64,12 +64,12 @@ pub struct FindReport {
 
 struct FindMatcher<'a> {
     options: &'a FindOptions,
-    names: GlobSet,
-    paths: GlobSet,
+    name_globs: GlobSet,
+    path_globs: GlobSet,
     /// The patterns that contain glob metacharacters, for matching as literal names or paths.
     literals: Vec<Vec<u8>>,
     /// The first pattern that is not a valid glob. It is an error unless something is found.
-    invalid: Option<(String, globset::Error)>,
+    invalid_pattern: Option<(String, globset::Error)>,
     has_patterns: bool,
 }
 
@@ -93,7 +93,7 @@ impl<'a> FindMatcher<'a> {
                 Ok(glob) if is_path => _ = paths.add(glob),
                 Ok(glob) => _ = names.add(glob),
                 Err(source) if pattern.contains(['*', '?']) => {
-                    return Err(BrowseError::Pattern { pattern: pattern.clone(), source });
+                    return Err(BrowseError::InvalidPattern { pattern: pattern.clone(), source });
                 }
                 Err(source) => _ = invalid.get_or_insert((pattern.clone(), source)),
             }
@@ -101,19 +101,27 @@ impl<'a> FindMatcher<'a> {
         let build = |builder: GlobSetBuilder| {
             builder
                 .build()
-                .map_err(|source| BrowseError::Pattern { pattern: options.patterns.join(" "), source })
+                .map_err(|source| BrowseError::InvalidPattern { pattern: options.patterns.join(" "), source })
         };
         let has_patterns = !options.patterns.is_empty();
-        Ok(Self { options, names: build(names)?, paths: build(paths)?, literals, invalid, has_patterns })
+        Ok(Self {
+            options,
+            name_globs: build(names)?,
+            path_globs: build(paths)?,
+            literals,
+            invalid_pattern: invalid,
+            has_patterns,
+        })
     }
 
     /// Whether the last components of `path` equal one of the literals.
     fn has_literal(&self, path: &[u8]) -> bool {
         self.literals.iter().any(|literal| {
-            let Some(at) = path.len().checked_sub(literal.len()) else { return false };
-            let (above, end) = path.split_at(at);
-            let is_same = end == literal || self.options.ignore_case && end.eq_ignore_ascii_case(literal);
-            is_same && (above.is_empty() || above.ends_with(b"/"))
+            let Some(split) = path.len().checked_sub(literal.len()) else { return false };
+            let (prefix, suffix) = path.split_at(split);
+            let is_same =
+                suffix == literal || self.options.ignore_case && suffix.eq_ignore_ascii_case(literal);
+            is_same && (prefix.is_empty() || prefix.ends_with(b"/"))
         })
     }
 
@@ -122,21 +130,21 @@ impl<'a> FindMatcher<'a> {
         let as_path = |bytes| Path::new(OsStr::from_bytes(bytes));
         let is_file = entry.kind == EntryKind::File;
         (options.kinds.is_empty() || options.kinds.contains(&entry.kind))
-            && options.newer.is_none_or(|bound| entry.mtime > bound)
-            && options.older.is_none_or(|bound| entry.mtime < bound)
-            && options.larger.is_none_or(|bound| is_file && entry.size > bound)
-            && options.smaller.is_none_or(|bound| is_file && entry.size < bound)
+            && options.newer_than.is_none_or(|bound| entry.mtime > bound)
+            && options.older_than.is_none_or(|bound| entry.mtime < bound)
+            && options.larger_than.is_none_or(|bound| is_file && entry.size > bound)
+            && options.smaller_than.is_none_or(|bound| is_file && entry.size < bound)
             && (!self.has_patterns
-                || self.names.is_match(as_path(entry.name.as_slice()))
-                || self.paths.is_match(as_path(path))
+                || self.name_globs.is_match(as_path(entry.name.as_slice()))
+                || self.path_globs.is_match(as_path(path))
                 || self.has_literal(path))
     }
 }
 
-/// The patterns for names that contain `typed`, in any case and with accents in either form. With `*` or `?`,
+/// The patterns for names that contain `query`, in any case and with accents in either form. With `*` or `?`,
 /// the whole name must match.
-pub fn substring_patterns(typed: &str) -> Vec<String> {
-    let piece = |c: char| match c {
+pub fn substring_patterns(query: &str) -> Vec<String> {
+    let char_pattern = |c: char| match c {
         '*' | '?' => c.to_string(),
         '[' | ']' | '{' | '}' | '\\' => format!("\\{c}"),
         // Globs ignore the case of ASCII letters only.
@@ -145,9 +153,10 @@ pub fn substring_patterns(typed: &str) -> Vec<String> {
         }
         c => c.to_string(),
     };
-    let any = if typed.contains(['*', '?']) { "" } else { "*" };
-    let pattern = |form: String| format!("{any}{}{any}", form.chars().map(piece).collect::<String>());
-    unicode_variants(typed).into_iter().chain([typed.to_owned()]).map(pattern).collect()
+    let wildcard = if query.contains(['*', '?']) { "" } else { "*" };
+    let pattern =
+        |form: String| format!("{wildcard}{}{wildcard}", form.chars().map(char_pattern).collect::<String>());
+    unicode_variants(query).into_iter().chain([query.to_owned()]).map(pattern).collect()
 }
 
 /// Calls the callback for every matching entry of `snapshots`.
@@ -162,23 +171,25 @@ pub fn find(
         matcher: &matcher,
         visit,
         snapshot: String::new(),
-        without_matches: HashSet::new(),
-        parts: HashSet::new(),
-        path_depends: options.patterns.iter().any(|pattern| pattern.contains('/')),
-        open: Vec::new(),
+        no_match_trees: HashSet::new(),
+        searched_parts: HashSet::new(),
+        has_path_patterns: options.patterns.iter().any(|pattern| pattern.contains('/')),
+        match_count_stack: Vec::new(),
         similar: SimilarPaths::new(&options.patterns),
         report: FindReport { schema: FIND_SCHEMA, ..FindReport::default() },
     };
-    for snapshot in context.with_roots_ahead(snapshots) {
-        context.monitor.event(MonitorEvent::Current(&snapshot.id.short()));
+    for snapshot in context.iter_with_prefetch(snapshots) {
+        context.monitor.event(MonitorEvent::CurrentItem(&snapshot.id.short()));
         search.snapshot = snapshot.id.to_string();
-        search.open.clear();
-        match walk(context, &root_of(snapshot)?, &options.below, &mut search) {
+        search.match_count_stack.clear();
+        match walk(context, &root_of(snapshot)?, &options.start_dir, &mut search) {
             Ok(()) => {}
             Err(BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. }) => {
                 search.report.without_path += 1;
             }
-            Err(error) if error.is_partial() => search.report.unreadable.add(Some(&search.snapshot), &error),
+            Err(error) if error.is_localized_damage() => {
+                search.report.unreadable.add(Some(&search.snapshot), &error)
+            }
             Err(error) => return Err(error),
         }
         search.report.snapshots += 1;
@@ -187,11 +198,11 @@ pub fn find(
         && search.report.without_path == search.report.snapshots
     {
         // No snapshot has the path. Look it up again to get an error that suggests similar paths.
-        look_up(context, &root_of(newest)?, &options.below)?;
+        look_up(context, &root_of(newest)?, &options.start_dir)?;
     }
     if search.report.found == 0 {
-        if let Some((pattern, source)) = matcher.invalid.clone() {
-            return Err(BrowseError::Pattern { pattern, source });
+        if let Some((pattern, source)) = matcher.invalid_pattern.clone() {
+            return Err(BrowseError::InvalidPattern { pattern, source });
         }
         search.report.near = search.similar.paths();
     }
@@ -202,18 +213,18 @@ struct FindVisitor<'a> {
     matcher: &'a FindMatcher<'a>,
     visit: &'a mut dyn FnMut(EntryRow) -> Result<(), BrowseError>,
     snapshot: String,
-    without_matches: HashSet<[u8; 16]>,
+    no_match_trees: HashSet<[u8; 16]>,
     /// The parts of directories that were searched, if repeats are skipped.
-    parts: HashSet<PartId>,
-    path_depends: bool,
+    searched_parts: HashSet<PartId>,
+    has_path_patterns: bool,
     /// For each open directory, the match count when it was entered.
-    open: Vec<u64>,
+    match_count_stack: Vec<u64>,
     similar: SimilarPaths,
     report: FindReport,
 }
 
 impl TreeVisitor for FindVisitor<'_> {
-    fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
+    fn visit_entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
         self.report.entries += 1;
         if self.matcher.matches(path, entry) {
             self.report.found += 1;
@@ -225,39 +236,42 @@ impl TreeVisitor for FindVisitor<'_> {
             return Ok(WalkControl::Skip);
         }
         self.report.unreadable.add_if_lost(Some(&self.snapshot), path, entry);
-        if self.without_matches.contains(&entry.chunks.key(if self.path_depends { path } else { b"" })) {
+        if self.no_match_trees.contains(&entry.chunks.key(if self.has_path_patterns { path } else { b"" })) {
             return Ok(WalkControl::Skip);
         }
-        self.open.push(self.report.found);
+        self.match_count_stack.push(self.report.found);
         Ok(WalkControl::Descend)
     }
 
     fn wants_part(&mut self, path: &[u8], part_id: PartId) -> bool {
-        if self.parts.len() >= NO_MATCH_CACHE_MAX {
-            self.parts.clear();
+        if self.searched_parts.len() >= NO_MATCH_CACHE_MAX {
+            self.searched_parts.clear();
         }
-        !self.matcher.options.skips_repeats || self.parts.insert(part_id.in_directory(path))
+        !self.matcher.options.skips_repeats || self.searched_parts.insert(part_id.in_directory(path))
     }
 
     fn wants_file(&mut self, file: FilePeek<'_>) -> bool {
-        let FindMatcher { options, names, has_patterns, .. } = self.matcher;
+        let FindMatcher { options, name_globs: names, has_patterns, .. } = self.matcher;
         !options.skips_repeats
-            || self.path_depends
+            || self.has_path_patterns
             || !has_patterns
             || names.is_match(OsStr::from_bytes(file.name))
             || self.matcher.has_literal(file.name)
     }
 
-    fn leave(&mut self, path: &[u8], directory: &TreeEntry) {
-        let before = self.open.pop();
+    fn leave_dir(&mut self, path: &[u8], directory: &TreeEntry) {
+        let count_on_entry = self.match_count_stack.pop();
         // A skipped part may have had matches.
-        let is_known = !self.matcher.options.skips_repeats;
-        if is_known && before == Some(self.report.found) && self.without_matches.len() < NO_MATCH_CACHE_MAX {
-            self.without_matches.insert(directory.chunks.key(if self.path_depends { path } else { b"" }));
+        let is_fully_searched = !self.matcher.options.skips_repeats;
+        if is_fully_searched
+            && count_on_entry == Some(self.report.found)
+            && self.no_match_trees.len() < NO_MATCH_CACHE_MAX
+        {
+            self.no_match_trees.insert(directory.chunks.key(if self.has_path_patterns { path } else { b"" }));
         }
     }
 
-    fn unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
+    fn on_unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
         self.report.unreadable.add(Some(&self.snapshot), &error);
         Ok(())
     }
@@ -312,11 +326,11 @@ mod tests {
     fn every_condition_must_hold() {
         let base = pattern("a", false);
         let time = |seconds| Some(Timestamp { seconds, nanos: 0 });
-        assert!(fits(&FindOptions { newer: time(49), older: time(51), ..base.clone() }, "/a"));
-        assert!(!fits(&FindOptions { newer: time(50), ..base.clone() }, "/a"));
-        assert!(!fits(&FindOptions { older: time(50), ..base.clone() }, "/a"));
-        assert!(fits(&FindOptions { larger: Some(99), smaller: Some(101), ..base.clone() }, "/a"));
-        assert!(!fits(&FindOptions { larger: Some(100), ..base.clone() }, "/a"));
+        assert!(fits(&FindOptions { newer_than: time(49), older_than: time(51), ..base.clone() }, "/a"));
+        assert!(!fits(&FindOptions { newer_than: time(50), ..base.clone() }, "/a"));
+        assert!(!fits(&FindOptions { older_than: time(50), ..base.clone() }, "/a"));
+        assert!(fits(&FindOptions { larger_than: Some(99), smaller_than: Some(101), ..base.clone() }, "/a"));
+        assert!(!fits(&FindOptions { larger_than: Some(100), ..base.clone() }, "/a"));
         assert!(!fits(&FindOptions { kinds: vec![EntryKind::Dir], ..base }, "/a"));
     }
 }

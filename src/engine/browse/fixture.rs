@@ -111,7 +111,7 @@ impl Fixture {
         let (config, keyring) = Keyring::create(spec, "owner", Timestamp::default());
         let store = MemoryStore::new();
         let client = Client::new(Arc::new(store.clone())).unwrap();
-        config.create(&client, keyring.root("tests").unwrap()).unwrap();
+        config.create(&client, keyring.root_key("tests").unwrap()).unwrap();
         let local = tempfile::tempdir().unwrap();
         let (heads, stored, written, interrupt) = Default::default();
         Self { store, client, keyring, config, local, heads, stored, written, interrupt }
@@ -133,8 +133,7 @@ impl Fixture {
             }
         };
         let cache = self.local.path().join(format!("cache-{:x}", rand_u64()));
-        let paths =
-            LocalPaths { cache, state: self.local.path().join("state"), listener: Default::default() };
+        let paths = LocalPaths { cache, state: self.local.path().join("state"), monitor: Default::default() };
         Repository::from_parts(self.client.clone(), self.config.clone(), keyring, None, paths)
             .unwrap()
             .load_index()

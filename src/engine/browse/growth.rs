@@ -41,39 +41,43 @@ pub struct GrowthReport {
     pub unreadable: UnreadableDirs,
 }
 
-/// What the `chosen` snapshots added. `all` has every snapshot of the repository, oldest first.
+/// What the `selected_ids` snapshots added. `all_snapshots` has every snapshot of the repository, oldest first.
 pub fn growth(
     context: &BrowseContext<'_>,
-    all: &[Snapshot],
-    chosen: &HashSet<SnapshotId>,
+    all_snapshots: &[Snapshot],
+    selected_ids: &HashSet<SnapshotId>,
 ) -> Result<GrowthReport, BrowseError> {
     let (trees, chunks, snapshot, growth) = Default::default();
-    let mut count = GrowthVisitor { context, trees, chunks, snapshot, is_chosen: false, growth };
-    let end = all.iter().rposition(|snapshot| chosen.contains(&snapshot.id)).map_or(0, |last| last + 1);
+    let mut visitor =
+        GrowthVisitor { context, seen_parts: trees, seen_chunks: chunks, snapshot, is_chosen: false, growth };
+    let end = all_snapshots
+        .iter()
+        .rposition(|snapshot| selected_ids.contains(&snapshot.id))
+        .map_or(0, |last| last + 1);
     // A walk over the history needs most of the index, and would otherwise ask the store for each pack.
     let (completed, _) = run_concurrently(
         || context.repository.complete_index(),
-        || context.repository.fetch_trees_ahead(&first_roots(&all[..end])),
+        || context.repository.fetch_trees_ahead(&first_roots(&all_snapshots[..end])),
     );
     completed.map_err(|error| read_error(b"", error))?;
-    for snapshot in context.with_roots_ahead(&all[..end]) {
-        (count.snapshot, count.is_chosen) = (snapshot.id.short(), chosen.contains(&snapshot.id));
-        context.monitor.event(MonitorEvent::Current(&count.snapshot));
-        let before = count.total_bytes();
-        match root_of(snapshot).and_then(|root| walk(context, &root, &SnapPath::default(), &mut count)) {
-            Err(error) if error.is_partial() => count.unreadable(error)?,
+    for snapshot in context.iter_with_prefetch(&all_snapshots[..end]) {
+        (visitor.snapshot, visitor.is_chosen) = (snapshot.id.short(), selected_ids.contains(&snapshot.id));
+        context.monitor.event(MonitorEvent::CurrentItem(&visitor.snapshot));
+        let bytes_before = visitor.total_bytes();
+        match root_of(snapshot).and_then(|root| walk(context, &root, &SnapPath::default(), &mut visitor)) {
+            Err(error) if error.is_localized_damage() => visitor.on_unreadable(error)?,
             walked => walked?,
         }
-        count.growth.snapshots.insert(snapshot.id, count.total_bytes() - before);
+        visitor.growth.snapshots.insert(snapshot.id, visitor.total_bytes() - bytes_before);
     }
-    Ok(count.growth)
+    Ok(visitor.growth)
 }
 
 struct GrowthVisitor<'a, 'r> {
     context: &'a BrowseContext<'r>,
-    trees: HashSet<PartId>,
+    seen_parts: HashSet<PartId>,
     /// Eight bytes of each id: a collision would only hide one chunk.
-    chunks: HashSet<u64>,
+    seen_chunks: HashSet<u64>,
     snapshot: String,
     is_chosen: bool,
     growth: GrowthReport,
@@ -84,10 +88,10 @@ impl GrowthVisitor<'_, '_> {
         self.growth.directories.get(&b""[..]).map_or(0, |all| all.added_bytes)
     }
 
-    fn file(&mut self, path: &[u8], entry: &TreeEntry) -> Result<(), BrowseError> {
+    fn count_file(&mut self, path: &[u8], entry: &TreeEntry) -> Result<(), BrowseError> {
         let (context, mut added) = (self.context, AddedData::default());
-        context.each_id(path, &entry.chunks, |id| {
-            if self.chunks.insert(filter_key(&id.0)) && self.is_chosen {
+        context.for_each_id(path, &entry.chunks, |id| {
+            if self.seen_chunks.insert(filter_key(&id.0)) && self.is_chosen {
                 match context.repository.locate(ChunkKind::Data, &id) {
                     Ok(place) => {
                         added.added_bytes += u64::from(place.len);
@@ -109,30 +113,30 @@ impl GrowthVisitor<'_, '_> {
 }
 
 impl TreeVisitor for GrowthVisitor<'_, '_> {
-    fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
+    fn visit_entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
         if entry.kind == EntryKind::Dir {
             return Ok(WalkControl::Descend);
         }
-        match self.file(path, entry) {
-            Err(error) if error.is_partial() => self.unreadable(error)?,
+        match self.count_file(path, entry) {
+            Err(error) if error.is_localized_damage() => self.on_unreadable(error)?,
             counted => counted?,
         }
         Ok(WalkControl::Skip)
     }
 
     fn wants_part(&mut self, _path: &[u8], part_id: PartId) -> bool {
-        self.trees.insert(part_id)
+        self.seen_parts.insert(part_id)
     }
 
     fn wants_file(&mut self, file: FilePeek<'_>) -> bool {
         let Some(key) = file.only_chunk().map(|id| filter_key(&id.0)) else { return true };
         if !self.is_chosen {
-            self.chunks.insert(key);
+            self.seen_chunks.insert(key);
         }
-        self.is_chosen && !self.chunks.contains(&key)
+        self.is_chosen && !self.seen_chunks.contains(&key)
     }
 
-    fn unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
+    fn on_unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
         self.growth.unreadable.add(Some(&self.snapshot), &error);
         Ok(())
     }

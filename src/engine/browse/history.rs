@@ -44,7 +44,7 @@ pub struct PathVersion {
     /// The first snapshot with this state, and its time.
     pub first: (SnapshotId, Timestamp),
     pub last: (SnapshotId, Timestamp),
-    pub snapshots: u64,
+    pub snapshot_count: u64,
     /// As in the first snapshot; `None` if that lacks the path.
     pub entry: Option<TreeEntry>,
     is_imported: bool,
@@ -65,27 +65,27 @@ pub fn history(
     path: &SnapPath,
 ) -> Result<PathHistory, BrowseError> {
     let readers = context.repository.repository().client().concurrency(snapshots.len()).max(context.threads);
-    let found = parallel::map(readers, snapshots, |snapshot| find(context, snapshot, path));
+    let lookups = parallel::map(readers, snapshots, |snapshot| find(context, snapshot, path));
     let mut hosts: BTreeMap<String, Vec<PathVersion>> = BTreeMap::new();
-    let (mut had_it, mut unreadable) = (HashSet::new(), UnreadableDirs::default());
-    for (snapshot, found) in snapshots.iter().zip(found) {
+    let (mut series_with_path, mut unreadable) = (HashSet::new(), UnreadableDirs::default());
+    for (snapshot, found) in snapshots.iter().zip(lookups) {
         let found = match found {
             Ok(found) => found,
-            Err(error) if error.is_partial() => {
+            Err(error) if error.is_localized_damage() => {
                 unreadable.add(Some(&snapshot.id.short()), &error);
                 continue;
             }
             Err(error) => return Err(error),
         };
-        let counts = match found {
+        let should_record = match found {
             Ok(_) | Err(VersionChange::Unreadable) => {
-                had_it.insert(series(snapshot));
+                series_with_path.insert(series(snapshot));
                 true
             }
-            Err(_) => had_it.remove(&series(snapshot)),
+            Err(_) => series_with_path.remove(&series(snapshot)),
         };
-        if counts {
-            add(context, hosts.entry(host_of(snapshot)).or_default(), snapshot, found);
+        if should_record {
+            add_version(context, hosts.entry(host_of(snapshot)).or_default(), snapshot, found);
         }
     }
     Ok(PathHistory { versions: hosts.into_values().flatten().collect(), unreadable })
@@ -97,53 +97,59 @@ fn find(
     snapshot: &Snapshot,
     path: &SnapPath,
 ) -> Result<Result<TreeEntry, VersionChange>, BrowseError> {
-    let (root, mut last) = (root_of(snapshot)?, ChunkList::default());
+    let (root, mut last_tree) = (root_of(snapshot)?, ChunkList::default());
     let found = lookup::look_up_with_name(&root, &path.to_bytes(), |above, list, name| {
-        last.clone_from(list);
+        last_tree.clone_from(list);
         Ok(Vec::from_iter(DirectoryReader::open(context, above, list)?.find(name)?))
     });
-    let missing = match found {
+    let missing_path = match found {
         Ok(found) => return Ok(found.entry.ok_or(VersionChange::Gone)),
         Err(LookupError::Unreadable(error)) => return Err(error),
         Err(LookupError::Missing(MissingPath::NotFound { path, .. })) => path,
         Err(LookupError::Missing(_)) => return Ok(Err(VersionChange::Gone)),
     };
-    let (above, name) =
-        missing.split_at(missing.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1));
-    let left_out =
-        DirectoryReader::open(context, above, &last).and_then(|one| one.left_out()).unwrap_or_default();
+    let (parent_path, name) =
+        missing_path.split_at(missing_path.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1));
+    let omitted = DirectoryReader::open(context, parent_path, &last_tree)
+        .and_then(|one| one.omitted_entries())
+        .unwrap_or_default();
     let has_fault = || {
-        let directory = lookup::look_up(&root, above, |above, list| context.tree(above, list));
+        let directory = lookup::look_up(&root, parent_path, |above, list| context.read_tree(above, list));
         directory.is_ok_and(|found| found.entry.is_some_and(|entry| entry.fault.is_some()))
     };
     let is_in_source = || {
-        snapshot.source_paths().iter().any(|source| Path::new(OsStr::from_bytes(above)).starts_with(source))
+        snapshot
+            .source_paths()
+            .iter()
+            .any(|source| Path::new(OsStr::from_bytes(parent_path)).starts_with(source))
     };
-    Ok(Err(if left_out.names.iter().any(|one| one == name) {
+    Ok(Err(if omitted.excluded.iter().any(|one| one == name) {
         VersionChange::Excluded
-    } else if left_out.unread.iter().any(|one| one == name)
-        || snapshot.faults > 0 && left_out.unread.is_empty() && has_fault()
+    } else if omitted.unreadable.iter().any(|one| one == name)
+        || snapshot.faults > 0 && omitted.unreadable.is_empty() && has_fault()
     {
         VersionChange::Unreadable
-    } else if left_out.rest && snapshot.records_exclusions() && is_in_source() {
+    } else if omitted.excludes_all_others && snapshot.records_exclusions() && is_in_source() {
         VersionChange::Excluded
     } else {
         VersionChange::Gone
     }))
 }
 
-fn add(
+fn add_version(
     context: &BrowseContext<'_>,
     versions: &mut Vec<PathVersion>,
     snapshot: &Snapshot,
-    found: Result<TreeEntry, VersionChange>,
+    lookup: Result<TreeEntry, VersionChange>,
 ) {
-    let (seen, is_imported) = ((snapshot.id, snapshot.time), snapshot.imported.is_some());
+    let (id_and_time, is_imported) = ((snapshot.id, snapshot.time), snapshot.imported.is_some());
     let is_unseen =
         |one: &PathVersion| matches!(one.change, VersionChange::Unreadable | VersionChange::Excluded);
-    let change = match (versions.iter().rfind(|one| !is_unseen(one)), &found) {
+    let change = match (versions.iter().rfind(|one| !is_unseen(one)), &lookup) {
         (Some(before @ PathVersion { entry: Some(old), .. }), Ok(new)) => {
-            if is_same(old, new) || (is_imported || before.is_imported) && is_alike(context, old, new) {
+            if has_same_contents(old, new)
+                || (is_imported || before.is_imported) && is_same_after_import(context, old, new)
+            {
                 versions.last().is_some_and(is_unseen).then_some(VersionChange::Unchanged)
             } else {
                 Some(VersionChange::Changed)
@@ -158,20 +164,20 @@ fn add(
             versions.push(PathVersion {
                 host,
                 change,
-                first: seen,
-                last: seen,
-                snapshots: 1,
-                entry: found.ok(),
+                first: id_and_time,
+                last: id_and_time,
+                snapshot_count: 1,
+                entry: lookup.ok(),
                 is_imported,
             });
         }
-        (None, Some(last)) => (last.last, last.snapshots) = (seen, last.snapshots + 1),
+        (None, Some(last)) => (last.last, last.snapshot_count) = (id_and_time, last.snapshot_count + 1),
         (None, None) => {}
     }
 }
 
 /// True if both have the same contents. An incompletely read file is a version of its own.
-fn is_same(old: &TreeEntry, new: &TreeEntry) -> bool {
+fn has_same_contents(old: &TreeEntry, new: &TreeEntry) -> bool {
     (old.kind, old.size, &old.chunks, &old.holes) == (new.kind, new.size, &new.chunks, &new.holes)
         && (&old.target, old.device) == (&new.target, new.device)
         && (old.kind == EntryKind::Dir || old.fault.is_some() == new.fault.is_some())
@@ -179,17 +185,17 @@ fn is_same(old: &TreeEntry, new: &TreeEntry) -> bool {
 
 /// Compares an imported entry with another. Imports record less about the entries of a directory, and find other holes,
 /// so that equal files are chunked differently; such files are compared by size and time.
-fn is_alike(context: &BrowseContext<'_>, old: &TreeEntry, new: &TreeEntry) -> bool {
+fn is_same_after_import(context: &BrowseContext<'_>, old: &TreeEntry, new: &TreeEntry) -> bool {
     let mut pending = vec![(old.clone(), new.clone())];
     while let Some((old, new)) = pending.pop() {
-        let facts = |one: &TreeEntry| (one.kind, one.size, one.mtime.seconds, one.fault.is_some());
-        if is_same(&old, &new) || old.holes != new.holes && facts(&old) == facts(&new) {
+        let attributes = |one: &TreeEntry| (one.kind, one.size, one.mtime.seconds, one.fault.is_some());
+        if has_same_contents(&old, &new) || old.holes != new.holes && attributes(&old) == attributes(&new) {
             continue;
         }
-        let inside = |one: &TreeEntry| {
-            (one.kind == EntryKind::Dir).then(|| context.tree(&one.name, &one.chunks).ok())?
+        let children = |one: &TreeEntry| {
+            (one.kind == EntryKind::Dir).then(|| context.read_tree(&one.name, &one.chunks).ok())?
         };
-        match inside(&old).zip(inside(&new)) {
+        match children(&old).zip(children(&new)) {
             Some((old, new)) if old.iter().map(|one| &one.name).eq(new.iter().map(|one| &one.name)) => {
                 pending.extend(old.into_iter().zip(new))
             }

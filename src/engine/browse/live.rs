@@ -31,37 +31,37 @@ use crate::sys::stat::Stat;
 pub(super) struct LiveTree<'a> {
     pub walk: &'a SourceWalk<'a>,
     /// The files that need not be read; `None` to read all.
-    pub saved: Option<UnchangedFiles>,
+    pub unchanged_files: Option<UnchangedFiles>,
 }
 
 /// The location of a live entry, and the walk's next action for it.
 pub(super) struct LiveEntry {
     pub dir: Arc<WalkDir>,
     pub stat: Stat,
-    pub next: WalkAction,
+    pub action: WalkAction,
 }
 
 impl LiveEntry {
-    /// The entry at `place`, if there is one. A directory is listed through `ticket`; with `follows`, also
+    /// The entry at `path`, if there is one. A directory is listed through `ticket`; with `follows_symlink`, also
     /// a symlink to a directory.
     pub(crate) fn at(
         context: &BrowseContext<'_>,
-        place: &Path,
-        follows: bool,
+        path: &Path,
+        follows_symlink: bool,
         ticket: impl FnOnce() -> Arc<ListingTicket>,
     ) -> Option<(TreeEntry, Self)> {
         let open = || -> Result<(DirHandle, StatEntry), SysError> {
-            let real = place.canonicalize().ok().filter(|real| follows && real.is_dir());
-            let place = real.unwrap_or_else(|| absolute(place));
-            let Some((parent, name)) = place.parent().zip(place.file_name()) else {
-                let dir = DirHandle::open_root(&place)?;
+            let canonical = path.canonicalize().ok().filter(|real| follows_symlink && real.is_dir());
+            let path = canonical.unwrap_or_else(|| absolute(path));
+            let Some((parent, name)) = path.parent().zip(path.file_name()) else {
+                let dir = DirHandle::open_root(&path)?;
                 return Ok((dir.clone(), StatEntry { name: Vec::new(), stat: dir.stat()? }));
             };
             let dir = DirHandle::open_ancestor(parent)?;
             let stat = dir.stat_child(name.as_bytes())?;
             Ok((dir, StatEntry { name: name.as_bytes().to_vec(), stat }))
         };
-        let (dir, listed) = match open() {
+        let (dir, stat_entry) = match open() {
             Ok(found) => found,
             Err(error) if error.is_not_found() => return None,
             Err(error) => {
@@ -69,11 +69,17 @@ impl LiveEntry {
                 return None;
             }
         };
-        let stat = listed.stat.clone();
+        let stat = stat_entry.stat.clone();
         let next = if stat.kind == EntryKind::Dir { WalkAction::Enter(ticket()) } else { WalkAction::BackUp };
-        let entry =
-            if listed.name.is_empty() { TreeEntry::new(b"", &stat) } else { entry_of(&dir, context, listed) };
-        Some((entry, Self { dir: Arc::new(WalkDir::new(dir, &OpenDirLimit::for_fd_limit(0))), stat, next }))
+        let entry = if stat_entry.name.is_empty() {
+            TreeEntry::new(b"", &stat)
+        } else {
+            entry_of(&dir, context, stat_entry)
+        };
+        Some((
+            entry,
+            Self { dir: Arc::new(WalkDir::new(dir, &OpenDirLimit::for_fd_limit(0))), stat, action: next },
+        ))
     }
 }
 
@@ -85,15 +91,15 @@ impl LiveTree<'_> {
         context: &BrowseContext<'_>,
         ticket: &ListingTicket,
     ) -> Vec<(TreeEntry, LiveEntry)> {
-        let listed = self.walk.take(ticket).and_then(|scanned| Ok((scanned.dir.open()?, scanned)));
+        let listed = self.walk.take_listing(ticket).and_then(|scanned| Ok((scanned.dir.open()?, scanned)));
         let Ok((dir, scanned)) = listed.inspect_err(|error| warn(context, error)) else { return Vec::new() };
-        for (name, why) in &scanned.faults {
+        for (name, reason) in &scanned.faults {
             let path = show_path(&dir.dir_path().path_of(name));
-            context.monitor.event(MonitorEvent::Warning(&format!("{path}: {why}")));
+            context.monitor.event(MonitorEvent::Warning(&format!("{path}: {reason}")));
         }
         scanned.dir.close_if_over_limit();
         let entry = |WalkEntry { listed, action: next, .. }| {
-            let live = LiveEntry { dir: Arc::clone(&scanned.dir), stat: listed.stat.clone(), next };
+            let live = LiveEntry { dir: Arc::clone(&scanned.dir), stat: listed.stat.clone(), action: next };
             (entry_of(&dir, context, listed), live)
         };
         scanned.entries.into_iter().map(entry).collect()
@@ -107,9 +113,9 @@ impl LiveTree<'_> {
         (name, live): (&[u8], &LiveEntry),
     ) -> Result<bool, BrowseError> {
         let is_same = live.dir.open().map_err(BrowseError::System).and_then(|dir| {
-            let is_saved =
-                self.saved.as_mut().is_some_and(|saved| saved.matches(path, old, &dir, &live.stat));
-            Ok(is_saved || has_contents_of(&dir, context, name, path, old)?)
+            let is_unchanged =
+                self.unchanged_files.as_mut().is_some_and(|saved| saved.matches(path, old, &dir, &live.stat));
+            Ok(is_unchanged || has_contents_of(&dir, context, name, path, old)?)
         });
         match is_same {
             Err(BrowseError::System(error)) => {
@@ -150,17 +156,18 @@ pub fn has_contents_of(
     if stat.size != old.size {
         return Ok(false);
     }
-    let mut live = LiveFile { file, holes: old.holes.clone().into_iter(), hole: None, position: 0 };
-    live.hole = live.holes.next();
+    let mut live =
+        LiveFile { file, later_holes: old.holes.clone().into_iter(), next_hole: None, position: 0 };
+    live.next_hole = live.later_holes.next();
     let mut is_same = true;
     let mut buffer = Vec::new();
-    let fail = |source| BrowseError::System(dir.error("read", name, source));
-    let compared = context.each_id(path, &old.chunks, |id| {
+    let to_error = |source| BrowseError::System(dir.error("read", name, source));
+    let compared = context.for_each_id(path, &old.chunks, |id| {
         context.check_interrupt()?;
-        let place =
+        let location =
             context.repository.locate(ChunkKind::Data, &id).map_err(|error| read_error(path, error))?;
-        buffer.resize((place.len as usize).min(limits::CHUNK_MAX_BYTES), 0);
-        is_same = live.read_content(&mut buffer).map_err(fail)?
+        buffer.resize((location.len as usize).min(limits::CHUNK_MAX_BYTES), 0);
+        is_same = live.read_content(&mut buffer).map_err(to_error)?
             && context.repository.verify(ChunkKind::Data, &id, &buffer);
         // Stop at the first difference; `Interrupted` only serves to break out of the loop.
         if is_same { Ok(()) } else { Err(BrowseError::Interrupted) }
@@ -168,7 +175,7 @@ pub fn has_contents_of(
     match compared {
         Err(BrowseError::Interrupted) if !is_same => Ok(false),
         Err(error) => Err(error),
-        Ok(()) => Ok(live.skip_holes().map_err(fail)? && live.position == old.size),
+        Ok(()) => Ok(live.skip_holes().map_err(to_error)? && live.position == old.size),
     }
 }
 
@@ -198,8 +205,8 @@ fn entry_of(dir: &DirHandle, context: &BrowseContext<'_>, StatEntry { name, stat
 /// A live file, read according to the hole layout of the snapshot's file.
 struct LiveFile {
     file: File,
-    holes: std::vec::IntoIter<(u64, u64)>,
-    hole: Option<(u64, u64)>,
+    later_holes: std::vec::IntoIter<(u64, u64)>,
+    next_hole: Option<(u64, u64)>,
     position: u64,
 }
 
@@ -211,9 +218,9 @@ impl LiveFile {
             if !self.skip_holes()? {
                 return Ok(false);
             }
-            let room = self.hole.map_or(u64::MAX, |(start, _)| start.saturating_sub(self.position));
-            let wanted = usize::try_from(room).unwrap_or(usize::MAX).min(buffer.len() - filled);
-            let read = self.file.read_at(&mut buffer[filled..filled + wanted], self.position)?;
+            let available = self.next_hole.map_or(u64::MAX, |(start, _)| start.saturating_sub(self.position));
+            let read_len = usize::try_from(available).unwrap_or(usize::MAX).min(buffer.len() - filled);
+            let read = self.file.read_at(&mut buffer[filled..filled + read_len], self.position)?;
             if read == 0 {
                 return Ok(false);
             }
@@ -225,12 +232,12 @@ impl LiveFile {
 
     /// Skips the holes that begin here; returns false if the file has content there.
     fn skip_holes(&mut self) -> std::io::Result<bool> {
-        while let Some((start, len)) = self.hole.filter(|(start, _)| *start <= self.position) {
+        while let Some((start, len)) = self.next_hole.filter(|(start, _)| *start <= self.position) {
             let end = start.saturating_add(len);
             let mut buffer = [0; 64 << 10];
             while let Some(data) = next_data(&self.file, self.position)?.filter(|data| *data < end) {
-                let most = buffer.len().min(usize::try_from(end - data).unwrap_or(usize::MAX));
-                let read = self.file.read_at(&mut buffer[..most], data)?;
+                let max_len = buffer.len().min(usize::try_from(end - data).unwrap_or(usize::MAX));
+                let read = self.file.read_at(&mut buffer[..max_len], data)?;
                 if buffer[..read].iter().any(|byte| *byte != 0) {
                     return Ok(false);
                 }
@@ -240,7 +247,7 @@ impl LiveFile {
                 }
             }
             self.position = end;
-            self.hole = self.holes.next();
+            self.next_hole = self.later_holes.next();
         }
         Ok(true)
     }

@@ -15,7 +15,7 @@ impl SnapPath {
     pub fn parse(text: &[u8]) -> Result<Self, BrowseError> {
         let names: Vec<Vec<u8>> = names_in(text).map(<[u8]>::to_vec).collect();
         if names.iter().any(|name| name == b".." || name.contains(&0)) {
-            return Err(BrowseError::Path { path: show(text) });
+            return Err(BrowseError::InvalidPath { path: show(text) });
         }
         Ok(Self(names))
     }
@@ -29,8 +29,8 @@ impl SnapPath {
         self.join(&Self(vec![name.to_vec()]))
     }
 
-    pub fn join(&self, below: &Self) -> Self {
-        Self([&self.0[..], &below.0].concat())
+    pub fn join(&self, relative: &Self) -> Self {
+        Self([&self.0[..], &relative.0].concat())
     }
 
     /// The root is its own parent.
@@ -38,9 +38,9 @@ impl SnapPath {
         Self(self.0[..self.0.len().saturating_sub(1)].to_vec())
     }
 
-    /// The rest of this path, if it is at or below `top`.
-    pub fn below(&self, top: &Self) -> Option<Self> {
-        self.0.strip_prefix(&top.0[..]).map(|rest| Self(rest.to_vec()))
+    /// The rest of this path, if it is at or below `prefix`.
+    pub fn strip_prefix(&self, prefix: &Self) -> Option<Self> {
+        self.0.strip_prefix(&prefix.0[..]).map(|rest| Self(rest.to_vec()))
     }
 
     pub fn is_root(&self) -> bool {

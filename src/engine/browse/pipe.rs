@@ -15,7 +15,7 @@ use crate::browse::path::SnapPath;
 use crate::repo::snapshot::Snapshot;
 
 /// Maximum number of pieces buffered for the reader.
-const PIECES_AHEAD: usize = 8;
+const BUFFERED_PIECES_MAX: usize = 8;
 
 /// Calls `body` with the contents of the file `path` of `snapshot`.
 pub fn with_contents<T>(
@@ -25,21 +25,21 @@ pub fn with_contents<T>(
     body: impl FnOnce(&mut ContentReader) -> T,
 ) -> T {
     thread::scope(|scope| {
-        let (sender, receiver) = bounded(PIECES_AHEAD);
+        let (sender, receiver) = bounded(BUFFERED_PIECES_MAX);
         scope.spawn(move || {
-            let mut pieces = ChannelWriter(sender);
-            match cat(context, snapshot, path, &mut pieces) {
+            let mut writer = ChannelWriter(sender);
+            match cat(context, snapshot, path, &mut writer) {
                 // The reader has stopped reading.
                 Err(BrowseError::Output(_)) => {}
-                Err(error) => drop(pieces.0.send(Err(io::Error::other(error)))),
-                Ok(_) => drop(pieces.0.send(Ok(Vec::new()))),
+                Err(error) => drop(writer.0.send(Err(io::Error::other(error)))),
+                Ok(_) => drop(writer.0.send(Ok(Vec::new()))),
             }
         });
-        let mut contents = ContentReader { receiver, piece: Vec::new(), at: 0, ended: false };
+        let mut contents = ContentReader { receiver, piece: Vec::new(), position: 0, is_eof: false };
         // `contents` is dropped before the thread is joined: closing the channel makes the thread exit.
-        let answer = body(&mut contents);
+        let result = body(&mut contents);
         drop(contents);
-        answer
+        result
     })
 }
 
@@ -63,21 +63,21 @@ impl Write for ChannelWriter {
 pub struct ContentReader {
     receiver: Receiver<io::Result<Vec<u8>>>,
     piece: Vec<u8>,
-    at: usize,
-    ended: bool,
+    position: usize,
+    is_eof: bool,
 }
 
 impl Read for ContentReader {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        if self.at == self.piece.len() && !self.ended {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.position == self.piece.len() && !self.is_eof {
             // An empty piece marks the end; if the thread disappears without one, that is an error.
             let lost = || io::Error::other("reading ended unexpectedly");
             self.piece = self.receiver.recv().map_err(|_| lost())??;
-            (self.at, self.ended) = (0, self.piece.is_empty());
+            (self.position, self.is_eof) = (0, self.piece.is_empty());
         }
-        let len = into.len().min(self.piece.len() - self.at);
-        into[..len].copy_from_slice(&self.piece[self.at..self.at + len]);
-        self.at += len;
+        let len = buffer.len().min(self.piece.len() - self.position);
+        buffer[..len].copy_from_slice(&self.piece[self.position..self.position + len]);
+        self.position += len;
         Ok(len)
     }
 }
@@ -89,7 +89,7 @@ mod tests {
     #[test]
     fn an_error_is_no_end_and_neither_is_silence() {
         let (sender, receiver) = bounded(8);
-        let mut contents = ContentReader { receiver, piece: Vec::new(), at: 0, ended: false };
+        let mut contents = ContentReader { receiver, piece: Vec::new(), position: 0, is_eof: false };
         ChannelWriter(sender.clone()).write_all(b"half").unwrap();
         sender.send(Err(io::Error::other("a chunk is damaged"))).unwrap();
         let mut out = Vec::new();
@@ -102,7 +102,7 @@ mod tests {
     #[test]
     fn a_whole_file_ends() {
         let (sender, receiver) = bounded(8);
-        let mut contents = ContentReader { receiver, piece: Vec::new(), at: 0, ended: false };
+        let mut contents = ContentReader { receiver, piece: Vec::new(), position: 0, is_eof: false };
         ChannelWriter(sender.clone()).write_all(b"whole").unwrap();
         sender.send(Ok(Vec::new())).unwrap();
         assert_eq!(io::read_to_string(&mut contents).unwrap(), "whole");

@@ -79,7 +79,7 @@ pub fn decode_path(text: &str, base64: Option<&str>) -> Vec<u8> {
     base64.and_then(|exact| BASE64.decode(exact).ok()).unwrap_or_else(|| text.into())
 }
 
-pub fn kind_word(kind: EntryKind) -> &'static str {
+pub fn kind_name(kind: EntryKind) -> &'static str {
     match kind {
         EntryKind::File => "file",
         EntryKind::Dir => "directory",

@@ -31,28 +31,30 @@ pub fn choose(
         context.repository.expect_snapshot(chosen.snapshot.id);
         return Ok(chosen);
     }
-    let read_whole = || SnapshotList::read_for(client, keyring, std::slice::from_ref(name));
+    let read_full_list = || SnapshotList::read_for(client, keyring, std::slice::from_ref(name));
     let mut snapshot_list = SnapshotList::read_to_choose(client, keyring, name, filter, now)?;
     loop {
         let chosen = match snapshot_list.choose(name, filter, now) {
             Err(_) if snapshot_list.is_partial => {
-                snapshot_list = read_whole()?;
+                snapshot_list = read_full_list()?;
                 continue;
             }
             chosen => chosen?,
         };
         context.repository.expect_snapshot(chosen.snapshot.id);
         let (id, host) = (chosen.snapshot.id, chosen.snapshot.host.clone());
-        match context.tree(b"", &root_of(&chosen.snapshot)?) {
-            Err(error) if error.is_partial() && snapshot_list.is_partial => snapshot_list = read_whole()?,
-            Err(error) if error.is_partial() => {
+        match context.read_tree(b"", &root_of(&chosen.snapshot)?) {
+            Err(error) if error.is_localized_damage() && snapshot_list.is_partial => {
+                snapshot_list = read_full_list()?
+            }
+            Err(error) if error.is_localized_damage() => {
                 snapshot_list.snapshots.retain(|snapshot| snapshot.id != id);
                 snapshot_list.unreadable.push(UnreadableRecord {
                     id,
                     host,
-                    why: chain(&error),
+                    reason: chain(&error),
                     is_withheld: false,
-                    lacks_key: false,
+                    is_key_too_old: false,
                 });
             }
             read => {
@@ -73,25 +75,25 @@ pub fn drop_unreadable(
 ) -> Result<Vec<(Snapshot, String)>, BrowseError> {
     let (mut readable, mut lost) = (HashSet::new(), Vec::new());
     loop {
-        let before = lost.len();
-        for one in snapshot_list.newest_of_each(now) {
-            if readable.contains(&one.id) || !is_wanted(one) {
+        let lost_before = lost.len();
+        for snapshot in snapshot_list.newest_of_each(now) {
+            if readable.contains(&snapshot.id) || !is_wanted(snapshot) {
                 continue;
             }
-            match check_readable(context, one) {
-                Err(error) if error.is_partial() || error.kind() == ErrorKind::Damage => {
-                    lost.push((one.clone(), chain(&error)));
+            match check_readable(context, snapshot) {
+                Err(error) if error.is_localized_damage() || error.kind() == ErrorKind::Damage => {
+                    lost.push((snapshot.clone(), chain(&error)));
                 }
                 checked => {
                     checked?;
-                    readable.insert(one.id);
+                    readable.insert(snapshot.id);
                 }
             }
         }
-        if lost.len() == before {
+        if lost.len() == lost_before {
             return Ok(lost);
         }
-        snapshot_list.snapshots.retain(|one| !lost[before..].iter().any(|(lost, _)| lost.id == one.id));
+        snapshot_list.snapshots.retain(|one| !lost[lost_before..].iter().any(|(lost, _)| lost.id == one.id));
     }
 }
 
@@ -99,17 +101,17 @@ pub fn drop_unreadable(
 fn check_readable(context: &BrowseContext<'_>, snapshot: &Snapshot) -> Result<(), BrowseError> {
     context.repository.expect_snapshot(snapshot.id);
     let root = root_of(snapshot)?;
-    context.tree(b"", &root)?;
+    context.read_tree(b"", &root)?;
     let dumps = snapshot.attachments.iter().map(|one| one.path.clone().into());
     let mut lookup_cache = LookupCache::default();
     for path in snapshot.source_paths().into_iter().chain(dumps).filter(|path| path.is_absolute()) {
-        let found = match lookup_cache.find(&root, bytes_of(&path), |list| context.tree(b"", list)) {
+        let found = match lookup_cache.find(&root, bytes_of(&path), |list| context.read_tree(b"", list)) {
             Some(found) => Ok(found.entry),
             None => look_up(context, &root, &SnapPath::parse(bytes_of(&path))?),
         };
         match found {
             Ok(Some(entry)) if entry.kind == EntryKind::Dir => {
-                context.tree(bytes_of(&path), &entry.chunks)?;
+                context.read_tree(bytes_of(&path), &entry.chunks)?;
             }
             // An absent path is not damage: the snapshot records its own missing sources.
             Ok(_) | Err(BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. }) => {}
@@ -119,28 +121,34 @@ fn check_readable(context: &BrowseContext<'_>, snapshot: &Snapshot) -> Result<()
     Ok(())
 }
 
-/// Like `choose`, for overwriting this machine's files: the host filter defaults to `own`.
-pub fn choose_own(
+/// Like `choose`, for overwriting this machine's files: the host filter defaults to `own_hosts`.
+pub fn choose_for_this_host(
     context: &BrowseContext<'_>,
     name: &SnapshotName,
     filter: &SnapshotFilter,
-    own: &[String],
+    own_hosts: &[String],
     now: Timestamp,
 ) -> Result<ChosenSnapshot, BrowseError> {
     if matches!(name.base, SnapshotSelector::Id(_)) || name.host.is_some() || !filter.hosts.is_empty() {
         return choose(context, name, filter, now);
     }
-    let owned = SnapshotFilter { hosts: own.to_vec(), ..filter.clone() };
-    let failure = match choose(context, name, &owned, now) {
+    let own_filter = SnapshotFilter { hosts: own_hosts.to_vec(), ..filter.clone() };
+    let failure = match choose(context, name, &own_filter, now) {
         Ok(chosen) => return Ok(chosen),
         Err(failure) => failure,
     };
-    let has_own = choose(context, &SnapshotName::LATEST, &owned, now).is_ok();
+    let has_own_snapshot = choose(context, &SnapshotName::LATEST, &own_filter, now).is_ok();
     match choose(context, name, filter, now) {
-        Ok(other) if !has_own && !owned.matches_host(&other.snapshot.host) => {
+        Ok(other) if !has_own_snapshot && !own_filter.matches_host(&other.snapshot.host) => {
             let (spec, host) = (name.to_string(), other.snapshot.host);
-            let full = SnapshotName { host: Some(host.clone()), ..name.clone() }.to_string();
-            Err(SnapshotError::Foreign { spec, host, own: own.join(", "), full }.into())
+            let qualified_name = SnapshotName { host: Some(host.clone()), ..name.clone() }.to_string();
+            Err(SnapshotError::OtherHost {
+                spec,
+                host,
+                local_host: own_hosts.join(", "),
+                full_spec: qualified_name,
+            }
+            .into())
         }
         _ => Err(failure),
     }

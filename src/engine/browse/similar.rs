@@ -9,8 +9,8 @@ const SUGGESTIONS_MAX: usize = 3;
 /// Collects paths whose names resemble a search pattern.
 #[derive(Debug, Default)]
 pub(crate) struct SimilarPaths {
-    typed: Vec<String>,
-    found: Vec<(f64, String)>,
+    search_names: Vec<String>,
+    best_matches: Vec<(f64, String)>,
 }
 
 impl SimilarPaths {
@@ -18,33 +18,33 @@ impl SimilarPaths {
     pub(crate) fn new(patterns: &[String]) -> Self {
         let literal = patterns.iter().filter(|pattern| !pattern.contains(['*', '?', '[', '{']));
         let name = |pattern: &String| normalize(pattern.rsplit('/').next().unwrap_or(pattern).as_bytes());
-        Self { typed: literal.map(name).collect(), found: Vec::new() }
+        Self { search_names: literal.map(name).collect(), best_matches: Vec::new() }
     }
 
     pub(crate) fn consider(&mut self, path: &[u8], name: &[u8]) {
-        if self.typed.is_empty() {
+        if self.search_names.is_empty() {
             return;
         }
         let name = normalize(name);
-        let similarities = self.typed.iter().map(|typed| similarity(typed, &name));
+        let similarities = self.search_names.iter().map(|typed| similarity(typed, &name));
         let similarity = similarities.fold(0.0, f64::max);
-        let least = match self.found.get(SUGGESTIONS_MAX - 1) {
+        let threshold = match self.best_matches.get(SUGGESTIONS_MAX - 1) {
             Some((least, _)) => *least,
             None => SIMILARITY_MIN,
         };
-        if similarity > least {
+        if similarity > threshold {
             let path = show(path);
-            if self.found.iter().all(|(_, found)| *found != path) {
-                self.found.push((similarity, path));
-                self.found.sort_by(|(one, _), (other, _)| other.total_cmp(one));
-                self.found.truncate(SUGGESTIONS_MAX);
+            if self.best_matches.iter().all(|(_, found)| *found != path) {
+                self.best_matches.push((similarity, path));
+                self.best_matches.sort_by(|(one, _), (other, _)| other.total_cmp(one));
+                self.best_matches.truncate(SUGGESTIONS_MAX);
             }
         }
     }
 
     /// The paths, the most similar first.
     pub(crate) fn paths(&self) -> Vec<String> {
-        self.found.iter().map(|(_, path)| path.clone()).collect()
+        self.best_matches.iter().map(|(_, path)| path.clone()).collect()
     }
 }
 

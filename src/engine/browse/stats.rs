@@ -19,7 +19,7 @@ use crate::store::kind::ObjectKind;
 
 const STATS_SCHEMA: &str = "lifeboat.stats/1";
 /// Maximum number of trees whose totals are cached.
-const TREES_MAX: usize = 1 << 20;
+const CACHED_TREES_MAX: usize = 1 << 20;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct StatsReport {
@@ -80,8 +80,8 @@ struct TreeTotals {
     files: u64,
     dirs: u64,
     specials: u64,
-    logical: u64,
-    content: u64,
+    logical_bytes: u64,
+    content_bytes: u64,
 }
 
 impl TreeTotals {
@@ -89,8 +89,8 @@ impl TreeTotals {
         self.files = self.files.saturating_add(other.files);
         self.dirs = self.dirs.saturating_add(other.dirs);
         self.specials = self.specials.saturating_add(other.specials);
-        self.logical = self.logical.saturating_add(other.logical);
-        self.content = self.content.saturating_add(other.content);
+        self.logical_bytes = self.logical_bytes.saturating_add(other.logical_bytes);
+        self.content_bytes = self.content_bytes.saturating_add(other.content_bytes);
     }
 }
 
@@ -100,49 +100,53 @@ pub fn stats(
     snapshots: &[Snapshot],
     path: &SnapPath,
 ) -> Result<StatsReport, BrowseError> {
-    let mut count = StatsVisitor {
+    let mut visitor = StatsVisitor {
         context,
         distinct: DistinctCounter::new(),
-        trees: HashMap::new(),
-        open: vec![TreeTotals::default()],
-        missing: 0,
+        cached_totals: HashMap::new(),
+        totals_stack: vec![TreeTotals::default()],
+        missing_chunk_count: 0,
         snapshot: String::new(),
         unreadable: UnreadableDirs::default(),
     };
     for snapshot in snapshots {
-        context.monitor.event(MonitorEvent::Current(&snapshot.id.short()));
-        count.snapshot = snapshot.id.short();
-        match walk(context, &root_of(snapshot)?, path, &mut count) {
+        context.monitor.event(MonitorEvent::CurrentItem(&snapshot.id.short()));
+        visitor.snapshot = snapshot.id.short();
+        match walk(context, &root_of(snapshot)?, path, &mut visitor) {
             // If there are many snapshots, some may not have the path.
             Err(BrowseError::NotFound { .. }) if snapshots.len() > 1 => {}
-            Err(error) if error.is_partial() => count.unreadable.add(Some(&count.snapshot), &error),
+            Err(error) if error.is_localized_damage() => {
+                visitor.unreadable.add(Some(&visitor.snapshot), &error)
+            }
             counted => counted?,
         }
         // If a walk ended early, its open directories are still on the stack.
-        while count.open.len() > 1 {
-            let totals = count.open.pop().unwrap_or_default();
-            count.add(&totals);
+        while visitor.totals_stack.len() > 1 {
+            let totals = visitor.totals_stack.pop().unwrap_or_default();
+            visitor.add(&totals);
         }
     }
-    let totals = count.open.first().copied().unwrap_or_default();
-    let DistinctTotals { chunks, raw_bytes, stored_bytes, is_estimate } = count.distinct.totals();
-    let ratio = |one: u64, two: u64| if two == 0 { 1.0 } else { one as f64 / two as f64 };
+    let totals = visitor.totals_stack.first().copied().unwrap_or_default();
+    let DistinctTotals { chunks, raw_bytes, stored_bytes, is_estimate } = visitor.distinct.totals();
+    let ratio = |numerator: u64, denominator: u64| {
+        if denominator == 0 { 1.0 } else { numerator as f64 / denominator as f64 }
+    };
     Ok(StatsReport {
         schema: STATS_SCHEMA,
         snapshots: snapshots.len() as u64,
         files: totals.files,
         dirs: totals.dirs,
         specials: totals.specials,
-        logical_bytes: totals.logical,
-        content_bytes: totals.content,
+        logical_bytes: totals.logical_bytes,
+        content_bytes: totals.content_bytes,
         chunks,
         unique_bytes: raw_bytes,
         stored_bytes,
-        dedup_ratio: ratio(totals.content, raw_bytes),
+        dedup_ratio: ratio(totals.content_bytes, raw_bytes),
         compression_ratio: ratio(raw_bytes, stored_bytes),
         is_estimate,
-        missing_chunks: count.missing,
-        unreadable: count.unreadable,
+        missing_chunks: visitor.missing_chunk_count,
+        unreadable: visitor.unreadable,
         repository: repository_stats(context)?,
     })
 }
@@ -183,24 +187,25 @@ fn repository_stats(context: &BrowseContext<'_>) -> Result<RepositoryStats, Brow
 struct StatsVisitor<'a, 'r> {
     context: &'a BrowseContext<'r>,
     distinct: DistinctCounter,
-    trees: HashMap<[u8; 16], TreeTotals>,
+    cached_totals: HashMap<[u8; 16], TreeTotals>,
     /// Totals of the open directories; the first is the overall total.
-    open: Vec<TreeTotals>,
-    missing: u64,
+    totals_stack: Vec<TreeTotals>,
+    missing_chunk_count: u64,
     snapshot: String,
     unreadable: UnreadableDirs,
 }
 
 impl TreeVisitor for StatsVisitor<'_, '_> {
-    fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
-        let mut one = TreeTotals::default();
+    fn visit_entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
+        let mut totals = TreeTotals::default();
         match entry.kind {
-            EntryKind::Dir => one.dirs = 1,
+            EntryKind::Dir => totals.dirs = 1,
             EntryKind::File => {
-                (one.files, one.logical, one.content) = (1, entry.size, entry.content_bytes());
-                let (distinct, missing) = (&mut self.distinct, &mut self.missing);
+                (totals.files, totals.logical_bytes, totals.content_bytes) =
+                    (1, entry.size, entry.content_bytes());
+                let (distinct, missing) = (&mut self.distinct, &mut self.missing_chunk_count);
                 let repository = self.context.repository;
-                let counted = self.context.each_id(path, &entry.chunks, |id: ChunkId| {
+                let counted = self.context.for_each_id(path, &entry.chunks, |id: ChunkId| {
                     match repository.locate(ChunkKind::Data, &id) {
                         Ok(place) => distinct.add(&id, &place),
                         Err(_) => *missing += 1,
@@ -208,34 +213,36 @@ impl TreeVisitor for StatsVisitor<'_, '_> {
                     Ok(())
                 });
                 match counted {
-                    Err(error) if error.is_partial() => self.unreadable.add(Some(&self.snapshot), &error),
+                    Err(error) if error.is_localized_damage() => {
+                        self.unreadable.add(Some(&self.snapshot), &error)
+                    }
                     counted => counted?,
                 }
                 self.context.monitor.event(MonitorEvent::Advance { files: 1, bytes: entry.size });
             }
-            _ => one.specials = 1,
+            _ => totals.specials = 1,
         }
-        self.add(&one);
+        self.add(&totals);
         if entry.kind != EntryKind::Dir {
             return Ok(WalkControl::Skip);
         }
-        if let Some(known) = self.trees.get(&entry.chunks.key(b"")).copied() {
-            self.add(&known);
+        if let Some(cached) = self.cached_totals.get(&entry.chunks.key(b"")).copied() {
+            self.add(&cached);
             return Ok(WalkControl::Skip);
         }
-        self.open.push(TreeTotals::default());
+        self.totals_stack.push(TreeTotals::default());
         Ok(WalkControl::Descend)
     }
 
-    fn leave(&mut self, _path: &[u8], directory: &TreeEntry) {
-        let Some(totals) = self.open.pop() else { return };
+    fn leave_dir(&mut self, _path: &[u8], directory: &TreeEntry) {
+        let Some(totals) = self.totals_stack.pop() else { return };
         self.add(&totals);
-        if self.trees.len() < TREES_MAX {
-            self.trees.insert(directory.chunks.key(b""), totals);
+        if self.cached_totals.len() < CACHED_TREES_MAX {
+            self.cached_totals.insert(directory.chunks.key(b""), totals);
         }
     }
 
-    fn unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
+    fn on_unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
         self.unreadable.add(Some(&self.snapshot), &error);
         Ok(())
     }
@@ -243,7 +250,7 @@ impl TreeVisitor for StatsVisitor<'_, '_> {
 
 impl StatsVisitor<'_, '_> {
     fn add(&mut self, totals: &TreeTotals) {
-        if let Some(open) = self.open.last_mut() {
+        if let Some(open) = self.totals_stack.last_mut() {
             open.add(totals);
         }
     }

@@ -24,7 +24,7 @@ use crate::repo::read::{IndexedRepository, ReadError};
 /// Target plaintext bytes of new blocks per batch.
 const BATCH_BYTES: u64 = 4 << 20;
 /// Maximum marks and chunks per batch.
-const BATCH_ITEMS: usize = 4096;
+const BATCH_ITEMS_MAX: usize = 4096;
 /// Maximum plaintext bytes of blocks kept for later batches.
 const WINDOW_BYTES: u64 = 32 << 20;
 /// Maximum size of a request that combines adjacent blocks.
@@ -44,20 +44,20 @@ type WindowKey = (PackName, u32, u32, u32);
 
 /// A block that is decoded once and shared.
 struct SharedBlock {
-    place: ChunkLocation,
+    location: ChunkLocation,
     block: OnceLock<Result<Bytes, Arc<ReadError>>>,
 }
 
 enum BatchItem<T> {
     Mark(T),
-    Chunk { id: ChunkId, place: ChunkLocation, cell: Arc<SharedBlock> },
+    Chunk { id: ChunkId, location: ChunkLocation, cell: Arc<SharedBlock> },
     Lost(Arc<ReadError>),
 }
 
 struct ReadBatch<T> {
     items: Vec<BatchItem<T>>,
     /// Cells that this batch was the first to need, and must fill.
-    owned: Vec<Arc<SharedBlock>>,
+    owned_blocks: Vec<Arc<SharedBlock>>,
     bytes: u64,
 }
 
@@ -71,7 +71,7 @@ pub(crate) struct ChunkFeeder<'a, T> {
     repository: &'a IndexedRepository,
     batch: ReadBatch<T>,
     window: HashMap<WindowKey, Arc<SharedBlock>>,
-    order: VecDeque<(WindowKey, u64)>,
+    eviction_order: VecDeque<(WindowKey, u64)>,
     window_bytes: u64,
     jobs: Sender<DecodeJob<T>>,
     replies: Sender<Receiver<Vec<StreamItem<T>>>>,
@@ -79,37 +79,37 @@ pub(crate) struct ChunkFeeder<'a, T> {
 
 impl<T> ChunkFeeder<'_, T> {
     /// Adds a mark; returns false if the receiver is gone.
-    pub(crate) fn mark(&mut self, mark: T) -> bool {
+    pub(crate) fn push_mark(&mut self, mark: T) -> bool {
         self.batch.items.push(BatchItem::Mark(mark));
         self.flush_if_full()
     }
 
     /// Adds a chunk of a file's contents; returns false if the receiver is gone.
-    pub(crate) fn chunk(&mut self, id: ChunkId) -> bool {
+    pub(crate) fn push_chunk(&mut self, id: ChunkId) -> bool {
         match self.repository.locate(ChunkKind::Data, &id) {
             Ok(place) => {
-                let cell = self.cell(&place);
-                self.batch.items.push(BatchItem::Chunk { id, place, cell });
+                let cell = self.shared_block(&place);
+                self.batch.items.push(BatchItem::Chunk { id, location: place, cell });
             }
             Err(error) => self.batch.items.push(BatchItem::Lost(Arc::new(error))),
         }
         self.flush_if_full()
     }
 
-    fn cell(&mut self, place: &ChunkLocation) -> Arc<SharedBlock> {
-        let key = (place.pack, place.block_offset, place.frame_len, place.raw_len);
+    fn shared_block(&mut self, location: &ChunkLocation) -> Arc<SharedBlock> {
+        let key = (location.pack, location.block_offset, location.frame_len, location.raw_len);
         if let Some(cell) = self.window.get(&key) {
             return Arc::clone(cell);
         }
-        let cell = Arc::new(SharedBlock { place: *place, block: OnceLock::new() });
-        let bytes = u64::from(place.raw_len);
+        let cell = Arc::new(SharedBlock { location: *location, block: OnceLock::new() });
+        let bytes = u64::from(location.raw_len);
         self.window.insert(key, Arc::clone(&cell));
-        self.order.push_back((key, bytes));
+        self.eviction_order.push_back((key, bytes));
         self.window_bytes += bytes;
-        self.batch.owned.push(Arc::clone(&cell));
+        self.batch.owned_blocks.push(Arc::clone(&cell));
         self.batch.bytes += bytes;
-        while self.window_bytes > WINDOW_BYTES && self.order.len() > 1 {
-            if let Some((oldest, bytes)) = self.order.pop_front() {
+        while self.window_bytes > WINDOW_BYTES && self.eviction_order.len() > 1 {
+            if let Some((oldest, bytes)) = self.eviction_order.pop_front() {
                 self.window.remove(&oldest);
                 self.window_bytes -= bytes;
             }
@@ -118,18 +118,18 @@ impl<T> ChunkFeeder<'_, T> {
     }
 
     fn flush_if_full(&mut self) -> bool {
-        if self.batch.bytes < BATCH_BYTES && self.batch.items.len() < BATCH_ITEMS {
+        if self.batch.bytes < BATCH_BYTES && self.batch.items.len() < BATCH_ITEMS_MAX {
             return true;
         }
         self.flush()
     }
 
     fn flush(&mut self) -> bool {
-        let empty = ReadBatch { items: Vec::new(), owned: Vec::new(), bytes: 0 };
+        let empty = ReadBatch { items: Vec::new(), owned_blocks: Vec::new(), bytes: 0 };
         let batch = std::mem::replace(&mut self.batch, empty);
-        let (reply, answer) = bounded(1);
+        let (reply, reply_receiver) = bounded(1);
         // Queue the reply before the job, because the bounded reply queue provides the back-pressure.
-        self.replies.send(answer).is_ok() && self.jobs.send(DecodeJob { batch, reply }).is_ok()
+        self.replies.send(reply_receiver).is_ok() && self.jobs.send(DecodeJob { batch, reply }).is_ok()
     }
 }
 
@@ -144,62 +144,66 @@ pub(crate) fn run<T: Send>(
     let repository = context.repository;
     let cancelled = AtomicBool::new(false);
     std::thread::scope(|scope| {
-        let (jobs, work) = bounded::<DecodeJob<T>>(threads);
-        let (replies, answers) = bounded(threads + 2);
+        let (jobs, job_receiver) = bounded::<DecodeJob<T>>(threads);
+        let (replies, reply_queue) = bounded(threads + 2);
         for _ in 0..threads {
-            let (work, cancelled) = (work.clone(), &cancelled);
+            let (work, cancelled) = (job_receiver.clone(), &cancelled);
             scope.spawn(move || decode_jobs(repository, &work, cancelled));
         }
-        drop(work);
+        drop(job_receiver);
         let feeder = scope.spawn(move || {
             let mut feeder = ChunkFeeder {
                 repository,
-                batch: ReadBatch { items: Vec::new(), owned: Vec::new(), bytes: 0 },
+                batch: ReadBatch { items: Vec::new(), owned_blocks: Vec::new(), bytes: 0 },
                 window: HashMap::new(),
-                order: VecDeque::new(),
+                eviction_order: VecDeque::new(),
                 window_bytes: 0,
                 jobs,
                 replies,
             };
-            let fed = feed(&mut feeder);
+            let feed_result = feed(&mut feeder);
             feeder.flush();
-            fed
+            feed_result
         });
-        let consumed = drain(context, answers, &mut consume);
-        if consumed.is_err() {
+        let consume_result = drain(context, reply_queue, &mut consume);
+        if consume_result.is_err() {
             cancelled.store(true, Ordering::Release);
         }
-        let fed = match feeder.join() {
+        let feed_result = match feeder.join() {
             Ok(fed) => fed,
             Err(panic) => std::panic::resume_unwind(panic),
         };
-        consumed.and(fed)
+        consume_result.and(feed_result)
     })
 }
 
 fn drain<T>(
     context: &BrowseContext<'_>,
-    answers: Receiver<Receiver<Vec<StreamItem<T>>>>,
+    reply_queue: Receiver<Receiver<Vec<StreamItem<T>>>>,
     consume: &mut impl FnMut(StreamItem<T>) -> Result<(), BrowseError>,
 ) -> Result<(), BrowseError> {
-    for answer in answers {
+    for reply in reply_queue {
         context.check_interrupt()?;
         // A panicking worker drops its sender; the panic is propagated when the scope ends.
-        let Ok(outputs) = answer.recv() else { break };
+        let Ok(outputs) = reply.recv() else { break };
         outputs.into_iter().try_for_each(&mut *consume)?;
     }
     Ok(())
 }
 
-fn decode_jobs<T>(repository: &IndexedRepository, work: &Receiver<DecodeJob<T>>, cancelled: &AtomicBool) {
+fn decode_jobs<T>(
+    repository: &IndexedRepository,
+    job_receiver: &Receiver<DecodeJob<T>>,
+    cancelled: &AtomicBool,
+) {
     let mut decompressor = None;
-    for job in work {
-        let _filled = FillOnDrop(&job.batch.owned);
+    for job in job_receiver {
+        let _fill_guard = FillOnDrop(&job.batch.owned_blocks);
         if cancelled.load(Ordering::Acquire) {
             continue;
         }
-        fill(repository, &job.batch.owned, &mut decompressor);
-        let outputs = job.batch.items.into_iter().map(|slot| output(repository, slot)).collect();
+        fill_blocks(repository, &job.batch.owned_blocks, &mut decompressor);
+        let outputs = job.batch.items.into_iter().map(|slot| to_stream_item(repository, slot)).collect();
         // After an error the receiver is gone, and the result is not needed.
         let _ = job.reply.send(outputs);
     }
@@ -216,38 +220,42 @@ impl Drop for FillOnDrop<'_> {
     }
 }
 
-fn output<T>(repository: &IndexedRepository, slot: BatchItem<T>) -> StreamItem<T> {
-    let (id, place, cell) = match slot {
+fn to_stream_item<T>(repository: &IndexedRepository, item: BatchItem<T>) -> StreamItem<T> {
+    let (id, location, cell) = match item {
         BatchItem::Mark(mark) => return StreamItem::Mark(mark),
         BatchItem::Lost(error) => return StreamItem::Lost(None, error),
-        BatchItem::Chunk { id, place, cell } => (id, place, cell),
+        BatchItem::Chunk { id, location: place, cell } => (id, place, cell),
     };
     // The owner is this batch or an earlier one, which a worker has already taken, so there is no deadlock.
     let error = match cell.block.wait() {
         Ok(block) => {
-            let start = place.offset as usize;
+            let start = location.offset as usize;
             // `ChunkLocation::join` has checked that the chunk lies within the block.
-            let chunk = block.slice(start..start + place.len as usize);
+            let chunk = block.slice(start..start + location.len as usize);
             if repository.verify(ChunkKind::Data, &id, &chunk) {
                 return StreamItem::Chunk(chunk);
             }
-            Arc::new(ReadError::Mismatch { id, pack: place.pack })
+            Arc::new(ReadError::Mismatch { id, pack: location.pack })
         }
         Err(error) => Arc::clone(error),
     };
     // Another pack may hold a copy of the chunk.
     match repository.read_chunk(ChunkKind::Data, &id) {
         Ok(chunk) if error.kind() == ErrorKind::Damage => StreamItem::Chunk(chunk),
-        _ => StreamItem::Lost(Some(place.len), error),
+        _ => StreamItem::Lost(Some(location.len), error),
     }
 }
 
 /// Fills `cells`; neighbouring blocks are fetched with one request.
-fn fill(repository: &IndexedRepository, cells: &[Arc<SharedBlock>], decompressor: &mut Option<Decompressor>) {
+fn fill_blocks(
+    repository: &IndexedRepository,
+    cells: &[Arc<SharedBlock>],
+    decompressor: &mut Option<Decompressor>,
+) {
     if decompressor.is_none() {
         match Decompressor::new() {
             Ok(made) => *decompressor = Some(made),
-            Err(error) => return set_all(cells, ReadError::Setup(error)),
+            Err(error) => return fail_all(cells, ReadError::Setup(error)),
         }
     }
     let Some(decompressor) = decompressor else { return };
@@ -273,16 +281,16 @@ fn fill_alone(repository: &IndexedRepository, cell: &Arc<SharedBlock>, decompres
 
 /// How many of the first `cells` are adjacent in one pack and worth a single request.
 fn run_len(cells: &[Arc<SharedBlock>]) -> usize {
-    let first = &cells[0].place;
+    let first = &cells[0].location;
     let mut end = first.frame().end;
     let mut count = 1;
     for cell in &cells[1..] {
-        let place = &cell.place;
-        let next_end = place.frame().end;
-        let follows = place.pack == first.pack
-            && place.pack_len == first.pack_len
-            && u64::from(place.block_offset) == end;
-        if !follows || next_end - u64::from(first.block_offset) > FETCH_MAX_BYTES {
+        let location = &cell.location;
+        let next_end = location.frame().end;
+        let is_adjacent = location.pack == first.pack
+            && location.pack_len == first.pack_len
+            && u64::from(location.block_offset) == end;
+        if !is_adjacent || next_end - u64::from(first.block_offset) > FETCH_MAX_BYTES {
             break;
         }
         end = next_end;
@@ -296,15 +304,15 @@ fn fill_run(
     run: &[Arc<SharedBlock>],
     decompressor: &mut Decompressor,
 ) -> Result<(), ReadError> {
-    let (first, last) = (&run[0].place, &run[run.len() - 1].place);
+    let (first, last) = (&run[0].location, &run[run.len() - 1].location);
     let pack = first.pack;
     let start = u64::from(first.block_offset);
     let frames = repository.read_plain(&pack, first.kind, first.pack_len, start..last.frame().end)?;
     for cell in run {
-        let at = (u64::from(cell.place.block_offset) - start) as usize;
-        let frame = &frames[at..at + cell.place.frame_len as usize];
+        let offset = (u64::from(cell.location.block_offset) - start) as usize;
+        let frame = &frames[offset..offset + cell.location.frame_len as usize];
         let block = decompressor
-            .decompress(frame, cell.place.raw_len as usize)
+            .decompress(frame, cell.location.raw_len as usize)
             .map(Bytes::from)
             .map_err(|error| Arc::new(ReadError::Pack { pack, source: Box::new(PackError::Block(error)) }));
         let _ = cell.block.set(block);
@@ -312,7 +320,7 @@ fn fill_run(
     Ok(())
 }
 
-fn set_all(cells: &[Arc<SharedBlock>], error: ReadError) {
+fn fail_all(cells: &[Arc<SharedBlock>], error: ReadError) {
     let error = Arc::new(error);
     for cell in cells {
         let _ = cell.block.set(Err(Arc::clone(&error)));

@@ -214,7 +214,7 @@ fn a_damaged_block_costs_its_files_and_no_others() {
     // One pack each: 6 chunks of 10,000 bytes.
     let repository = fixture.open();
     let id = repository.read_tree(&snapshot.root.decode().unwrap()).unwrap()[0].clone();
-    let ids = repository.resolve(&id.chunks).unwrap();
+    let ids = repository.resolve_chunk_list(&id.chunks).unwrap();
     let place = repository.locate(ChunkKind::Data, &ids[0]).unwrap();
     let key = crate::store::key::ObjectKey::new(crate::pack::reader::pack_key(&place.pack)).unwrap();
     let mut body = fixture.get(&key).to_vec();
@@ -269,7 +269,7 @@ fn finding_searches_every_snapshot_and_each_barren_tree_once() {
     assert_eq!(report.entries, 8 + 9 - 4);
     let options = FindOptions { patterns: vec!["/etc/h*".into()], ..Default::default() };
     assert_eq!(search(&options, &both).0.len(), 2);
-    let options = FindOptions { larger: Some(100_000), below: path("srv"), ..Default::default() };
+    let options = FindOptions { larger_than: Some(100_000), start_dir: path("srv"), ..Default::default() };
     let paths: Vec<String> = search(&options, &both[..1]).0.into_iter().map(|(_, path)| path).collect();
     assert_eq!(paths, ["/srv/big", "/srv/repeated", "/srv/sparse"]);
 }
@@ -359,7 +359,7 @@ fn the_live_tree_is_compared_by_contents_where_times_differ() {
         &reading(&fixture, &repository),
         &snapshot,
         (&path("live"), &live_dir),
-        LiveScope::AsBackedUp { own: Vec::new() },
+        LiveScope::AsBackedUp { own_dirs: Vec::new() },
         DiffOptions::default(),
         &mut |change| {
             all.push((change.change, change.path, change.fields));

@@ -24,7 +24,7 @@ pub(crate) enum WalkControl {
 pub(crate) trait TreeVisitor {
     /// Called for each entry, parents first. May move fields out of a file's entry, but must leave a
     /// directory's chunks in place.
-    fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError>;
+    fn visit_entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError>;
 
     /// False to skip a part of the directory `path`, because a part with the same id was seen.
     fn wants_part(&mut self, _path: &[u8], _part_id: PartId) -> bool {
@@ -37,16 +37,16 @@ pub(crate) trait TreeVisitor {
     }
 
     /// Called after everything readable below `directory`.
-    fn leave(&mut self, _path: &[u8], _directory: &TreeEntry) {}
+    fn leave_dir(&mut self, _path: &[u8], _directory: &TreeEntry) {}
 
     /// Called for an unreadable directory. The walk continues, unless this returns an error.
-    fn unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
+    fn on_unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
         Err(error)
     }
 }
 
 impl<F: FnMut(&[u8], &mut TreeEntry) -> Result<WalkControl, BrowseError>> TreeVisitor for F {
-    fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
+    fn visit_entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
         self(path, entry)
     }
 }
@@ -61,7 +61,7 @@ pub(crate) struct TolerantVisitor<'a, F> {
 impl<F: FnMut(&[u8], &mut TreeEntry) -> Result<WalkControl, BrowseError>> TreeVisitor
     for TolerantVisitor<'_, F>
 {
-    fn entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
+    fn visit_entry(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
         let step = (self.visit)(path, entry)?;
         if step == WalkControl::Descend {
             self.unreadable.add_if_lost(None, path, entry);
@@ -69,7 +69,7 @@ impl<F: FnMut(&[u8], &mut TreeEntry) -> Result<WalkControl, BrowseError>> TreeVi
         Ok(step)
     }
 
-    fn unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
+    fn on_unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
         self.unreadable.add(None, &error);
         Ok(())
     }
@@ -96,7 +96,7 @@ impl UnreadableDirs {
     /// Records `entry` if it is a directory that only looks empty, because its contents were lost.
     pub(crate) fn add_if_lost(&mut self, snapshot: Option<&str>, path: &[u8], entry: &TreeEntry) {
         if entry.is_lost_directory() {
-            self.add(snapshot, &BrowseError::Lost { path: show(path) });
+            self.add(snapshot, &BrowseError::DirectoryLost { path: show(path) });
         }
     }
 
@@ -132,16 +132,18 @@ pub fn look_up_no_follow(
     root: &ChunkList,
     path: &SnapPath,
 ) -> Result<Option<TreeEntry>, BrowseError> {
-    let (mut above, mut found) = (Vec::new(), None::<TreeEntry>);
+    let (mut parent_path, mut found) = (Vec::new(), None::<TreeEntry>);
     for name in path.names() {
         let tree = match &found {
-            None if above.is_empty() => root,
-            Some(entry) if entry.is_lost_directory() => return Err(BrowseError::Lost { path: show(&above) }),
+            None if parent_path.is_empty() => root,
+            Some(entry) if entry.is_lost_directory() => {
+                return Err(BrowseError::DirectoryLost { path: show(&parent_path) });
+            }
             Some(entry) if entry.kind == EntryKind::Dir => &entry.chunks,
             _ => return Ok(None),
         };
-        found = DirectoryReader::open(context, &above, tree)?.find(name)?;
-        push(&mut above, name);
+        found = DirectoryReader::open(context, &parent_path, tree)?.find(name)?;
+        push(&mut parent_path, name);
     }
     Ok(found)
 }
@@ -165,7 +167,7 @@ fn find(
     });
     found.map(|found| found.entry).map_err(|error| match error {
         LookupError::Unreadable(error) => error,
-        LookupError::Missing(MissingPath::NotFound { path, near, link }) => {
+        LookupError::Missing(MissingPath::NotFound { path, suggestions: near, link }) => {
             BrowseError::NotFound { path: show(&path), instead: suggestion_text(&near, link.as_ref()) }
         }
         LookupError::Missing(MissingPath::NotADirectory { path } | MissingPath::SymlinkLoop { path }) => {
@@ -185,7 +187,7 @@ pub(crate) fn walk(
         return walk_below(context, &mut Vec::new(), root, None, visitor);
     };
     let mut path = start.to_bytes();
-    match visitor.entry(&path, &mut entry)? {
+    match visitor.visit_entry(&path, &mut entry)? {
         WalkControl::Descend if entry.kind == EntryKind::Dir => {
             let list = entry.chunks.clone();
             walk_below(context, &mut path, &list, Some(entry), visitor)
@@ -203,39 +205,40 @@ pub(crate) fn walk_below(
     visitor: &mut dyn TreeVisitor,
 ) -> Result<(), BrowseError> {
     let entries = Some(DirectoryReader::open(context, path, list)?.entries());
-    let mut levels = vec![WalkFrame { entries, path_len: path.len(), directory }];
-    while let Some((level, above)) = levels.split_last_mut() {
-        path.truncate(level.path_len);
-        let next = match level.entries.as_mut().map_or(Ok(None), |entries| next(entries, path, visitor)) {
-            Err(error) if error.is_partial() && !above.is_empty() => {
-                visitor.unreadable(error).map(|()| None)?
+    let mut stack = vec![WalkFrame { entries, path_len: path.len(), directory }];
+    while let Some((frame, ancestors)) = stack.split_last_mut() {
+        path.truncate(frame.path_len);
+        let next = match frame.entries.as_mut().map_or(Ok(None), |entries| next_entry(entries, path, visitor))
+        {
+            Err(error) if error.is_localized_damage() && !ancestors.is_empty() => {
+                visitor.on_unreadable(error).map(|()| None)?
             }
             next => next?,
         };
         let Some(mut entry) = next else {
-            if let Some(directory) = &level.directory {
-                visitor.leave(path, directory);
+            if let Some(directory) = &frame.directory {
+                visitor.leave_dir(path, directory);
             }
-            levels.pop();
+            stack.pop();
             continue;
         };
         context.check_interrupt()?;
         push(path, &entry.name);
-        match visitor.entry(path, &mut entry)? {
+        match visitor.visit_entry(path, &mut entry)? {
             WalkControl::Descend if entry.kind == EntryKind::Dir => {
-                let read = if levels.len() >= limits::TREE_DEPTH_MAX {
+                let read = if stack.len() >= limits::TREE_DEPTH_MAX {
                     Err(BrowseError::TooDeep { path: show(path) })
                 } else {
                     DirectoryReader::open(context, path, &entry.chunks)
                 };
                 let entries = match read {
-                    Err(error) if error.is_partial() => {
-                        visitor.unreadable(error)?;
+                    Err(error) if error.is_localized_damage() => {
+                        visitor.on_unreadable(error)?;
                         None
                     }
                     read => Some(read?.entries()),
                 };
-                levels.push(WalkFrame { entries, path_len: path.len(), directory: Some(entry) });
+                stack.push(WalkFrame { entries, path_len: path.len(), directory: Some(entry) });
             }
             _ => {}
         }
@@ -243,7 +246,7 @@ pub(crate) fn walk_below(
     Ok(())
 }
 
-fn next(
+fn next_entry(
     entries: &mut DirectoryCursor<'_>,
     path: &[u8],
     visitor: &mut dyn TreeVisitor,

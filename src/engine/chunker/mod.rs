@@ -58,27 +58,27 @@ impl Chunker {
         if min < 256 || max <= min || max > limits::CHUNK_MAX_BYTES as u64 {
             return Err(ChunkerError("the sizes are out of bounds"));
         }
-        let word = |at: usize| {
+        let seed_word = |offset: usize| {
             let seed = seed.expose();
-            u32::from_le_bytes([seed[at], seed[at + 1], seed[at + 2], seed[at + 3]])
+            u32::from_le_bytes([seed[offset], seed[offset + 1], seed[offset + 2], seed[offset + 3]])
         };
         Ok(Self {
-            cdc: MinCdcHash4::with_params(word(0) | 1, word(4)),
+            cdc: MinCdcHash4::with_params(seed_word(0) | 1, seed_word(4)),
             min_bytes: min as usize,
             max_bytes: max as usize,
         })
     }
 
-    /// Maximum chunk size in bytes. Pass at least this much data to [`Chunker::first_len`].
+    /// Maximum chunk size in bytes. Pass at least this much data to [`Chunker::first_chunk_len`].
     pub(crate) fn max_bytes(&self) -> usize {
         self.max_bytes
     }
 
     /// Length of the first chunk of `data`, or `None` if more data is needed.
     ///
-    /// `ended` says that nothing follows `data`. Empty data has no chunk.
-    pub fn first_len(&self, data: &[u8], ended: bool) -> Option<usize> {
-        if data.len() < self.max_bytes && !ended {
+    /// `is_eof` says that nothing follows `data`. Empty data has no chunk.
+    pub fn first_chunk_len(&self, data: &[u8], is_eof: bool) -> Option<usize> {
+        if data.len() < self.max_bytes && !is_eof {
             return None;
         }
         if data.is_empty() {
@@ -115,7 +115,7 @@ mod tests {
     fn cuts(chunker: &Chunker, data: &[u8]) -> Vec<usize> {
         let mut ends = Vec::new();
         let mut at = 0;
-        while let Some(len) = chunker.first_len(&data[at..], true) {
+        while let Some(len) = chunker.first_chunk_len(&data[at..], true) {
             at += len;
             ends.push(at);
         }
@@ -149,9 +149,9 @@ mod tests {
     fn cuts_do_not_depend_on_how_the_data_arrives_but_on_the_seed() {
         let data = noise(50_000, 3);
         let one = chunker(1);
-        let whole = one.first_len(&data, true).unwrap();
-        assert_eq!(one.first_len(&data[..3072], false), Some(whole));
-        assert_eq!(one.first_len(&data[..3071], false), None);
+        let whole = one.first_chunk_len(&data, true).unwrap();
+        assert_eq!(one.first_chunk_len(&data[..3072], false), Some(whole));
+        assert_eq!(one.first_chunk_len(&data[..3071], false), None);
         assert_ne!(cuts(&one, &data), cuts(&chunker(2), &data));
     }
 

@@ -37,7 +37,7 @@ const SMALL_TABLES: [CParameter; 2] = [CParameter::HashLog(16), CParameter::Chai
 /// Bytes of one sample of the incompressibility test.
 const SAMPLE_BYTES: usize = 4 << 10;
 /// Number of evenly spaced samples. Blocks under twice their total size are not sampled.
-const SAMPLES: usize = 6;
+const SAMPLE_COUNT: usize = 6;
 /// A block is stored raw if its samples compress to at least this many 256ths of their size.
 const INCOMPRESSIBLE_RATIO: usize = 252;
 
@@ -62,7 +62,7 @@ pub enum CompressError {
         "data has changed in this machine's memory, and was not stored; test its memory and processor, for \
          example with memtest86+"
     )]
-    Altered,
+    RoundTripMismatch,
     /// A limit of the format is exceeded.
     #[error("a zstd frame of {bytes} bytes exceeds the block size limit")]
     TooLarge {
@@ -82,7 +82,7 @@ const SKIPPED_SEARCHES_MAX: u32 = 7;
 /// Compresses blocks; each thread has its own.
 pub struct Compressor {
     context: bulk::Compressor<'static>,
-    no_matches: bulk::Compressor<'static>,
+    no_matches_context: bulk::Compressor<'static>,
     sample: Vec<u8>,
     scratch: Vec<u8>,
     takes_samples: bool,
@@ -109,19 +109,19 @@ impl Compressor {
         let level = if level == 0 { DEFAULT_LEVEL } else { level };
         // A higher level was requested deliberately, so it always searches.
         let may_skip_search = level <= DEFAULT_LEVEL;
-        let context = |level| -> io::Result<_> {
+        let new_context = |level| -> io::Result<_> {
             let mut context = bulk::Compressor::new(level)?;
             context.set_parameter(CParameter::ContentSizeFlag(true))?;
             context.set_parameter(CParameter::WindowLog(WINDOW_LOG))?;
             Ok(context)
         };
-        let searching = || {
-            let mut context = context(level)?;
+        let new_search_context = || {
+            let mut context = new_context(level)?;
             if level == DEFAULT_LEVEL {
                 SMALL_TABLES.into_iter().try_for_each(|parameter| context.set_parameter(parameter))?;
             }
             if level >= LARGE_TABLES_LEVEL
-                && !MemoryBudget::current().has_room_for_large_tables(process::cpus())
+                && !MemoryBudget::current().has_room_for_large_tables(process::cpu_count())
             {
                 CAPPED_TABLES.into_iter().try_for_each(|parameter| context.set_parameter(parameter))?;
             }
@@ -129,8 +129,8 @@ impl Compressor {
         };
         Ok(Self {
             takes_samples: true,
-            context: searching().map_err(CompressError::Compress)?,
-            no_matches: context(NO_MATCHES_LEVEL.min(level)).map_err(CompressError::Compress)?,
+            context: new_search_context().map_err(CompressError::Compress)?,
+            no_matches_context: new_context(NO_MATCHES_LEVEL.min(level)).map_err(CompressError::Compress)?,
             sample: Vec::new(),
             scratch: Vec::new(),
             may_skip_search,
@@ -148,7 +148,7 @@ impl Compressor {
     pub fn compress(&mut self, block: &[u8], out: &mut Vec<u8>) -> Result<usize, CompressError> {
         let start = out.len();
         if !self.try_compress(block, out)? {
-            raw::parts(block, &mut self.scratch).iter().for_each(|part| out.extend_from_slice(part));
+            raw::frame_parts(block, &mut self.scratch).iter().for_each(|part| out.extend_from_slice(part));
         }
         Ok(out.len() - start)
     }
@@ -158,13 +158,13 @@ impl Compressor {
         let (start, strategy) = (out.len(), self.choose_strategy(block)?);
         let context = match strategy {
             BlockStrategy::Level(_) => &mut self.context,
-            BlockStrategy::NoMatches => &mut self.no_matches,
+            BlockStrategy::NoMatches => &mut self.no_matches_context,
             BlockStrategy::Store => return Ok(false),
         };
         out.reserve(zstd_safe::compress_bound(block.len()));
-        let mut end = io::Cursor::new(out);
-        end.set_position(start as u64);
-        let written = context.compress_to_buffer(block, &mut end).map_err(CompressError::Compress)?;
+        let mut cursor = io::Cursor::new(out);
+        cursor.set_position(start as u64);
+        let written = context.compress_to_buffer(block, &mut cursor).map_err(CompressError::Compress)?;
         match strategy {
             BlockStrategy::Level(Some(entropy)) => {
                 // The estimate is meaningless at very low entropy, as with long runs of a few byte values.
@@ -180,16 +180,16 @@ impl Compressor {
     }
 
     fn choose_strategy(&mut self, block: &[u8]) -> Result<BlockStrategy, CompressError> {
-        if !self.takes_samples || block.len() < 2 * SAMPLES * SAMPLE_BYTES {
+        if !self.takes_samples || block.len() < 2 * SAMPLE_COUNT * SAMPLE_BYTES {
             return Ok(BlockStrategy::Level(None));
         }
-        let stride = (block.len() - SAMPLE_BYTES) / (SAMPLES - 1);
+        let stride = (block.len() - SAMPLE_BYTES) / (SAMPLE_COUNT - 1);
         self.sample.clear();
-        for index in 0..SAMPLES {
-            let at = index * stride;
-            self.sample.extend_from_slice(&block[at..at + SAMPLE_BYTES]);
+        for index in 0..SAMPLE_COUNT {
+            let offset = index * stride;
+            self.sample.extend_from_slice(&block[offset..offset + SAMPLE_BYTES]);
         }
-        let counts = counts(&self.sample);
+        let counts = byte_histogram(&self.sample);
         if !entropy_is_low(&counts, self.sample.len()) {
             // Evenly distributed bytes may still repeat, so compress the samples to find out.
             let written = compressed_len(&mut self.context, &self.sample, &mut self.scratch)?;
@@ -197,14 +197,15 @@ impl Compressor {
             return Ok(if is_incompressible { BlockStrategy::Store } else { BlockStrategy::Level(None) });
         }
         if self.may_skip_search && self.last_search_useless && self.skipped_searches < SKIPPED_SEARCHES_MAX {
-            let searched = compressed_len(&mut self.context, &self.sample, &mut self.scratch)?;
-            let coded = compressed_len(&mut self.no_matches, &self.sample, &mut self.scratch)?;
-            if coded <= searched {
+            let searched_len = compressed_len(&mut self.context, &self.sample, &mut self.scratch)?;
+            let entropy_coded_len =
+                compressed_len(&mut self.no_matches_context, &self.sample, &mut self.scratch)?;
+            if entropy_coded_len <= searched_len {
                 return Ok(BlockStrategy::NoMatches);
             }
         }
-        let share = block.len() as f64 / self.sample.len() as f64;
-        Ok(BlockStrategy::Level(Some(entropy_bytes(&counts, self.sample.len()) * share)))
+        let scale = block.len() as f64 / self.sample.len() as f64;
+        Ok(BlockStrategy::Level(Some(entropy_bytes(&counts, self.sample.len()) * scale)))
     }
 }
 
@@ -225,7 +226,7 @@ fn compressed_len(
     context.compress_to_buffer(sample, scratch).map_err(CompressError::Compress)
 }
 
-fn counts(sample: &[u8]) -> [u32; 256] {
+fn byte_histogram(sample: &[u8]) -> [u32; 256] {
     let mut counts = [0u32; 256];
     for byte in sample {
         counts[usize::from(*byte)] += 1;
@@ -260,53 +261,53 @@ impl Decompressor {
         Ok(Self(context))
     }
 
-    /// Decompresses the block in `frame`, which must have exactly `expected` bytes.
-    pub(crate) fn decompress(&mut self, frame: &[u8], expected: usize) -> Result<Vec<u8>, CompressError> {
+    /// Decompresses the block in `frame`, which must have exactly `expected_len` bytes.
+    pub(crate) fn decompress(&mut self, frame: &[u8], expected_len: usize) -> Result<Vec<u8>, CompressError> {
         let mut block = Vec::new();
-        self.decompress_into(frame, expected, &mut block)?;
+        self.decompress_into(frame, expected_len, &mut block)?;
         Ok(block)
     }
 
-    /// Decompresses a damaged frame as far as possible; the rest of the `expected` bytes are unspecified.
+    /// Decompresses a damaged frame as far as possible; the rest of the `expected_len` bytes are unspecified.
     pub(crate) fn decompress_damaged(
         &mut self,
         frame: &[u8],
-        expected: usize,
+        expected_len: usize,
     ) -> Result<Vec<u8>, CompressError> {
-        let mut block = vec![0; within_limit(expected)?];
+        let mut block = vec![0; check_size_limit(expected_len)?];
         // zstd has written what it decompressed before the error.
         let _ = self.0.decompress_to_buffer(frame, &mut block[..]);
         Ok(block)
     }
 
-    /// Decompresses `frame` into `room`, and returns the part that it has filled.
+    /// Decompresses `frame` into `buffer`, and returns the part that it has filled.
     pub(crate) fn decompress_to_slice<'r>(
         &mut self,
         frame: &[u8],
-        room: &'r mut [u8],
+        buffer: &'r mut [u8],
     ) -> Result<&'r [u8], CompressError> {
-        let len = self.0.decompress_to_buffer(frame, room).map_err(CompressError::Decompress)?;
-        Ok(&room[..len])
+        let len = self.0.decompress_to_buffer(frame, buffer).map_err(CompressError::Decompress)?;
+        Ok(&buffer[..len])
     }
 
     /// Like [`Decompressor::decompress`], into a buffer that is reused.
     pub(crate) fn decompress_into(
         &mut self,
         frame: &[u8],
-        expected: usize,
+        expected_len: usize,
         block: &mut Vec<u8>,
     ) -> Result<(), CompressError> {
         block.clear();
-        block.reserve(within_limit(expected)?);
+        block.reserve(check_size_limit(expected_len)?);
         let actual = self.0.decompress_to_buffer(frame, block).map_err(CompressError::Decompress)?;
-        if actual != expected {
-            return Err(CompressError::Length { expected, actual });
+        if actual != expected_len {
+            return Err(CompressError::Length { expected: expected_len, actual });
         }
         Ok(())
     }
 }
 
-fn within_limit(bytes: usize) -> Result<usize, CompressError> {
+fn check_size_limit(bytes: usize) -> Result<usize, CompressError> {
     if bytes > limits::BLOCK_MAX_BYTES { Err(CompressError::TooLarge { bytes }) } else { Ok(bytes) }
 }
 
@@ -334,7 +335,11 @@ pub(crate) fn foreign_decoder(input: impl io::BufRead) -> io::Result<impl io::Re
 /// blocks.
 pub fn compress_record(plain: &[u8], level: i32) -> Result<Vec<u8>, CompressError> {
     let frame = bulk::compress(plain, level).map_err(CompressError::Compress)?;
-    if round_trips(&frame, plain).unwrap_or(false) { Ok(frame) } else { Err(CompressError::Altered) }
+    if round_trips(&frame, plain).unwrap_or(false) {
+        Ok(frame)
+    } else {
+        Err(CompressError::RoundTripMismatch)
+    }
 }
 
 /// Whether `frame` decompresses to `plain`. Compares incrementally, because an index segment can be large.

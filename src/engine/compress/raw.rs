@@ -8,7 +8,7 @@ const BLOCK_HEADER_BYTES: usize = 3;
 const BLOCK_MAX_BYTES: usize = 128 << 10;
 
 /// The parts of the frame that holds `plain`, which is not empty. Its headers are written to `headers`.
-pub(crate) fn parts<'a>(plain: &'a [u8], headers: &'a mut Vec<u8>) -> Vec<&'a [u8]> {
+pub(crate) fn frame_parts<'a>(plain: &'a [u8], headers: &'a mut Vec<u8>) -> Vec<&'a [u8]> {
     let blocks = plain.chunks(BLOCK_MAX_BYTES);
     headers.clear();
     headers.extend(MAGIC.into_iter().chain([DESCRIPTOR]).chain((plain.len() as u32).to_le_bytes()));
@@ -16,9 +16,10 @@ pub(crate) fn parts<'a>(plain: &'a [u8], headers: &'a mut Vec<u8>) -> Vec<&'a [u
         let header = (block.len() as u32) << 3 | u32::from(number + 1 == blocks.len());
         headers.extend_from_slice(&header.to_le_bytes()[..BLOCK_HEADER_BYTES]);
     }
-    let (first, others) = headers.split_at(FRAME_HEADER_BYTES);
-    let blocks = others.chunks(BLOCK_HEADER_BYTES).zip(blocks).flat_map(|(header, block)| [header, block]);
-    std::iter::once(first).chain(blocks).collect()
+    let (frame_header, block_headers) = headers.split_at(FRAME_HEADER_BYTES);
+    let blocks =
+        block_headers.chunks(BLOCK_HEADER_BYTES).zip(blocks).flat_map(|(header, block)| [header, block]);
+    std::iter::once(frame_header).chain(blocks).collect()
 }
 
 #[cfg(test)]
@@ -32,7 +33,7 @@ mod tests {
             [1, 255, 65_792, BLOCK_MAX_BYTES - 1, BLOCK_MAX_BYTES, BLOCK_MAX_BYTES + 1, 33 * BLOCK_MAX_BYTES]
         {
             let plain: Vec<u8> = (0..len).map(|at| (at % 251) as u8).collect();
-            let frame = parts(&plain, &mut Vec::new()).concat();
+            let frame = frame_parts(&plain, &mut Vec::new()).concat();
             assert!(zstd::stream::decode_all(&frame[..]).unwrap() == plain, "{len}");
             assert!(is_self_contained(&frame, len), "{len}");
         }

@@ -12,22 +12,22 @@ use crate::base::secret::Secret32;
 ///
 /// Data and meta use separate keys. They are encrypted for different recipients, so identical bytes must not
 /// get the same id in both.
-pub fn chunk_key(dedup: &Secret32, kind: ChunkKind) -> Secret32 {
+pub fn chunk_key(dedup_secret: &Secret32, kind: ChunkKind) -> Secret32 {
     let context = match kind {
         ChunkKind::Data => "lifeboat v1 chunk id data",
         ChunkKind::Meta => "lifeboat v1 chunk id meta",
     };
-    Secret32::new(blake3::derive_key(context, dedup.expose()))
+    Secret32::new(blake3::derive_key(context, dedup_secret.expose()))
 }
 
 /// The chunker's seed: chunk boundaries reveal nothing without the secret.
-pub fn chunker_seed(dedup: &Secret32) -> Secret32 {
-    Secret32::new(blake3::derive_key("lifeboat v1 chunker seed", dedup.expose()))
+pub fn chunker_seed(dedup_secret: &Secret32) -> Secret32 {
+    Secret32::new(blake3::derive_key("lifeboat v1 chunker seed", dedup_secret.expose()))
 }
 
 /// A public value that binds `config` to the dedup secret without revealing it.
-pub fn dedup_commitment(dedup: &Secret32) -> [u8; 32] {
-    blake3::derive_key("lifeboat v1 dedup commitment", dedup.expose())
+pub fn dedup_commitment(dedup_secret: &Secret32) -> [u8; 32] {
+    blake3::derive_key("lifeboat v1 dedup commitment", dedup_secret.expose())
 }
 
 /// `N` bytes from the operating system's generator.

@@ -7,7 +7,7 @@ use crate::base::error_kind::ErrorKind;
 pub enum CryptoError {
     /// The bytes do not begin with a valid age header.
     #[error("not an age file, or its header is damaged")]
-    Header,
+    InvalidHeader,
     /// None of the identities opens a stanza of the header.
     #[error("encrypted for another key, or its header is damaged")]
     NoMatchingKey,
@@ -16,19 +16,19 @@ pub enum CryptoError {
     NoIdentity,
     /// A piece of the payload failed authentication.
     #[error("piece {piece} of the encrypted payload is damaged")]
-    Piece {
+    PieceAuthentication {
         /// The zero-based index of the piece.
         piece: u64,
     },
     /// No encrypted object can have this length.
     #[error("{sealed_len} bytes is not a valid length: the object was truncated or extended")]
-    Length {
+    InvalidLength {
         /// The object's length in bytes.
         sealed_len: u64,
     },
     /// A range beyond the end was requested.
     #[error("bytes {start}..{end} are out of range for a plaintext of {plaintext_len} bytes")]
-    Range {
+    OutOfRange {
         /// First requested byte.
         start: u64,
         /// End of the requested range (exclusive).
@@ -38,7 +38,7 @@ pub enum CryptoError {
     },
     /// The store returned more or fewer bytes than requested.
     #[error("read {actual} bytes of encrypted data, expected {expected}")]
-    PieceBytes {
+    PieceLengthMismatch {
         /// Total length of the requested pieces.
         expected: u64,
         /// Bytes returned.
@@ -46,10 +46,10 @@ pub enum CryptoError {
     },
     /// A signature is not valid for this key, context and message.
     #[error("the signature does not match")]
-    Signature,
+    InvalidSignature,
     /// A string is not a valid recipient.
     #[error("\"{text}\" is not a valid recipient: {reason}")]
-    Recipient {
+    InvalidRecipient {
         /// The input, which is not secret.
         text: String,
         /// The expected form.
@@ -57,7 +57,7 @@ pub enum CryptoError {
     },
     /// A file contains no usable identity.
     #[error("{name} has no usable identity: {reason}")]
-    Identity {
+    InvalidIdentity {
         name: String,
         /// Never quotes the file's contents.
         reason: String,
@@ -74,7 +74,7 @@ pub enum CryptoError {
     EmptyPassphrase,
     /// The work factor is not within the accepted range.
     #[error("invalid passphrase work factor {work_factor}: it must be from 1 to {max}")]
-    WorkFactor {
+    InvalidWorkFactor {
         /// Base-2 logarithm of scrypt's N.
         work_factor: u8,
         /// The largest accepted work factor.
@@ -98,19 +98,19 @@ impl CryptoError {
     /// does not open is damaged or was swapped.
     pub fn kind(&self) -> ErrorKind {
         match self {
-            CryptoError::Header
+            CryptoError::InvalidHeader
             | CryptoError::NoMatchingKey
-            | CryptoError::Piece { .. }
-            | CryptoError::Length { .. }
-            | CryptoError::Range { .. }
-            | CryptoError::PieceBytes { .. }
-            | CryptoError::Signature => ErrorKind::Damage,
-            CryptoError::Recipient { .. } => ErrorKind::Usage,
+            | CryptoError::PieceAuthentication { .. }
+            | CryptoError::InvalidLength { .. }
+            | CryptoError::OutOfRange { .. }
+            | CryptoError::PieceLengthMismatch { .. }
+            | CryptoError::InvalidSignature => ErrorKind::Damage,
+            CryptoError::InvalidRecipient { .. } => ErrorKind::Usage,
             CryptoError::NoIdentity
-            | CryptoError::Identity { .. }
+            | CryptoError::InvalidIdentity { .. }
             | CryptoError::Locked { .. }
             | CryptoError::EmptyPassphrase
-            | CryptoError::WorkFactor { .. }
+            | CryptoError::InvalidWorkFactor { .. }
             | CryptoError::Plugin { .. } => ErrorKind::Key,
             CryptoError::Age { .. } => ErrorKind::Failed,
         }
@@ -124,19 +124,20 @@ pub(crate) fn from_decrypt(error: age::DecryptError) -> CryptoError {
             CryptoError::Plugin { message: one_line(&error.to_string()) }
         }
         // Avoid this error's `Display`: a hostile object can make its 2^(required - target) overflow.
-        age::DecryptError::ExcessiveWork { required, .. } => {
-            CryptoError::WorkFactor { work_factor: required, max: crate::base::limits::WORK_FACTOR_MAX }
-        }
+        age::DecryptError::ExcessiveWork { required, .. } => CryptoError::InvalidWorkFactor {
+            work_factor: required,
+            max: crate::base::limits::WORK_FACTOR_MAX,
+        },
         age::DecryptError::KeyDecryptionFailed => {
             CryptoError::Locked { name: "the key".into(), reason: "the passphrase is wrong" }
         }
         age::DecryptError::InvalidHeader
         | age::DecryptError::InvalidMac
-        | age::DecryptError::UnknownFormat => CryptoError::Header,
+        | age::DecryptError::UnknownFormat => CryptoError::InvalidHeader,
         age::DecryptError::Io(ref source) if source.kind() == std::io::ErrorKind::ConnectionAborted => {
             CryptoError::Plugin { message: one_line(&source.to_string()) }
         }
-        age::DecryptError::Io(_) => CryptoError::Header,
+        age::DecryptError::Io(_) => CryptoError::InvalidHeader,
         other => CryptoError::Age { message: one_line(&other.to_string()) },
     }
 }
@@ -152,6 +153,6 @@ pub(crate) fn from_encrypt(error: age::EncryptError) -> CryptoError {
 
 /// age's messages may span lines and isolate their arguments with bidi marks; ours do neither.
 fn one_line(text: &str) -> String {
-    let plain: String = text.chars().filter(|c| !matches!(c, '\u{2068}' | '\u{2069}')).collect();
-    plain.split_whitespace().collect::<Vec<_>>().join(" ")
+    let stripped: String = text.chars().filter(|c| !matches!(c, '\u{2068}' | '\u{2069}')).collect();
+    stripped.split_whitespace().collect::<Vec<_>>().join(" ")
 }

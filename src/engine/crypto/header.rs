@@ -56,7 +56,7 @@ pub(crate) fn write_with_nonce(
 }
 
 /// Writes header and nonce as age's library does, for any recipient.
-pub(crate) fn write_any(
+pub(crate) fn write_for_recipient(
     recipient: &dyn age::Recipient,
     out: &mut Vec<u8>,
 ) -> Result<PayloadKey, CryptoError> {
@@ -64,8 +64,8 @@ pub(crate) fn write_any(
     let encryptor = age::Encryptor::with_recipients(std::iter::once(&capture as _)).map_err(from_encrypt)?;
     // Dropped without `finish`: the library has written the header and nonce, but no payload yet.
     drop(encryptor.wrap_output(&mut *out).map_err(|source| from_encrypt(source.into()))?);
-    let file_key = capture.file_key.into_inner().ok_or(CryptoError::Header)?;
-    let nonce = last_nonce(out).ok_or(CryptoError::Header)?;
+    let file_key = capture.file_key.into_inner().ok_or(CryptoError::InvalidHeader)?;
+    let nonce = last_nonce(out).ok_or(CryptoError::InvalidHeader)?;
     Ok(PayloadKey::derive(file_key.expose_secret(), &nonce))
 }
 
@@ -84,30 +84,30 @@ pub(crate) fn read<'a>(
     // The returned reader is not needed: this call is made to verify the header's MAC.
     drop(decryptor.decrypt(capturing.iter().map(|identity| identity as _)).map_err(from_decrypt)?);
     let header_len = prefix.len() - rest.len();
-    let file_key = captured.into_inner().ok_or(CryptoError::Header)?;
-    let nonce = last_nonce(&prefix[..header_len]).ok_or(CryptoError::Header)?;
+    let file_key = captured.into_inner().ok_or(CryptoError::InvalidHeader)?;
+    let nonce = last_nonce(&prefix[..header_len]).ok_or(CryptoError::InvalidHeader)?;
     Ok((header_len, PayloadKey::derive(file_key.expose_secret(), &nonce)))
 }
 
 /// The tags and arguments of a header's stanzas, without opening or verifying anything.
 pub(crate) fn stanzas(prefix: &[u8]) -> Vec<Vec<String>> {
-    let mut found = Vec::new();
+    let mut stanzas = Vec::new();
     for line in prefix.split(|byte| *byte == b'\n') {
         if line.starts_with(b"---") {
             break;
         }
         if let Some(words) = line.strip_prefix(b"-> ").and_then(|words| std::str::from_utf8(words).ok()) {
-            found.push(words.split(' ').map(str::to_owned).collect());
+            stanzas.push(words.split(' ').map(str::to_owned).collect());
         }
     }
-    found
+    stanzas
 }
 
 fn last_nonce(bytes: &[u8]) -> Option<[u8; NONCE_LEN]> {
     bytes.last_chunk::<NONCE_LEN>().copied()
 }
 
-fn copy_of(file_key: &FileKey) -> FileKey {
+fn clone_file_key(file_key: &FileKey) -> FileKey {
     FileKey::init_with_mut(|bytes| bytes.copy_from_slice(file_key.expose_secret()))
 }
 
@@ -119,7 +119,7 @@ struct CapturingRecipient<'a> {
 
 impl age::Recipient for CapturingRecipient<'_> {
     fn wrap_file_key(&self, file_key: &FileKey) -> Result<(Vec<Stanza>, HashSet<String>), age::EncryptError> {
-        self.file_key.replace(Some(copy_of(file_key)));
+        self.file_key.replace(Some(clone_file_key(file_key)));
         self.inner.wrap_file_key(file_key)
     }
 }
@@ -131,12 +131,12 @@ struct CapturingIdentity<'a> {
 }
 
 impl CapturingIdentity<'_> {
-    fn keep(
+    fn capture_file_key(
         &self,
         unwrapped: Option<Result<FileKey, age::DecryptError>>,
     ) -> Option<Result<FileKey, age::DecryptError>> {
         if let Some(Ok(file_key)) = &unwrapped {
-            self.file_key.replace(Some(copy_of(file_key)));
+            self.file_key.replace(Some(clone_file_key(file_key)));
         }
         unwrapped
     }
@@ -144,10 +144,10 @@ impl CapturingIdentity<'_> {
 
 impl age::Identity for CapturingIdentity<'_> {
     fn unwrap_stanza(&self, stanza: &Stanza) -> Option<Result<FileKey, age::DecryptError>> {
-        self.keep(self.inner.unwrap_stanza(stanza))
+        self.capture_file_key(self.inner.unwrap_stanza(stanza))
     }
 
     fn unwrap_stanzas(&self, stanzas: &[Stanza]) -> Option<Result<FileKey, age::DecryptError>> {
-        self.keep(self.inner.unwrap_stanzas(stanzas))
+        self.capture_file_key(self.inner.unwrap_stanzas(stanzas))
     }
 }

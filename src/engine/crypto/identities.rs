@@ -24,9 +24,9 @@ use crate::crypto::x25519::Identity;
 /// Largest identity file, in bytes.
 const IDENTITY_FILE_MAX_BYTES: u64 = 1 << 20;
 /// Number of attempts allowed for an identity file's passphrase.
-const PASSPHRASE_TRIES: usize = 3;
+const PASSPHRASE_ATTEMPTS_MAX: usize = 3;
 /// Maximum size of a key slot's header. Limited because age re-parses the header for each line.
-const SLOT_HEADER_MAX: usize = 16 << 10;
+const SLOT_HEADER_MAX_BYTES: usize = 16 << 10;
 
 /// The cost of trying to open a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ enum Credential {
 /// Identities and passphrases, to be tried on key slots.
 #[derive(Default)]
 pub struct IdentitySet {
-    members: Vec<Credential>,
+    credentials: Vec<Credential>,
 }
 
 impl IdentitySet {
@@ -65,28 +65,30 @@ impl IdentitySet {
     /// `name` identifies the file in prompts and errors. An encrypted identity file is unlocked immediately;
     /// an encrypted ssh key is unlocked only when a matching slot is found.
     pub fn parse(contents: &[u8], name: &str, prompts: &Arc<dyn KeyPrompts>) -> Result<Self, CryptoError> {
-        let refuse = |reason: &str| CryptoError::Identity { name: name.into(), reason: reason.into() };
+        let invalid_identity =
+            |reason: &str| CryptoError::InvalidIdentity { name: name.into(), reason: reason.into() };
         if contents.len() as u64 > IDENTITY_FILE_MAX_BYTES {
-            return Err(refuse("the file is too large"));
+            return Err(invalid_identity("the file is too large"));
         }
         let unlocked = unlock_file(contents, name, prompts)?;
         let contents = unlocked.as_ref().map_or(contents, |unlocked| unlocked.as_slice());
-        let text = Zeroizing::new(text_decode::text(contents).map_err(|why| refuse(&why.to_string()))?);
+        let text =
+            Zeroizing::new(text_decode::text(contents).map_err(|why| invalid_identity(&why.to_string()))?);
         if text.contains("-----BEGIN") {
             let key =
                 SshIdentity::parse(&Zeroizing::new(text_decode::strip_indentation(&text)), name, prompts)?;
-            return Ok(Self { members: vec![Credential::Ssh(Box::new(key))] });
+            return Ok(Self { credentials: vec![Credential::Ssh(Box::new(key))] });
         }
         Self::parse_lines(&text, name, prompts)
     }
 
     fn parse_lines(text: &str, name: &str, prompts: &Arc<dyn KeyPrompts>) -> Result<Self, CryptoError> {
-        let mut members = Vec::new();
+        let mut credentials = Vec::new();
         for (number, line) in text_decode::entries(text) {
             if let Ok(identity) = line.parse() {
-                members.push(Credential::X25519(Identity(identity)));
+                credentials.push(Credential::X25519(Identity(identity)));
             } else if let Ok(identity) = line.parse::<age::plugin::Identity>() {
-                members.push(Credential::Plugin(identity, Arc::clone(prompts)));
+                credentials.push(Credential::Plugin(identity, Arc::clone(prompts)));
             } else {
                 // Report only the line number, because the line may be a mistyped private key.
                 let reason = if line.starts_with("age1") || line.starts_with("ssh-") {
@@ -94,39 +96,43 @@ impl IdentitySet {
                 } else {
                     format!("line {number} is not an identity")
                 };
-                return Err(CryptoError::Identity { name: name.into(), reason });
+                return Err(CryptoError::InvalidIdentity { name: name.into(), reason });
             }
         }
-        if members.is_empty() {
-            return Err(CryptoError::Identity { name: name.into(), reason: "the file is empty".into() });
+        if credentials.is_empty() {
+            return Err(CryptoError::InvalidIdentity {
+                name: name.into(),
+                reason: "the file is empty".into(),
+            });
         }
-        Ok(Self { members })
+        Ok(Self { credentials })
     }
 
     pub fn passphrase(passphrase: SecretText) -> Self {
-        Self { members: vec![Credential::Passphrase(passphrase)] }
+        Self { credentials: vec![Credential::Passphrase(passphrase)] }
     }
 
     /// Adds the members of another set.
     pub fn add(&mut self, other: IdentitySet) {
-        self.members.extend(other.members);
+        self.credentials.extend(other.credentials);
     }
 
     pub fn is_empty(&self) -> bool {
-        self.members.is_empty()
+        self.credentials.is_empty()
     }
 
     /// How many members are passphrases, and how many are not.
-    pub(crate) fn count(&self) -> (usize, usize) {
-        let passphrases = self.members.iter().filter(|member| matches!(member, Credential::Passphrase(_)));
-        let passphrases = passphrases.count();
-        (passphrases, self.members.len() - passphrases)
+    pub(crate) fn passphrase_and_key_counts(&self) -> (usize, usize) {
+        let passphrases =
+            self.credentials.iter().filter(|member| matches!(member, Credential::Passphrase(_)));
+        let passphrase_count = passphrases.count();
+        (passphrase_count, self.credentials.len() - passphrase_count)
     }
 
     /// The contents of a slot, or `None` if no member opens it.
     pub fn open_slot(&self, sealed: &[u8]) -> Result<Option<Zeroizing<Vec<u8>>>, CryptoError> {
         for cost in UnlockCost::ALL {
-            if let Some(opened) = self.open_slot_at(cost, sealed)? {
+            if let Some(opened) = self.open_slot_with_cost(cost, sealed)? {
                 return Ok(Some(opened));
             }
         }
@@ -137,15 +143,15 @@ impl IdentitySet {
     ///
     /// An error from one member (such as a wrong ssh passphrase or a missing plugin) is returned only if no
     /// other member opens the slot.
-    pub(crate) fn open_slot_at(
+    pub(crate) fn open_slot_with_cost(
         &self,
         cost: UnlockCost,
         sealed: &[u8],
     ) -> Result<Option<Zeroizing<Vec<u8>>>, CryptoError> {
-        let stanzas = header::stanzas(&sealed[..sealed.len().min(SLOT_HEADER_MAX)]);
+        let stanzas = header::stanzas(&sealed[..sealed.len().min(SLOT_HEADER_MAX_BYTES)]);
         let mut failure = None;
-        for member in self.members.iter().filter(|member| member.cost() == cost) {
-            match member.try_slot(&stanzas, sealed) {
+        for credential in self.credentials.iter().filter(|member| member.cost() == cost) {
+            match credential.try_slot(&stanzas, sealed) {
                 Ok(opened) => return Ok(Some(opened)),
                 Err(CryptoError::NoMatchingKey) => {}
                 Err(error) => failure = Some(error),
@@ -169,7 +175,7 @@ impl Credential {
     fn try_slot(&self, stanzas: &[Vec<String>], sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, CryptoError> {
         match self {
             Credential::X25519(identity) => open_with(&identity.0, sealed),
-            Credential::Ssh(key) if key.is_addressed(stanzas) => open_with(&key.unlock()?, sealed),
+            Credential::Ssh(key) if key.matches_any_stanza(stanzas) => open_with(&key.unlock()?, sealed),
             Credential::Ssh(_) => Err(CryptoError::NoMatchingKey),
             // No plugin is started for a slot that is encrypted with a passphrase.
             Credential::Plugin(..) if work_factor_of(stanzas).is_some() => Err(CryptoError::NoMatchingKey),
@@ -200,20 +206,20 @@ impl Credential {
 
 impl std::fmt::Debug for IdentitySet {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "IdentitySet({} members)", self.members.len())
+        write!(f, "IdentitySet({} members)", self.credentials.len())
     }
 }
 
 /// The work factor (base-2 logarithm of scrypt's N) of a slot that is encrypted with a passphrase; `None` for
 /// any other slot. It is not verified, and only decides the order of attempts.
 pub(crate) fn passphrase_work_factor(sealed: &[u8]) -> Option<u8> {
-    work_factor_of(&header::stanzas(&sealed[..sealed.len().min(SLOT_HEADER_MAX)]))
+    work_factor_of(&header::stanzas(&sealed[..sealed.len().min(SLOT_HEADER_MAX_BYTES)]))
 }
 
 /// A slot's recipient type, from the first stanza that is not grease: `passphrase`, `age`, `ssh-ed25519`,
 /// `ssh-rsa`, or a plugin's own tag. The header is not verified.
 pub(crate) fn recipient_kind(sealed: &[u8]) -> Option<String> {
-    let stanzas = header::stanzas(&sealed[..sealed.len().min(SLOT_HEADER_MAX)]);
+    let stanzas = header::stanzas(&sealed[..sealed.len().min(SLOT_HEADER_MAX_BYTES)]);
     // Skip the dummy "grease" stanza, which age adds to make readers tolerate unknown stanzas.
     let tag = stanzas.iter().map(|words| words[0].as_str()).find(|tag| !tag.ends_with("-grease"))?;
     Some(match tag {
@@ -231,12 +237,13 @@ fn work_factor_of(stanzas: &[Vec<String>]) -> Option<u8> {
 fn open_with(identity: &dyn age::Identity, sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, CryptoError> {
     let sealed_len = sealed.len() as u64;
     if sealed_len > limits::SLOT_MAX_BYTES {
-        return Err(CryptoError::Length { sealed_len });
+        return Err(CryptoError::InvalidLength { sealed_len });
     }
-    let prefix = &sealed[..sealed.len().min(SLOT_HEADER_MAX)];
+    let prefix = &sealed[..sealed.len().min(SLOT_HEADER_MAX_BYTES)];
     let (header_len, payload_key) = header::read(std::iter::once(identity), prefix)?;
     let payload = &sealed[header_len..];
-    let layout = PayloadLayout::of_sealed(payload.len() as u64).ok_or(CryptoError::Length { sealed_len })?;
+    let layout = PayloadLayout::from_sealed_len(payload.len() as u64)
+        .ok_or(CryptoError::InvalidLength { sealed_len })?;
     payload_key.open(layout, 0..layout.plaintext_len, payload).map(Zeroizing::new)
 }
 
@@ -262,45 +269,50 @@ fn open_identity_file(
     name: &str,
     prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<Zeroizing<Vec<u8>>, CryptoError> {
-    let refuse = |reason: &str| CryptoError::Identity { name: name.into(), reason: reason.into() };
-    let locked = |reason| CryptoError::Locked { name: name.into(), reason };
-    let damaged = |_| refuse("the age file is damaged");
-    let mut tries = PASSPHRASE_TRIES;
+    let invalid_identity =
+        |reason: &str| CryptoError::InvalidIdentity { name: name.into(), reason: reason.into() };
+    let locked_error = |reason| CryptoError::Locked { name: name.into(), reason };
+    let damaged_error = |_| invalid_identity("the age file is damaged");
+    let mut attempts_left = PASSPHRASE_ATTEMPTS_MAX;
     let reader = loop {
-        let decryptor = age::Decryptor::new(ArmoredReader::new(contents)).map_err(damaged)?;
+        let decryptor = age::Decryptor::new(ArmoredReader::new(contents)).map_err(damaged_error)?;
         if !decryptor.is_scrypt() {
-            return Err(refuse("the file is encrypted to a key; only passphrase encryption is supported here"));
+            return Err(invalid_identity(
+                "the file is encrypted to a key; only passphrase encryption is supported here",
+            ));
         }
         let passphrase = prompts
-            .passphrase(&format!("Passphrase of the identity file {name}"))
-            .ok_or_else(|| locked("there is no terminal to ask for it"))?;
+            .prompt_passphrase(&format!("Passphrase of the identity file {name}"))
+            .ok_or_else(|| locked_error("there is no terminal to ask for it"))?;
         let mut identity = age::scrypt::Identity::new(secret_string(&passphrase));
         identity.set_max_work_factor(WORK_FACTOR_MAX);
-        tries -= 1;
+        attempts_left -= 1;
         match decryptor.decrypt(std::iter::once(&identity as _)) {
             Ok(reader) => break reader,
-            Err(age::DecryptError::DecryptionFailed | age::DecryptError::NoMatchingKeys) if tries > 0 => {
-                prompts.message("This passphrase is wrong; try again.");
+            Err(age::DecryptError::DecryptionFailed | age::DecryptError::NoMatchingKeys)
+                if attempts_left > 0 =>
+            {
+                prompts.show_message("This passphrase is wrong; try again.");
             }
             Err(age::DecryptError::DecryptionFailed | age::DecryptError::NoMatchingKeys) => {
-                return Err(locked("the passphrase is wrong"));
+                return Err(locked_error("the passphrase is wrong"));
             }
             Err(other) => return Err(from_decrypt(other)),
         }
     };
     // Allocated at full size, because growing would leave copies in memory.
-    let mut opened = Zeroizing::new(Vec::with_capacity(contents.len()));
+    let mut plaintext = Zeroizing::new(Vec::with_capacity(contents.len()));
     reader
         .take(IDENTITY_FILE_MAX_BYTES)
-        .read_to_end(&mut opened)
-        .map_err(|_| refuse("the age file is damaged"))?;
-    Ok(opened)
+        .read_to_end(&mut plaintext)
+        .map_err(|_| invalid_identity("the age file is damaged"))?;
+    Ok(plaintext)
 }
 
 #[cfg(test)]
 impl IdentitySet {
     pub(crate) fn identity(identity: Identity) -> Self {
-        Self { members: vec![Credential::X25519(identity)] }
+        Self { credentials: vec![Credential::X25519(identity)] }
     }
 }
 
@@ -323,7 +335,7 @@ mod tests {
     struct Answer(&'static str, AtomicUsize);
 
     impl KeyPrompts for Answer {
-        fn message(&self, _text: &str) {}
+        fn show_message(&self, _text: &str) {}
 
         fn confirm(&self, _text: &str, _yes: &str, _no: Option<&str>) -> Option<bool> {
             None
@@ -333,7 +345,7 @@ mod tests {
             None
         }
 
-        fn passphrase(&self, _description: &str) -> Option<SecretText> {
+        fn prompt_passphrase(&self, _description: &str) -> Option<SecretText> {
             self.1.fetch_add(1, Ordering::Relaxed);
             Some(SecretText::new(self.0.into()))
         }
@@ -380,7 +392,7 @@ mod tests {
         let mut other = IdentitySet::identity(Identity::generate());
         assert!(other.open_slot(&sealed).unwrap().is_none());
         other.add(set);
-        assert_eq!(other.count(), (0, 2));
+        assert_eq!(other.passphrase_and_key_counts(), (0, 2));
         assert!(other.open_slot(&sealed).unwrap().is_some());
     }
 
@@ -391,7 +403,7 @@ mod tests {
         assert_eq!(passphrase_work_factor(&sealed), Some(10));
         let set = IdentitySet::passphrase(secret("correct horse"));
         assert_eq!(set.open_slot(&sealed).unwrap().unwrap().as_slice(), b"secrets");
-        assert!(set.open_slot_at(UnlockCost::Negligible, &sealed).unwrap().is_none());
+        assert!(set.open_slot_with_cost(UnlockCost::Negligible, &sealed).unwrap().is_none());
         assert!(IdentitySet::passphrase(secret("wrong")).open_slot(&sealed).unwrap().is_none());
         assert!(SlotRecipient::passphrase(secret(""), 10).is_err());
         assert!(SlotRecipient::passphrase(secret("x"), 0).is_err());
@@ -407,7 +419,7 @@ mod tests {
         for factor in [b"23", b"40", b"63", b"99"] {
             sealed[line_end - 2..line_end].copy_from_slice(factor);
             let error = IdentitySet::passphrase(secret("x")).open_slot(&sealed).unwrap_err();
-            assert!(matches!(error, CryptoError::WorkFactor { .. }), "{error}");
+            assert!(matches!(error, CryptoError::InvalidWorkFactor { .. }), "{error}");
             assert!(!error.to_string().is_empty());
         }
     }
@@ -441,7 +453,7 @@ mod tests {
             let sealed = recipient.seal_slot(b"secrets", &nobody()).unwrap();
             let set = IdentitySet::parse(private.as_bytes(), "id", &nobody()).unwrap();
             assert_eq!(
-                set.open_slot_at(UnlockCost::Negligible, &sealed).unwrap().unwrap().as_slice(),
+                set.open_slot_with_cost(UnlockCost::Negligible, &sealed).unwrap().unwrap().as_slice(),
                 b"secrets"
             );
         }
@@ -545,7 +557,7 @@ mod tests {
         assert!(matches!(recipient, SlotRecipient::Plugin(_)));
         let sealed = recipient.seal_slot(b"secrets", &nobody()).unwrap();
         let set = IdentitySet::parse(text.as_bytes(), "token", &nobody()).unwrap();
-        assert!(set.open_slot_at(UnlockCost::Negligible, &sealed).unwrap().is_none());
+        assert!(set.open_slot_with_cost(UnlockCost::Negligible, &sealed).unwrap().is_none());
         assert_eq!(set.open_slot(&sealed).unwrap().unwrap().as_slice(), b"secrets");
         let (others, _) = generate(&[]);
         let others = IdentitySet::parse(others.as_bytes(), "token", &nobody()).unwrap();

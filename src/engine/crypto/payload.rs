@@ -44,14 +44,14 @@ impl PayloadKey {
     pub(crate) fn seal(&self, header: &[u8], object: &mut Vec<u8>) {
         let len = object.len();
         object.resize(header.len() + PayloadLayout::sealed_len(len), 0);
-        let pieces = len.div_ceil(PIECE_LEN).max(1);
+        let piece_count = len.div_ceil(PIECE_LEN).max(1);
         // Work backwards, so that moving a piece never overwrites one that is still unprocessed.
-        for piece in (0..pieces).rev() {
-            let plain = piece * PIECE_LEN..len.min((piece + 1) * PIECE_LEN);
+        for piece in (0..piece_count).rev() {
+            let plain_range = piece * PIECE_LEN..len.min((piece + 1) * PIECE_LEN);
             let start = header.len() + piece * SEALED_PIECE_LEN;
-            let end = start + plain.len();
-            object.copy_within(plain, start);
-            let tag = self.seal_piece(piece as u64, piece + 1 == pieces, &mut object[start..end]);
+            let end = start + plain_range.len();
+            object.copy_within(plain_range, start);
+            let tag = self.seal_piece(piece as u64, piece + 1 == piece_count, &mut object[start..end]);
             object[end..end + TAG_LEN].copy_from_slice(tag.as_ref());
         }
         object[..header.len()].copy_from_slice(header);
@@ -72,7 +72,7 @@ impl PayloadKey {
         range: Range<u64>,
         sealed: &[u8],
     ) -> Result<Vec<u8>, CryptoError> {
-        self.decrypt(layout, range, copy_of(sealed), 0, true)
+        self.decrypt(layout, range, pooled_copy(sealed), 0, true)
     }
 
     /// Like [`PayloadKey::open`], but decrypts in place; the pieces begin at offset `start` of `buffer`.
@@ -94,7 +94,7 @@ impl PayloadKey {
         range: Range<u64>,
         sealed: &[u8],
     ) -> Result<Vec<u8>, CryptoError> {
-        self.decrypt(layout, range, copy_of(sealed), 0, false)
+        self.decrypt(layout, range, pooled_copy(sealed), 0, false)
     }
 
     fn decrypt(
@@ -105,40 +105,43 @@ impl PayloadKey {
         start: usize,
         checks_tags: bool,
     ) -> Result<Vec<u8>, CryptoError> {
-        let pieces = layout.sealed_range(range.clone())?;
-        let (expected, actual) = (pieces.end - pieces.start, buffer.len().saturating_sub(start) as u64);
+        let sealed_range = layout.sealed_range(range.clone())?;
+        let (expected, actual) =
+            (sealed_range.end - sealed_range.start, buffer.len().saturating_sub(start) as u64);
         if actual != expected {
-            return Err(CryptoError::PieceBytes { expected, actual });
+            return Err(CryptoError::PieceLengthMismatch { expected, actual });
         }
         let cipher = self.cipher();
-        let first = range.start / PIECE_LEN as u64;
+        let first_piece = range.start / PIECE_LEN as u64;
         let mut plain_len = 0;
-        for (piece, at) in (first..).zip((start..buffer.len()).step_by(SEALED_PIECE_LEN)) {
+        for (piece, offset) in (first_piece..).zip((start..buffer.len()).step_by(SEALED_PIECE_LEN)) {
             // `sealed_range` ends at a piece's end, and every piece has its tag.
-            let end = buffer.len().min(at + SEALED_PIECE_LEN) - TAG_LEN;
+            let end = buffer.len().min(offset + SEALED_PIECE_LEN) - TAG_LEN;
             let mut tag = [0; TAG_LEN];
             tag.copy_from_slice(&buffer[end..end + TAG_LEN]);
-            let nonce = nonce(piece, piece + 1 == layout.pieces);
+            let nonce = nonce(piece, piece + 1 == layout.piece_count);
             // The plaintext is written directly after that of the previous piece, which closes the gaps left by the
             // tags.
-            let (room, from) = (&mut buffer[plain_len..end], at - plain_len..);
+            let (in_out, ciphertext_range) = (&mut buffer[plain_len..end], offset - plain_len..);
             let opened = if checks_tags {
-                cipher.open_in_place_separate_tag(nonce, Aad::empty(), tag.into(), room, from).map(drop)
+                cipher
+                    .open_in_place_separate_tag(nonce, Aad::empty(), tag.into(), in_out, ciphertext_range)
+                    .map(drop)
             } else {
-                room.copy_within(from, 0);
+                in_out.copy_within(ciphertext_range, 0);
                 // ChaCha20 decrypts by encrypting again.
-                cipher.seal_in_place_separate_tag(nonce, Aad::empty(), &mut room[..end - at]).map(drop)
+                cipher.seal_in_place_separate_tag(nonce, Aad::empty(), &mut in_out[..end - offset]).map(drop)
             };
             if opened.is_err() {
                 buffer.zeroize();
-                return Err(CryptoError::Piece { piece });
+                return Err(CryptoError::PieceAuthentication { piece });
             }
-            plain_len += end - at;
-            if piece == first {
+            plain_len += end - offset;
+            if piece == first_piece {
                 // Trim the bytes before `range` now, while there is only one piece to shift.
-                let skipped = (range.start - first * PIECE_LEN as u64) as usize;
-                buffer.copy_within(skipped..plain_len, 0);
-                plain_len -= skipped;
+                let skipped_bytes = (range.start - first_piece * PIECE_LEN as u64) as usize;
+                buffer.copy_within(skipped_bytes..plain_len, 0);
+                plain_len -= skipped_bytes;
             }
         }
         buffer.truncate((range.end - range.start) as usize);
@@ -146,7 +149,7 @@ impl PayloadKey {
     }
 }
 
-fn copy_of(sealed: &[u8]) -> Vec<u8> {
+fn pooled_copy(sealed: &[u8]) -> Vec<u8> {
     let mut copy = buffer_pool::take(sealed.len());
     copy.extend_from_slice(sealed);
     copy
@@ -155,7 +158,7 @@ fn copy_of(sealed: &[u8]) -> Vec<u8> {
 /// The positions of a payload's pieces, derived from its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PayloadLayout {
-    pieces: u64,
+    piece_count: u64,
     /// Length of the plaintext in bytes.
     pub plaintext_len: u64,
 }
@@ -163,14 +166,14 @@ pub(crate) struct PayloadLayout {
 impl PayloadLayout {
     /// The layout of a payload of this many bytes (without header and nonce); `None` if the length is
     /// impossible.
-    pub(crate) fn of_sealed(payload_len: u64) -> Option<Self> {
-        let pieces = payload_len.div_ceil(SEALED_PIECE_LEN as u64);
-        let last_len = payload_len.checked_sub(pieces.checked_sub(1)? * SEALED_PIECE_LEN as u64)?;
-        let last_is_valid = match pieces {
+    pub(crate) fn from_sealed_len(payload_len: u64) -> Option<Self> {
+        let piece_count = payload_len.div_ceil(SEALED_PIECE_LEN as u64);
+        let last_len = payload_len.checked_sub(piece_count.checked_sub(1)? * SEALED_PIECE_LEN as u64)?;
+        let last_is_valid = match piece_count {
             1 => last_len >= TAG_LEN as u64,
             _ => last_len > TAG_LEN as u64,
         };
-        last_is_valid.then(|| Self { pieces, plaintext_len: payload_len - pieces * TAG_LEN as u64 })
+        last_is_valid.then(|| Self { piece_count, plaintext_len: payload_len - piece_count * TAG_LEN as u64 })
     }
 
     /// Length of the payload for a plaintext of `plaintext_len` bytes, without header and nonce.
@@ -178,29 +181,29 @@ impl PayloadLayout {
         plaintext_len + plaintext_len.div_ceil(PIECE_LEN).max(1) * TAG_LEN
     }
 
-    /// The bytes of the payload that contain the pieces covering `plain`; none for an empty range.
-    pub(crate) fn sealed_range(&self, plain: Range<u64>) -> Result<Range<u64>, CryptoError> {
-        if plain.start > plain.end || plain.end > self.plaintext_len {
-            let (start, end) = (plain.start, plain.end);
-            return Err(CryptoError::Range { start, end, plaintext_len: self.plaintext_len });
+    /// The bytes of the payload that contain the pieces covering `plain_range`; none for an empty range.
+    pub(crate) fn sealed_range(&self, plain_range: Range<u64>) -> Result<Range<u64>, CryptoError> {
+        if plain_range.start > plain_range.end || plain_range.end > self.plaintext_len {
+            let (start, end) = (plain_range.start, plain_range.end);
+            return Err(CryptoError::OutOfRange { start, end, plaintext_len: self.plaintext_len });
         }
-        let start = plain.start / PIECE_LEN as u64 * SEALED_PIECE_LEN as u64;
+        let start = plain_range.start / PIECE_LEN as u64 * SEALED_PIECE_LEN as u64;
         // An empty plaintext still has one piece, which is authenticated when the whole is read.
-        let whole = plain.start == 0 && plain.end == self.plaintext_len;
-        if plain.is_empty() && !whole {
+        let is_full_range = plain_range.start == 0 && plain_range.end == self.plaintext_len;
+        if plain_range.is_empty() && !is_full_range {
             return Ok(start..start);
         }
-        let payload_len = self.plaintext_len + self.pieces * TAG_LEN as u64;
-        let end = plain.end.div_ceil(PIECE_LEN as u64).max(1) * SEALED_PIECE_LEN as u64;
+        let payload_len = self.plaintext_len + self.piece_count * TAG_LEN as u64;
+        let end = plain_range.end.div_ceil(PIECE_LEN as u64).max(1) * SEALED_PIECE_LEN as u64;
         Ok(start..end.min(payload_len))
     }
 }
 
 /// The nonce of a piece. Eight of its eleven counter bytes are enough for any object.
-fn nonce(piece: u64, last: bool) -> Nonce {
+fn nonce(piece: u64, is_last: bool) -> Nonce {
     let mut bytes = [0; 12];
     bytes[3..11].copy_from_slice(&piece.to_be_bytes());
-    bytes[11] = u8::from(last);
+    bytes[11] = u8::from(is_last);
     Nonce::assume_unique_for_key(bytes)
 }
 

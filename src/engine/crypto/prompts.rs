@@ -9,13 +9,13 @@ use crate::base::secret::SecretText;
 /// Handles prompts from ssh keys, identity files and age plugins. `None` means no user is present.
 pub trait KeyPrompts: Send + Sync {
     /// Shows a message, such as "touch the token".
-    fn message(&self, text: &str);
+    fn show_message(&self, text: &str);
     /// Asks a question; `true` for `yes`.
     fn confirm(&self, text: &str, yes: &str, no: Option<&str>) -> Option<bool>;
     /// Asks for input that is not secret.
     fn text(&self, description: &str) -> Option<String>;
     /// Asks for a passphrase or PIN.
-    fn passphrase(&self, description: &str) -> Option<SecretText>;
+    fn prompt_passphrase(&self, description: &str) -> Option<SecretText>;
 }
 
 /// Adapts our prompts to age's interface.
@@ -24,7 +24,7 @@ pub(crate) struct PromptAdapter(pub(crate) Arc<dyn KeyPrompts>);
 
 impl age::Callbacks for PromptAdapter {
     fn display_message(&self, message: &str) {
-        self.0.message(message);
+        self.0.show_message(message);
     }
 
     fn confirm(&self, message: &str, yes: &str, no: Option<&str>) -> Option<bool> {
@@ -36,7 +36,7 @@ impl age::Callbacks for PromptAdapter {
     }
 
     fn request_passphrase(&self, description: &str) -> Option<SecretString> {
-        self.0.passphrase(description).map(|passphrase| secret_string(&passphrase))
+        self.0.prompt_passphrase(description).map(|passphrase| secret_string(&passphrase))
     }
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn secret_string(text: &SecretText) -> SecretString {
 pub struct NoPrompts;
 
 impl KeyPrompts for NoPrompts {
-    fn message(&self, _text: &str) {}
+    fn show_message(&self, _text: &str) {}
 
     fn confirm(&self, _text: &str, _yes: &str, _no: Option<&str>) -> Option<bool> {
         None
@@ -60,7 +60,7 @@ impl KeyPrompts for NoPrompts {
         None
     }
 
-    fn passphrase(&self, _description: &str) -> Option<SecretText> {
+    fn prompt_passphrase(&self, _description: &str) -> Option<SecretText> {
         None
     }
 }

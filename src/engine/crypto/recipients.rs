@@ -38,25 +38,27 @@ impl SlotRecipient {
     /// Parses a recipient: `age1…`, `age1NAME1…`, `ssh-ed25519 …` or `ssh-rsa …`.
     pub fn parse(text: &str) -> Result<Self, CryptoError> {
         let text = text.trim();
-        let refuse = |reason: &str| CryptoError::Recipient {
+        let invalid_recipient = |reason: &str| CryptoError::InvalidRecipient {
             text: text.chars().take(100).collect(),
             reason: reason.into(),
         };
         if text.starts_with("AGE-") || text.contains("PRIVATE KEY") {
             // The user gave a private key by mistake, so do not echo it.
-            return Err(CryptoError::Recipient {
+            return Err(CryptoError::InvalidRecipient {
                 text: "(hidden)".into(),
                 reason: "this is a private key; specify the public key".into(),
             });
         }
         if text.starts_with("ssh-") || text.starts_with("ecdsa-") || text.starts_with("sk-") {
             return text.parse().map(|key| Self::Ssh(Box::new(key))).map_err(|error| match error {
-                ParseRecipientKeyError::RsaModulusTooSmall => refuse("the RSA key is shorter than 2048 bits"),
-                ParseRecipientKeyError::RsaModulusTooLarge => refuse("the RSA key is too large"),
-                ParseRecipientKeyError::Unsupported(_) | ParseRecipientKeyError::Ignore => {
-                    refuse("age supports only ssh-ed25519 and ssh-rsa keys")
+                ParseRecipientKeyError::RsaModulusTooSmall => {
+                    invalid_recipient("the RSA key is shorter than 2048 bits")
                 }
-                _ => refuse("it is not an ssh public key"),
+                ParseRecipientKeyError::RsaModulusTooLarge => invalid_recipient("the RSA key is too large"),
+                ParseRecipientKeyError::Unsupported(_) | ParseRecipientKeyError::Ignore => {
+                    invalid_recipient("age supports only ssh-ed25519 and ssh-rsa keys")
+                }
+                _ => invalid_recipient("it is not an ssh public key"),
             });
         }
         if let Ok(recipient) = text.parse::<Recipient>() {
@@ -65,7 +67,7 @@ impl SlotRecipient {
         if let Ok(recipient) = text.parse::<age::plugin::Recipient>() {
             return Ok(Self::Plugin(recipient));
         }
-        Err(refuse("expected age1…, ssh-ed25519 …, ssh-rsa …, or an age plugin's recipient"))
+        Err(invalid_recipient("expected age1…, ssh-ed25519 …, ssh-rsa …, or an age plugin's recipient"))
     }
 
     /// A passphrase slot; `work_factor` is the base-2 logarithm of scrypt's N.
@@ -74,7 +76,7 @@ impl SlotRecipient {
             return Err(CryptoError::EmptyPassphrase);
         }
         if !(1..=WORK_FACTOR_MAX).contains(&work_factor) {
-            return Err(CryptoError::WorkFactor { work_factor, max: WORK_FACTOR_MAX });
+            return Err(CryptoError::InvalidWorkFactor { work_factor, max: WORK_FACTOR_MAX });
         }
         Ok(Self::Passphrase { passphrase, work_factor })
     }
@@ -121,7 +123,7 @@ impl fmt::Debug for SlotRecipient {
 
 fn seal_to(recipient: &dyn age::Recipient, plaintext: &[u8]) -> Result<Vec<u8>, CryptoError> {
     let mut header = Vec::new();
-    let payload_key = header::write_any(recipient, &mut header)?;
+    let payload_key = header::write_for_recipient(recipient, &mut header)?;
     let mut sealed = Vec::with_capacity(header.len() + PayloadLayout::sealed_len(plaintext.len()));
     sealed.extend_from_slice(plaintext);
     payload_key.seal(&header, &mut sealed);

@@ -16,7 +16,7 @@ use crate::crypto::x25519::{Identity, Recipient};
 /// Length of header and nonce in every object from `seal`.
 pub(crate) const X25519_HEADER_LEN: usize = 184;
 /// Maximum bytes of an object that are searched for its header.
-pub(crate) const SEALED_HEADER_MAX: usize = 512;
+pub(crate) const SEALED_HEADER_MAX_BYTES: usize = 512;
 
 /// Length of the object that `seal` creates from `plaintext_len` bytes.
 pub fn sealed_len(plaintext_len: usize) -> usize {
@@ -38,26 +38,27 @@ pub(crate) fn seal_in_place(recipient: &Recipient, mut object: Vec<u8>) -> Resul
     Ok(object)
 }
 
-/// Like [`seal_in_place`], with a mark that anyone who has the secret `mark` can verify without decrypting the object.
+/// Like [`seal_in_place`], with a mark that anyone who has the secret `mark_key` can verify without decrypting the object.
 /// The mark is the payload's nonce: a keyed hash of the header, and so as unpredictable as a random one.
 pub(crate) fn seal_marked(
     recipient: &Recipient,
     mut object: Vec<u8>,
-    mark: &[u8; 32],
+    mark_key: &[u8; 32],
 ) -> Result<Vec<u8>, CryptoError> {
     let mut header = Vec::new();
-    header::write_with_nonce(recipient, &mut header, |text| nonce_of(mark, text))?.seal(&header, &mut object);
+    header::write_with_nonce(recipient, &mut header, |text| marked_nonce(mark_key, text))?
+        .seal(&header, &mut object);
     Ok(object)
 }
 
-/// True if the object that begins with `start` was sealed with `mark`.
-pub(crate) fn is_marked(start: &[u8], mark: &[u8; 32]) -> bool {
-    let parts = start.get(..X25519_HEADER_LEN).and_then(<[u8]>::split_last_chunk);
-    parts.is_some_and(|(text, nonce)| nonce_of(mark, text) == *nonce)
+/// True if the object that begins with `prefix` was sealed with `mark_key`.
+pub(crate) fn is_marked(prefix: &[u8], mark_key: &[u8; 32]) -> bool {
+    let parts = prefix.get(..X25519_HEADER_LEN).and_then(<[u8]>::split_last_chunk);
+    parts.is_some_and(|(text, nonce)| marked_nonce(mark_key, text) == *nonce)
 }
 
-fn nonce_of(mark: &[u8; 32], header: &[u8]) -> [u8; 16] {
-    blake3::keyed_hash(mark, header).as_bytes().as_chunks().0[0]
+fn marked_nonce(mark_key: &[u8; 32], header: &[u8]) -> [u8; 16] {
+    blake3::keyed_hash(mark_key, header).as_bytes().as_chunks().0[0]
 }
 
 /// The whole plaintext of a sealed object.
@@ -82,12 +83,12 @@ pub(crate) struct SealedHeader {
     payload_key: PayloadKey,
 }
 
-/// Opens an object's header from its first `SEALED_HEADER_MAX` bytes, or all of them if it is shorter.
+/// Opens an object's header from its first `SEALED_HEADER_MAX_BYTES` bytes, or all of them if it is shorter.
 pub(crate) fn open_header(identities: &[Identity], prefix: &[u8]) -> Result<SealedHeader, CryptoError> {
     if identities.is_empty() {
         return Err(CryptoError::NoIdentity);
     }
-    let prefix = &prefix[..prefix.len().min(SEALED_HEADER_MAX)];
+    let prefix = &prefix[..prefix.len().min(SEALED_HEADER_MAX_BYTES)];
     let (header_len, payload_key) = header::read(identities.iter().map(|identity| &identity.0 as _), prefix)?;
     Ok(SealedHeader { header_len, payload_key })
 }
@@ -98,58 +99,62 @@ impl SealedHeader {
         Ok(layout(self.header_len, sealed_len)?.plaintext_len)
     }
 
-    /// The bytes of the object that contain the pieces covering `plain`.
-    pub(crate) fn sealed_range(&self, plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
-        range_after_header(self.header_len, plain, sealed_len)
+    /// The bytes of the object that contain the pieces covering `plain_range`.
+    pub(crate) fn sealed_range(
+        &self,
+        plain_range: Range<u64>,
+        sealed_len: u64,
+    ) -> Result<Range<u64>, CryptoError> {
+        range_after_header(self.header_len, plain_range, sealed_len)
     }
 
-    /// Decrypts the range `plain`. `pieces` must be exactly the bytes given by `sealed_range`.
+    /// Decrypts the range `plain_range`. `pieces` must be exactly the bytes given by `sealed_range`.
     pub(crate) fn open_range(
         &self,
-        plain: Range<u64>,
+        plain_range: Range<u64>,
         sealed_len: u64,
         pieces: &[u8],
     ) -> Result<Vec<u8>, CryptoError> {
-        self.payload_key.open(layout(self.header_len, sealed_len)?, plain, pieces)
+        self.payload_key.open(layout(self.header_len, sealed_len)?, plain_range, pieces)
     }
 
     /// Like [`SealedHeader::open_range`], but decrypts in place; the pieces begin at offset `start` of `buffer`.
     pub(crate) fn open_in_place(
         &self,
-        plain: Range<u64>,
+        plain_range: Range<u64>,
         sealed_len: u64,
         buffer: Vec<u8>,
         start: usize,
     ) -> Result<Vec<u8>, CryptoError> {
-        self.payload_key.open_in_place(layout(self.header_len, sealed_len)?, plain, buffer, start)
+        self.payload_key.open_in_place(layout(self.header_len, sealed_len)?, plain_range, buffer, start)
     }
 
     /// Like [`SealedHeader::open_range`], but damage yields wrong plaintext instead of an error. The caller
     /// must verify the result.
     pub(crate) fn open_damaged(
         &self,
-        plain: Range<u64>,
+        plain_range: Range<u64>,
         sealed_len: u64,
         pieces: &[u8],
     ) -> Result<Vec<u8>, CryptoError> {
-        self.payload_key.open_damaged(layout(self.header_len, sealed_len)?, plain, pieces)
+        self.payload_key.open_damaged(layout(self.header_len, sealed_len)?, plain_range, pieces)
     }
 }
 
 fn layout(header_len: usize, sealed_len: u64) -> Result<PayloadLayout, CryptoError> {
     sealed_len
         .checked_sub(header_len as u64)
-        .and_then(PayloadLayout::of_sealed)
-        .ok_or(CryptoError::Length { sealed_len })
+        .and_then(PayloadLayout::from_sealed_len)
+        .ok_or(CryptoError::InvalidLength { sealed_len })
 }
 
-/// The bytes that contain the pieces covering `plain`, in an object with a header of `header_len` bytes.
+/// The bytes that contain the pieces covering `plain_range`, in an object with a header of `header_len` bytes.
 fn range_after_header(
     header_len: usize,
-    plain: Range<u64>,
+    plain_range: Range<u64>,
     sealed_len: u64,
 ) -> Result<Range<u64>, CryptoError> {
-    let payload = layout(header_len, sealed_len)?.sealed_range(plain)?;
+    let payload = layout(header_len, sealed_len)?.sealed_range(plain_range)?;
     Ok(payload.start + header_len as u64..payload.end + header_len as u64)
 }
 
@@ -159,11 +164,14 @@ impl std::fmt::Debug for SealedHeader {
     }
 }
 
-/// The bytes that probably cover `plain` in an object made by `seal`, before its header has been read.
+/// The bytes that probably cover `plain_range` in an object made by `seal`, before its header has been read.
 ///
 /// The guess lets header and range be fetched together; `SealedHeader::sealed_range` is authoritative.
-pub(crate) fn expected_sealed_range(plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
-    range_after_header(X25519_HEADER_LEN, plain, sealed_len)
+pub(crate) fn expected_sealed_range(
+    plain_range: Range<u64>,
+    sealed_len: u64,
+) -> Result<Range<u64>, CryptoError> {
+    range_after_header(X25519_HEADER_LEN, plain_range, sealed_len)
 }
 
 #[cfg(test)]
@@ -172,7 +180,8 @@ mod tests {
     use std::slice::from_ref;
 
     use super::{
-        SEALED_HEADER_MAX, X25519_HEADER_LEN, expected_sealed_range, open, open_header, seal, sealed_len,
+        SEALED_HEADER_MAX_BYTES, X25519_HEADER_LEN, expected_sealed_range, open, open_header, seal,
+        sealed_len,
     };
     use crate::base::hex;
     use crate::base::secret::SecretText;
@@ -213,7 +222,7 @@ mod tests {
         for len in [0, 1, 70_000] {
             let identity = Identity::generate();
             let sealed = seal(&identity.to_recipient(), &plaintext(len)).unwrap();
-            let prefix = &sealed[..sealed.len().min(SEALED_HEADER_MAX)];
+            let prefix = &sealed[..sealed.len().min(SEALED_HEADER_MAX_BYTES)];
             assert_eq!(open_header(&[identity], prefix).unwrap().header_len, X25519_HEADER_LEN);
         }
     }
@@ -397,9 +406,15 @@ mod tests {
                     );
                 }
                 ("no match", Err(CryptoError::NoMatchingKey | CryptoError::NoIdentity)) => {}
-                ("payload failure", Err(CryptoError::Piece { .. } | CryptoError::Length { .. })) => {}
+                (
+                    "payload failure",
+                    Err(CryptoError::PieceAuthentication { .. } | CryptoError::InvalidLength { .. }),
+                ) => {}
                 ("header failure" | "HMAC failure", Err(error)) => {
-                    let payload = matches!(error, CryptoError::Piece { .. } | CryptoError::Length { .. });
+                    let payload = matches!(
+                        error,
+                        CryptoError::PieceAuthentication { .. } | CryptoError::InvalidLength { .. }
+                    );
                     assert!(!payload, "{name}: {error}");
                 }
                 (expected, opened) => panic!("{name}: {expected}, but {:?}", opened.map(|plain| plain.len())),

@@ -24,11 +24,11 @@ pub enum ShareError {
     #[error("this is not a share, or it was mistyped: check each character")]
     Mistyped,
     #[error("these shares belong to different kits")]
-    Mixed,
+    DifferentKeys,
     #[error("{needed} different shares are needed, but got only {given}")]
     TooFew { needed: u8, given: usize },
     #[error("these shares do not reconstruct the original key")]
-    Wrong,
+    ChecksumMismatch,
 }
 
 #[derive(Clone)]
@@ -41,10 +41,10 @@ pub struct KeyShare {
 /// Generates a 128-bit key, as a passphrase, and `total` shares, any `needed` of which recover it.
 pub fn generate_shares(needed: u8, total: u8) -> (SecretText, Vec<SecretText>) {
     let key = Zeroizing::new(random_bytes::<KEY_LEN>());
-    let check = checksum_of(&*key);
+    let checksum = checksum_of(&*key);
     let encode = |share: Share| {
         let bytes = Zeroizing::new(Vec::from(&share));
-        let bytes = Zeroizing::new([&[needed], &check[..], &bytes[..]].concat());
+        let bytes = Zeroizing::new([&[needed], &checksum[..], &bytes[..]].concat());
         // 22 bytes are far below the length limit.
         SecretText::new(bech32::encode::<Bech32m>(PREFIX, &bytes).unwrap_or_default())
     };
@@ -56,21 +56,22 @@ pub fn generate_shares(needed: u8, total: u8) -> (SecretText, Vec<SecretText>) {
 pub fn combine(shares: &[KeyShare]) -> Result<SecretText, ShareError> {
     let first = shares.first().ok_or(ShareError::TooFew { needed: 2, given: 0 })?;
     if shares.iter().any(|share| (share.needed, share.checksum) != (first.needed, first.checksum)) {
-        return Err(ShareError::Mixed);
+        return Err(ShareError::DifferentKeys);
     }
-    let mut different: Vec<&KeyShare> = Vec::new();
+    let mut distinct_shares: Vec<&KeyShare> = Vec::new();
     for share in shares {
-        if !different.iter().any(|other| other.share.x == share.share.x) {
-            different.push(share);
+        if !distinct_shares.iter().any(|other| other.share.x == share.share.x) {
+            distinct_shares.push(share);
         }
     }
-    let too_few = |_| ShareError::TooFew { needed: first.needed, given: different.len() };
-    let key = Sharks(first.needed).recover(different.iter().map(|share| &share.share)).map_err(too_few)?;
+    let too_few = |_| ShareError::TooFew { needed: first.needed, given: distinct_shares.len() };
+    let key =
+        Sharks(first.needed).recover(distinct_shares.iter().map(|share| &share.share)).map_err(too_few)?;
     let key = Zeroizing::new(key);
     if checksum_of(&key) == first.checksum {
         Ok(SecretText::new(hex::encode(&key)))
     } else {
-        Err(ShareError::Wrong)
+        Err(ShareError::ChecksumMismatch)
     }
 }
 
@@ -81,9 +82,9 @@ fn checksum_of(key: &[u8]) -> [u8; CHECKSUM_LEN] {
 
 impl KeyShare {
     /// Spaces, dashes and upper case are accepted.
-    pub fn parse(typed: &str) -> Result<Self, ShareError> {
+    pub fn parse(input: &str) -> Result<Self, ShareError> {
         let text: Zeroizing<String> =
-            Zeroizing::new(typed.chars().filter(|c| !c.is_whitespace() && *c != '-').collect());
+            Zeroizing::new(input.chars().filter(|c| !c.is_whitespace() && *c != '-').collect());
         let text = Zeroizing::new(text.to_ascii_lowercase());
         let checked = bech32::primitives::decode::CheckedHrpstring::new::<Bech32m>(&text);
         let checked = checked.map_err(|_| ShareError::Mistyped)?;
@@ -142,6 +143,6 @@ mod tests {
     #[test]
     fn shares_of_two_keys_are_told_apart() {
         let ((_, ours), (_, theirs)) = (generate_shares(2, 2), generate_shares(2, 2));
-        assert_eq!(combine(&[typed(&ours[0]), typed(&theirs[1])]), Err(ShareError::Mixed));
+        assert_eq!(combine(&[typed(&ours[0]), typed(&theirs[1])]), Err(ShareError::DifferentKeys));
     }
 }

@@ -33,7 +33,7 @@ impl SigningKey {
     /// The key with this seed (RFC 8032's private key).
     pub fn from_seed(seed: Secret32) -> Self {
         let mut public = [0; 32];
-        public.copy_from_slice(expand(&seed).public_key().as_ref());
+        public.copy_from_slice(key_pair_from_seed(&seed).public_key().as_ref());
         Self { seed, public: PublicKey(public) }
     }
 
@@ -49,7 +49,8 @@ impl SigningKey {
     /// The signature over `message` for the purpose `context`.
     pub fn sign(&self, context: &str, message: &[u8]) -> [u8; SIGNATURE_LEN] {
         let mut signature = [0; SIGNATURE_LEN];
-        signature.copy_from_slice(expand(&self.seed).sign(&framed(context, message)).as_ref());
+        signature
+            .copy_from_slice(key_pair_from_seed(&self.seed).sign(&frame_message(context, message)).as_ref());
         signature
     }
 
@@ -57,12 +58,14 @@ impl SigningKey {
     /// programs can verify. Its encoding begins differently from all other messages that this key signs.
     pub fn sign_envelope(&self, payload_type: &str, payload: &[u8]) -> [u8; SIGNATURE_LEN] {
         let mut signature = [0; SIGNATURE_LEN];
-        signature.copy_from_slice(expand(&self.seed).sign(&enveloped(payload_type, payload)).as_ref());
+        signature.copy_from_slice(
+            key_pair_from_seed(&self.seed).sign(&dsse_encode(payload_type, payload)).as_ref(),
+        );
         signature
     }
 }
 
-fn expand(seed: &Secret32) -> Ed25519KeyPair {
+fn key_pair_from_seed(seed: &Secret32) -> Ed25519KeyPair {
     // Any 32 bytes are a valid seed; ring only refuses other lengths.
     Ed25519KeyPair::from_seed_unchecked(seed.expose()).expect("a seed of 32 bytes")
 }
@@ -87,8 +90,8 @@ impl PublicKey {
         signature: &[u8; SIGNATURE_LEN],
     ) -> Result<(), CryptoError> {
         UnparsedPublicKey::new(&ED25519, &self.0)
-            .verify(&framed(context, message), signature)
-            .map_err(|_| CryptoError::Signature)
+            .verify(&frame_message(context, message), signature)
+            .map_err(|_| CryptoError::InvalidSignature)
     }
 
     /// Whether `signature` was made by `sign_envelope` with this key.
@@ -99,8 +102,8 @@ impl PublicKey {
         signature: &[u8],
     ) -> Result<(), CryptoError> {
         UnparsedPublicKey::new(&ED25519, &self.0)
-            .verify(&enveloped(payload_type, payload), signature)
-            .map_err(|_| CryptoError::Signature)
+            .verify(&dsse_encode(payload_type, payload), signature)
+            .map_err(|_| CryptoError::InvalidSignature)
     }
 }
 
@@ -119,7 +122,7 @@ pub(crate) fn signature_from_text(text: &str) -> Option<[u8; SIGNATURE_LEN]> {
 }
 
 /// The bytes to sign: context, NUL, message. The NUL stops one context being a prefix of another.
-fn framed(context: &str, message: &[u8]) -> Vec<u8> {
+fn frame_message(context: &str, message: &[u8]) -> Vec<u8> {
     assert!(!context.contains('\0'), "the NUL ends the context");
     let mut bytes = Vec::with_capacity(12 + context.len() + 1 + message.len());
     bytes.extend_from_slice(b"lifeboat v1 ");
@@ -130,14 +133,14 @@ fn framed(context: &str, message: &[u8]) -> Vec<u8> {
 }
 
 /// DSSE's pre-authentication encoding: the lengths separate type and payload.
-fn enveloped(payload_type: &str, payload: &[u8]) -> Vec<u8> {
+fn dsse_encode(payload_type: &str, payload: &[u8]) -> Vec<u8> {
     let head = format!("DSSEv1 {} {payload_type} {} ", payload_type.len(), payload.len());
     [head.as_bytes(), payload].concat()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{PublicKey, SigningKey, framed, signature_from_text, signature_to_text};
+    use super::{PublicKey, SigningKey, frame_message, signature_from_text, signature_to_text};
     use crate::base::hex;
     use crate::base::secret::Secret32;
 
@@ -159,8 +162,8 @@ mod tests {
 
     #[test]
     fn a_context_cannot_run_into_the_message() {
-        assert_eq!(framed("a", b"bc"), b"lifeboat v1 a\0bc");
-        assert_ne!(framed("a", b"bc"), framed("ab", b"c"));
+        assert_eq!(frame_message("a", b"bc"), b"lifeboat v1 a\0bc");
+        assert_ne!(frame_message("a", b"bc"), frame_message("ab", b"c"));
     }
 
     /// RFC 8032, section 7.1, test 1: the seed's public key.

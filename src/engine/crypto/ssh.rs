@@ -20,7 +20,7 @@ pub(crate) struct SshIdentity {
     name: String,
     key: ssh::Identity,
     /// The tag and first argument of stanzas addressed to this key.
-    stanza: [String; 2],
+    stanza_prefix: [String; 2],
     unlocked: Mutex<Option<ssh::Identity>>,
     prompts: Arc<dyn KeyPrompts>,
 }
@@ -28,12 +28,13 @@ pub(crate) struct SshIdentity {
 impl SshIdentity {
     /// Parses the text of a private key file.
     pub(crate) fn parse(text: &str, name: &str, prompts: &Arc<dyn KeyPrompts>) -> Result<Self, CryptoError> {
-        let refuse = |reason: &str| CryptoError::Identity { name: name.into(), reason: reason.into() };
-        let begin = text.find("-----BEGIN").ok_or_else(|| refuse("it is not a private key"))?;
+        let invalid_identity =
+            |reason: &str| CryptoError::InvalidIdentity { name: name.into(), reason: reason.into() };
+        let begin = text.find("-----BEGIN").ok_or_else(|| invalid_identity("it is not a private key"))?;
         let key = ssh::Identity::from_buffer(&text.as_bytes()[begin..], Some(name.into()))
-            .map_err(|_| refuse("it is not an OpenSSH private key of type ed25519 or RSA"))?;
+            .map_err(|_| invalid_identity("it is not an OpenSSH private key of type ed25519 or RSA"))?;
         if let ssh::Identity::Unsupported(why) = &key {
-            return Err(refuse(match why {
+            return Err(invalid_identity(match why {
                 ssh::UnsupportedKey::EncryptedPem => {
                     "its old PEM encryption is insecure; convert it with: ssh-keygen -p -f FILE"
                 }
@@ -43,23 +44,24 @@ impl SshIdentity {
             }));
         }
         let public = ssh::Recipient::try_from(key.clone())
-            .map_err(|_| refuse("age does not support the type of its public key"))?
+            .map_err(|_| invalid_identity("age does not support the type of its public key"))?
             .to_string();
-        let (kind, blob) = public.split_once(' ').ok_or_else(|| refuse("its public key is damaged"))?;
-        let blob = STANDARD.decode(blob).map_err(|_| refuse("its public key is damaged"))?;
+        let (kind, blob) =
+            public.split_once(' ').ok_or_else(|| invalid_identity("its public key is damaged"))?;
+        let blob = STANDARD.decode(blob).map_err(|_| invalid_identity("its public key is damaged"))?;
         let tag = STANDARD_NO_PAD.encode(&digest::digest(&digest::SHA256, &blob).as_ref()[..4]);
         Ok(Self {
             name: name.into(),
             key,
-            stanza: [kind.into(), tag],
+            stanza_prefix: [kind.into(), tag],
             unlocked: Mutex::default(),
             prompts: Arc::clone(prompts),
         })
     }
 
     /// Whether one of these stanzas is for this key.
-    pub(crate) fn is_addressed(&self, stanzas: &[Vec<String>]) -> bool {
-        stanzas.iter().any(|words| words.len() >= 2 && words[..2] == self.stanza)
+    pub(crate) fn matches_any_stanza(&self, stanzas: &[Vec<String>]) -> bool {
+        stanzas.iter().any(|words| words.len() >= 2 && words[..2] == self.stanza_prefix)
     }
 
     /// Whether using the key may prompt for a passphrase.
@@ -74,15 +76,15 @@ impl SshIdentity {
         if let Some(key) = unlocked.as_ref() {
             return Ok(key.clone());
         }
-        let locked = |reason| CryptoError::Locked { name: self.name.clone(), reason };
+        let locked_error = |reason| CryptoError::Locked { name: self.name.clone(), reason };
         let passphrase = self
             .prompts
-            .passphrase(&format!("Passphrase of the ssh key {}", self.name))
-            .ok_or_else(|| locked("there is no terminal to ask for it"))?;
+            .prompt_passphrase(&format!("Passphrase of the ssh key {}", self.name))
+            .ok_or_else(|| locked_error("there is no terminal to ask for it"))?;
         let key = encrypted
             .decrypt(secret_string(&passphrase))
             .map(ssh::Identity::from)
-            .map_err(|_| locked("the passphrase is wrong"))?;
+            .map_err(|_| locked_error("the passphrase is wrong"))?;
         *unlocked = Some(key.clone());
         Ok(key)
     }

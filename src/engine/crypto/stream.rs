@@ -20,8 +20,8 @@ pub(crate) struct StreamSealer {
     /// Written with the first non-empty batch.
     header: Vec<u8>,
     /// Plaintext that is not yet in a batch. Even a full piece waits here, because it may be the last.
-    rest: Vec<u8>,
-    pieces: u64,
+    pending: Vec<u8>,
+    piece_count: u64,
 }
 
 /// Whole pieces of an object, not yet encrypted.
@@ -29,7 +29,7 @@ pub(crate) struct StreamSealer {
 pub(crate) struct PieceBatch<'a> {
     key: Arc<PayloadKey>,
     header: Vec<u8>,
-    numbers: std::ops::Range<u64>,
+    piece_numbers: std::ops::Range<u64>,
     /// The plaintext is `head`, which is at most one piece, and then the parts of `body`.
     head: Vec<u8>,
     body: VecDeque<&'a [u8]>,
@@ -40,36 +40,41 @@ impl StreamSealer {
     pub(crate) fn create(recipient: &Recipient) -> Result<Self, CryptoError> {
         let mut header = Vec::new();
         let key = Arc::new(header::write_x25519(recipient, &mut header)?);
-        Ok(Self { key, header, rest: Vec::new(), pieces: 0 })
+        Ok(Self { key, header, pending: Vec::new(), piece_count: 0 })
     }
 
     /// Appends `parts`, and returns the pieces that are complete now.
     pub(crate) fn push<'a>(&mut self, parts: &[&'a [u8]]) -> PieceBatch<'a> {
         let len: usize = parts.iter().map(|part| part.len()).sum();
-        let count = (self.rest.len() + len).saturating_sub(1) / PIECE_LEN;
-        let mut room = (count * PIECE_LEN).saturating_sub(self.rest.len());
-        let mut batch = self.take(count, VecDeque::new(), false);
+        let complete_pieces = (self.pending.len() + len).saturating_sub(1) / PIECE_LEN;
+        let mut room_bytes = (complete_pieces * PIECE_LEN).saturating_sub(self.pending.len());
+        let mut batch = self.take_batch(complete_pieces, VecDeque::new(), false);
         for part in parts {
-            let (now, later) = part.split_at(room.min(part.len()));
-            room -= now.len();
-            batch.body.push_back(now);
-            self.rest.extend_from_slice(later);
+            let (for_batch, remainder) = part.split_at(room_bytes.min(part.len()));
+            room_bytes -= for_batch.len();
+            batch.body.push_back(for_batch);
+            self.pending.extend_from_slice(remainder);
         }
         batch
     }
 
     /// Ends the object with `plain`.
     pub(crate) fn finish(mut self, plain: &[u8]) -> PieceBatch<'_> {
-        let count = (self.rest.len() + plain.len()).div_ceil(PIECE_LEN).max(1);
-        self.take(count, [plain].into(), true)
+        let count = (self.pending.len() + plain.len()).div_ceil(PIECE_LEN).max(1);
+        self.take_batch(count, [plain].into(), true)
     }
 
-    fn take<'a>(&mut self, count: usize, body: VecDeque<&'a [u8]>, ends_object: bool) -> PieceBatch<'a> {
-        let numbers = self.pieces..self.pieces + count as u64;
-        self.pieces = numbers.end;
+    fn take_batch<'a>(
+        &mut self,
+        count: usize,
+        body: VecDeque<&'a [u8]>,
+        ends_object: bool,
+    ) -> PieceBatch<'a> {
+        let piece_numbers = self.piece_count..self.piece_count + count as u64;
+        self.piece_count = piece_numbers.end;
         let take = |bytes: &mut Vec<u8>| if count > 0 { std::mem::take(bytes) } else { Vec::new() };
-        let (header, head) = (take(&mut self.header), take(&mut self.rest));
-        PieceBatch { key: Arc::clone(&self.key), header, numbers, head, body, ends_object }
+        let (header, head) = (take(&mut self.header), take(&mut self.pending));
+        PieceBatch { key: Arc::clone(&self.key), header, piece_numbers, head, body, ends_object }
     }
 }
 
@@ -80,18 +85,19 @@ impl PieceBatch<'_> {
         buffer: &mut Vec<u8>,
         mut write: impl FnMut(u64, &[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
-        let Self { key, header, numbers, mut head, mut body, ends_object } = self;
-        let mut offset = (X25519_HEADER_LEN - header.len()) as u64 + numbers.start * SEALED_PIECE_LEN as u64;
+        let Self { key, header, piece_numbers, mut head, mut body, ends_object } = self;
+        let mut offset =
+            (X25519_HEADER_LEN - header.len()) as u64 + piece_numbers.start * SEALED_PIECE_LEN as u64;
         buffer.clear();
         buffer.extend_from_slice(&header);
-        for number in numbers.clone() {
-            let (start, is_final) = (buffer.len(), number + 1 == numbers.end);
+        for number in piece_numbers.clone() {
+            let (start, is_final) = (buffer.len(), number + 1 == piece_numbers.end);
             buffer.append(&mut head);
             while let Some(part) = body.pop_front() {
-                let (now, later) = part.split_at(part.len().min(start + PIECE_LEN - buffer.len()));
-                buffer.extend_from_slice(now);
-                if !later.is_empty() {
-                    body.push_front(later);
+                let (for_piece, remainder) = part.split_at(part.len().min(start + PIECE_LEN - buffer.len()));
+                buffer.extend_from_slice(for_piece);
+                if !remainder.is_empty() {
+                    body.push_front(remainder);
                     break;
                 }
             }

@@ -19,7 +19,7 @@ impl FromStr for Recipient {
     type Err = CryptoError;
 
     fn from_str(text: &str) -> Result<Self, CryptoError> {
-        text.parse().map(Self).map_err(|reason: &str| CryptoError::Recipient {
+        text.parse().map(Self).map_err(|reason: &str| CryptoError::InvalidRecipient {
             text: text.chars().take(100).collect(),
             reason: reason.into(),
         })
@@ -81,10 +81,10 @@ impl Identity {
 
     /// Parses an identity (`AGE-SECRET-KEY-1…`).
     pub fn parse(text: &SecretText) -> Result<Self, CryptoError> {
-        text.expose()
-            .parse()
-            .map(Self)
-            .map_err(|reason: &str| CryptoError::Identity { name: "the text".into(), reason: reason.into() })
+        text.expose().parse().map(Self).map_err(|reason: &str| CryptoError::InvalidIdentity {
+            name: "the text".into(),
+            reason: reason.into(),
+        })
     }
 
     /// The identity's text form, `AGE-SECRET-KEY-1…`.

@@ -34,7 +34,7 @@ impl KernelFiles {
 
 #[derive(Debug, Default)]
 pub(super) struct BuiltinExcludes {
-    own: Vec<(u64, u64)>,
+    own_dir_ids: Vec<(u64, u64)>,
     kernel_devices: Vec<u64>,
     swap_files: Vec<(u64, u64)>,
 }
@@ -42,19 +42,19 @@ pub(super) struct BuiltinExcludes {
 impl BuiltinExcludes {
     /// The exclusions for `source`. The user named it, so its own file system is included even if it is a pseudo file
     /// system.
-    pub(crate) fn new(own: &[PathBuf], kernel: &KernelFiles, source: &Stat) -> Self {
+    pub(crate) fn new(own_dirs: &[PathBuf], kernel: &KernelFiles, source: &Stat) -> Self {
         let kernel_devices = kernel.devices.iter().copied().filter(|device| *device != source.dev).collect();
-        Self { own: identities(own), kernel_devices, swap_files: kernel.swap_files.clone() }
+        Self { own_dir_ids: identities(own_dirs), kernel_devices, swap_files: kernel.swap_files.clone() }
     }
 
     pub(crate) fn has_entries(&self) -> bool {
-        !self.own.is_empty() || !self.swap_files.is_empty()
+        !self.own_dir_ids.is_empty() || !self.swap_files.is_empty()
     }
 
     pub(crate) fn evaluate(&self, stat: &Stat) -> Option<ExcludeReason> {
         let identity = (stat.dev, stat.ino);
         match stat.kind {
-            FileKind::Dir if self.own.contains(&identity) => Some(ExcludeReason::OwnData),
+            FileKind::Dir if self.own_dir_ids.contains(&identity) => Some(ExcludeReason::OwnData),
             FileKind::File if self.swap_files.contains(&identity) => Some(ExcludeReason::Swap),
             _ => None,
         }

@@ -9,7 +9,7 @@ use std::iter::Peekable;
 use std::str::Chars;
 
 /// Maximum number of non-ASCII characters in one range.
-const WIDE_RANGE_MAX: u32 = 512;
+const NON_ASCII_RANGE_MAX: u32 = 512;
 
 #[derive(Debug, Default)]
 struct CharClass {
@@ -26,9 +26,9 @@ pub(super) fn translate(
     chars: &mut Peekable<Chars<'_>>,
     ignore_case: bool,
 ) -> Result<Option<String>, String> {
-    let mut ahead = chars.clone();
-    let Some(class) = CharClass::parse(&mut ahead)? else { return Ok(None) };
-    *chars = ahead;
+    let mut lookahead = chars.clone();
+    let Some(class) = CharClass::parse(&mut lookahead)? else { return Ok(None) };
+    *chars = lookahead;
     class.into_glob(ignore_case).map(Some)
 }
 
@@ -36,15 +36,15 @@ impl CharClass {
     fn parse(chars: &mut Peekable<Chars<'_>>) -> Result<Option<Self>, String> {
         let negated = chars.next_if(|c| matches!(c, '!' | '^')).is_some();
         let mut class = Self { negated, ..Self::default() };
-        let mut first = true;
+        let mut is_first = true;
         loop {
             let Some(c) = chars.next() else { return Ok(None) };
             let low = match c {
-                ']' if !first => return Ok(Some(class)),
+                ']' if !is_first => return Ok(Some(class)),
                 '[' if chars.peek() == Some(&':') => match posix_name(chars) {
                     Some(name) => {
                         class.add_named(&name)?;
-                        first = false;
+                        is_first = false;
                         continue;
                     }
                     None => '[',
@@ -55,7 +55,7 @@ impl CharClass {
                 },
                 c => c,
             };
-            first = false;
+            is_first = false;
             match range_end(chars) {
                 Some(high) => class.add_range(low, high)?,
                 None => class.add(low),
@@ -71,7 +71,7 @@ impl CharClass {
         if low > high {
             return Err(format!("the range {low}-{high} is in reverse order"));
         }
-        if (high as u32) - (low as u32) > WIDE_RANGE_MAX {
+        if (high as u32) - (low as u32) > NON_ASCII_RANGE_MAX {
             return Err(format!("the range {low}-{high} is too wide"));
         }
         (low..=high).for_each(|c| self.add(c));
@@ -79,7 +79,7 @@ impl CharClass {
     }
 
     fn add_named(&mut self, name: &str) -> Result<(), String> {
-        let belongs: fn(&u8) -> bool = match name {
+        let is_member: fn(&u8) -> bool = match name {
             "alnum" => u8::is_ascii_alphanumeric,
             "alpha" => u8::is_ascii_alphabetic,
             "blank" => |c| matches!(c, b' ' | b'\t'),
@@ -94,7 +94,7 @@ impl CharClass {
             "xdigit" => u8::is_ascii_hexdigit,
             _ => return Err(format!("unknown character class [:{name}:]")),
         };
-        (0..128).filter(belongs).for_each(|c| self.ascii |= 1 << c);
+        (0..128).filter(is_member).for_each(|c| self.ascii |= 1 << c);
         Ok(())
     }
 
@@ -113,14 +113,14 @@ impl CharClass {
         }
         self.ascii &= !(1 << ('/' as u32));
         let mut choices = Vec::new();
-        if self.runs().is_empty() && !self.has(']') {
+        if self.ascii_ranges().is_empty() && !self.has(']') {
             // Only special characters remain. Use alternatives, as a leading `!` or `^` would negate a class.
             choices.extend(['-', '!', '^'].into_iter().filter(|c| self.has(*c)).map(|c| format!("\\{c}")))
         } else {
             choices.push(format!("[{}]", self.ascii_members()))
         }
         for c in &self.non_ascii {
-            each_case(*c, ignore_case, |c| choices.push(c.to_string()));
+            for_each_case(*c, ignore_case, |c| choices.push(c.to_string()));
         }
         match choices.len() {
             0 => Err("it has a class that matches nothing".to_owned()),
@@ -132,24 +132,24 @@ impl CharClass {
     /// The ASCII members, ordered so that globset takes them literally: `]` first, `-` last, `!` and `^` not
     /// first.
     fn ascii_members(&self) -> String {
-        let mut spelled = String::new();
+        let mut members = String::new();
         if self.has(']') {
-            spelled.push(']');
+            members.push(']');
         }
-        spelled.push_str(&self.runs());
-        spelled.extend(['!', '^', '-'].into_iter().filter(|c| self.has(*c)));
-        spelled
+        members.push_str(&self.ascii_ranges());
+        members.extend(['!', '^', '-'].into_iter().filter(|c| self.has(*c)));
+        members
     }
 
     /// The non-special ASCII members, with consecutive characters written as ranges.
-    fn runs(&self) -> String {
+    fn ascii_ranges(&self) -> String {
         let mut runs = String::new();
-        let is_in = |c: u8| self.has(char::from(c)) && !matches!(c, b']' | b'-' | b'!' | b'^');
+        let is_plain_member = |c: u8| self.has(char::from(c)) && !matches!(c, b']' | b'-' | b'!' | b'^');
         let mut c = 0u8;
         while c < 128 {
-            if is_in(c) {
+            if is_plain_member(c) {
                 let low = c;
-                while c < 127 && is_in(c + 1) {
+                while c < 127 && is_plain_member(c + 1) {
                     c += 1;
                 }
                 runs.push(char::from(low));
@@ -164,9 +164,9 @@ impl CharClass {
     }
 }
 
-/// Calls `take` with `c` and, if `ignore_case` is set, with its single-character case variants.
-pub(super) fn each_case(c: char, ignore_case: bool, mut take: impl FnMut(char)) {
-    take(c);
+/// Calls `visit` with `c` and, if `ignore_case` is set, with its single-character case variants.
+pub(super) fn for_each_case(c: char, ignore_case: bool, mut visit: impl FnMut(char)) {
+    visit(c);
     if !ignore_case {
         return;
     }
@@ -175,34 +175,34 @@ pub(super) fn each_case(c: char, ignore_case: bool, mut take: impl FnMut(char)) 
         if let (Some(other), None) = (other, rest)
             && other != c
         {
-            take(other);
+            visit(other);
         }
     }
 }
 
 /// Reads the `name` of `[:name:]` after its first bracket; consumes nothing if it is incomplete.
 fn posix_name(chars: &mut Peekable<Chars<'_>>) -> Option<String> {
-    let mut ahead = chars.clone();
-    ahead.next_if_eq(&':')?;
+    let mut lookahead = chars.clone();
+    lookahead.next_if_eq(&':')?;
     let mut name = String::new();
-    while let Some(c) = ahead.next_if(char::is_ascii_alphabetic) {
+    while let Some(c) = lookahead.next_if(char::is_ascii_alphabetic) {
         name.push(c);
     }
-    ahead.next_if_eq(&':')?;
-    ahead.next_if_eq(&']')?;
-    *chars = ahead;
+    lookahead.next_if_eq(&':')?;
+    lookahead.next_if_eq(&']')?;
+    *chars = lookahead;
     Some(name)
 }
 
 /// The end of a range, if `-` and a member follow.
 fn range_end(chars: &mut Peekable<Chars<'_>>) -> Option<char> {
-    let mut ahead = chars.clone();
-    ahead.next_if_eq(&'-')?;
-    let high = match ahead.next()? {
+    let mut lookahead = chars.clone();
+    lookahead.next_if_eq(&'-')?;
+    let high = match lookahead.next()? {
         ']' => return None,
-        '\\' => ahead.next()?,
+        '\\' => lookahead.next()?,
         c => c,
     };
-    *chars = ahead;
+    *chars = lookahead;
     Some(high)
 }

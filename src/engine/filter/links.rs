@@ -7,19 +7,22 @@ use std::fs;
 
 /// Resolves symlinks in the pattern `text`; `None` if it is not absolute or contains no symlink.
 pub(super) fn resolve_symlinks(text: &str) -> Option<String> {
-    let (mark, path) = match text.strip_prefix('!') {
+    let (negation_prefix, path) = match text.strip_prefix('!') {
         Some(path) => ("!", path),
         None => ("", text),
     };
     let names: Vec<&str> = path.strip_prefix('/')?.split('/').collect();
     let is_plain = |name: &&&str| !name.contains(['*', '?', '[', '\\']);
     // The last name, which is empty after a trailing slash, is never followed.
-    let plain = names[..names.len() - 1].iter().take_while(is_plain).count();
+    let literal_count = names[..names.len() - 1].iter().take_while(is_plain).count();
     // Resolve the longest prefix that exists, and append the rest unchanged.
-    (1..=plain).rev().find_map(|count| {
-        let written = format!("/{}", names[..count].join("/"));
-        let real = fs::canonicalize(&written).ok()?.into_os_string().into_string().ok()?;
-        Some((real != written).then(|| format!("{mark}{}/{}", escape(&real), names[count..].join("/"))))
+    (1..=literal_count).rev().find_map(|count| {
+        let prefix = format!("/{}", names[..count].join("/"));
+        let canonical = fs::canonicalize(&prefix).ok()?.into_os_string().into_string().ok()?;
+        Some(
+            (canonical != prefix)
+                .then(|| format!("{negation_prefix}{}/{}", escape(&canonical), names[count..].join("/"))),
+        )
     })?
 }
 

@@ -39,7 +39,7 @@ impl MarkerFile {
     pub(crate) fn parse(text: &str) -> Result<Self, FilterError> {
         let (name, header) = text.split_once(':').unwrap_or((text, ""));
         check_name(name.as_bytes())
-            .map_err(|error| FilterError::Mark { mark: text.to_owned(), problem: error.to_string() })?;
+            .map_err(|error| FilterError::Marker { marker: text.to_owned(), problem: error.to_string() })?;
         Ok(Self { name: name.to_owned(), header: header.as_bytes().to_vec() })
     }
 
@@ -59,8 +59,8 @@ pub(super) fn is_cache(dir: &DirHandle, listing: &DirListing, warnings: &mut Vec
 }
 
 fn find<'a>(listing: &'a DirListing, name: &[u8]) -> Option<&'a StatEntry> {
-    let at = listing.entries.binary_search_by(|listed| listed.name.as_slice().cmp(name)).ok()?;
-    Some(&listing.entries[at])
+    let index = listing.entries.binary_search_by(|listed| listed.name.as_slice().cmp(name)).ok()?;
+    Some(&listing.entries[index])
 }
 
 fn begins_with(dir: &DirHandle, listed: &StatEntry, header: &[u8], warnings: &mut Vec<String>) -> bool {
@@ -92,9 +92,9 @@ pub(super) fn ignore_rules(
     warnings: &mut Vec<String>,
 ) -> Option<RuleSet> {
     let listed = find(listing, IGNORE_FILE)?;
-    let place = ignore_file_in(path);
+    let file_path = ignore_file_path(path);
     if listed.stat.kind != FileKind::File {
-        warnings.push(format!("{place} is not a regular file, and is ignored"));
+        warnings.push(format!("{file_path} is not a regular file, and is ignored"));
         return None;
     }
     let contents = match read_start(dir, IGNORE_FILE, IGNORE_FILE_MAX_BYTES + 1) {
@@ -105,10 +105,10 @@ pub(super) fn ignore_rules(
             return None;
         }
     };
-    parse_ignore_file(&contents, &place, warnings)
+    parse_ignore_file(&contents, &file_path, warnings)
 }
 
-pub(super) fn ignore_file_in(path: &[u8]) -> String {
+pub(super) fn ignore_file_path(path: &[u8]) -> String {
     let slash: &[u8] = if path.ends_with(b"/") { b"" } else { b"/" };
     show_path(&[path, slash, IGNORE_FILE].concat())
 }
@@ -122,10 +122,10 @@ pub(super) fn parse_ignore_file(contents: &[u8], place: &str, warnings: &mut Vec
     let contents =
         text_decode::bytes(contents).map_err(|why| warnings.push(format!("{place} is ignored: {why}")));
     let rules = parse_lines(&contents.ok()?, place, warnings);
-    let written = || rules.iter().filter(|rule| rule.spelling == rule.text);
-    let wildcards = written().filter(|rule| rule.text.contains(['*', '?', '[']));
+    let original_rules = || rules.iter().filter(|rule| rule.spelling == rule.text);
+    let wildcards = original_rules().filter(|rule| rule.text.contains(['*', '?', '[']));
     let wildcards_bytes: usize = wildcards.map(|rule| rule.text.len()).sum();
-    if written().count() > IGNORE_RULES_MAX || wildcards_bytes > IGNORE_WILDCARDS_MAX_BYTES {
+    if original_rules().count() > IGNORE_RULES_MAX || wildcards_bytes > IGNORE_WILDCARDS_MAX_BYTES {
         warnings.push(format!(
             "{place} has more than {IGNORE_RULES_MAX} patterns, or {IGNORE_WILDCARDS_MAX_BYTES} bytes of \
              patterns with wildcards, and is ignored"
@@ -143,40 +143,40 @@ pub(super) fn parse_ignore_file(contents: &[u8], place: &str, warnings: &mut Vec
 }
 
 /// The valid rules in `contents`, with a warning for each of the first few invalid lines.
-fn parse_lines(contents: &[u8], place: &str, warnings: &mut Vec<String>) -> Vec<FilterRule> {
+fn parse_lines(contents: &[u8], file_path: &str, warnings: &mut Vec<String>) -> Vec<FilterRule> {
     const WARNINGS_MAX: usize = 8;
-    let place: std::sync::Arc<str> = place.into();
+    let file_path: std::sync::Arc<str> = file_path.into();
     let mut rules = Vec::new();
     let mut bad_lines = 0usize;
     for (line, text) in pattern::lines(contents).take(IGNORE_RULES_MAX + 1) {
-        let origin = PatternOrigin { source: place.clone(), line: Some(line) };
+        let origin = PatternOrigin { source: file_path.clone(), line: Some(line) };
         let parsed = match str::from_utf8(text) {
             Ok(text) => FilterRule::parse(text, origin, false),
             Err(_) => Err("it is not UTF-8 (`?` matches any single byte)".to_owned()),
         };
         match parsed {
             Ok(rule) => {
-                let mut alike = unicode_variants(&rule.text);
-                if let Some(bare) = rule.trimmed() {
-                    alike.extend([bare.to_owned()].into_iter().chain(unicode_variants(bare)));
+                let mut variants = unicode_variants(&rule.text);
+                if let Some(trimmed) = rule.trimmed() {
+                    variants.extend([trimmed.to_owned()].into_iter().chain(unicode_variants(trimmed)));
                 }
-                let alike: Vec<FilterRule> =
-                    alike.iter().flat_map(|other| rule.variant(other, false)).collect();
-                rules.extend([rule].into_iter().chain(alike));
+                let variants: Vec<FilterRule> =
+                    variants.iter().flat_map(|other| rule.variant(other, false)).collect();
+                rules.extend([rule].into_iter().chain(variants));
             }
             Err(problem) => {
                 bad_lines += 1;
                 if bad_lines <= WARNINGS_MAX {
                     let text = show_path(&text[..text.len().min(200)]);
                     warnings.push(format!(
-                        "{place}:{line}: the pattern `{text}` is invalid and ignored: {problem}"
+                        "{file_path}:{line}: the pattern `{text}` is invalid and ignored: {problem}"
                     ));
                 }
             }
         }
     }
     if bad_lines > WARNINGS_MAX {
-        warnings.push(format!("{place}: {} more invalid patterns", bad_lines - WARNINGS_MAX));
+        warnings.push(format!("{file_path}: {} more invalid patterns", bad_lines - WARNINGS_MAX));
     }
     rules
 }

@@ -97,7 +97,7 @@ pub struct DirFilter {
 pub(crate) struct EnteredDir {
     pub filter: DirFilter,
     /// If set, only the directory itself and the entry `ExcludeReason::tag` are kept.
-    pub contents: Option<ExcludeReason>,
+    pub contents_excluded: Option<ExcludeReason>,
     /// Human-readable warnings about rules and markers that could not be applied.
     pub warnings: Vec<String>,
 }
@@ -127,24 +127,24 @@ impl Filter {
         Ok(Self {
             criteria: Arc::new(criteria),
             rules: options::compile(rules)?,
-            own_dirs: options.own,
+            own_dirs: options.own_dirs,
             kernel: OnceLock::new(),
             snapshot_rules,
         })
     }
 
-    /// Excludes the directories `own`, regardless of other rules.
-    pub(crate) fn excluding_own(mut self, own: impl IntoIterator<Item = PathBuf>) -> Self {
-        self.own_dirs.extend(own);
+    /// Excludes the directories `own_dirs`, regardless of other rules.
+    pub(crate) fn excluding_own(mut self, own_dirs: impl IntoIterator<Item = PathBuf>) -> Self {
+        self.own_dirs.extend(own_dirs);
         self
     }
 
     /// The rules for a source with this absolute path.
-    pub(crate) fn root(&self, source_path: &[u8], source_stat: &Stat) -> DirFilter {
-        let below_top = source_path.strip_prefix(b"/").unwrap_or(source_path);
-        let rules = if self.rules.rules.iter().any(|rule| rule.excludes_subtree(below_top)) {
+    pub(crate) fn for_source(&self, source_path: &[u8], source_stat: &Stat) -> DirFilter {
+        let relative_path = source_path.strip_prefix(b"/").unwrap_or(source_path);
+        let rules = if self.rules.rules.iter().any(|rule| rule.excludes_subtree(relative_path)) {
             // Drop rules such as `/mnt/**` for a source below /mnt, because the user named it explicitly.
-            let others = self.rules.rules.iter().filter(|rule| !rule.excludes_subtree(below_top));
+            let others = self.rules.rules.iter().filter(|rule| !rule.excludes_subtree(relative_path));
             // This should not fail: it is a subset of rules that have already compiled together.
             RuleSet::compile(others.cloned().collect()).map_or_else(|_| self.rules.clone(), Arc::new)
         } else {
@@ -208,7 +208,7 @@ impl DirFilter {
     /// Like `evaluate`, for an entry of which only the path, and perhaps the kind, is known.
     pub fn evaluate_path(&self, path: &[u8], kind: Option<FileKind>) -> Option<ExcludeReason> {
         let is_dir = kind.is_none_or(|kind| kind == FileKind::Dir);
-        let rule = self.layers.as_ref()?.decide(path, is_dir).filter(|rule| !rule.re_includes)?;
+        let rule = self.layers.as_ref()?.deciding_rule(path, is_dir).filter(|rule| !rule.re_includes)?;
         Some(ExcludeReason::of_rule(rule))
     }
 
@@ -217,19 +217,19 @@ impl DirFilter {
     /// only after opening it.
     pub(crate) fn evaluate_before_open(&self, listed: &StatEntry) -> Option<ExcludeReason> {
         // Opening an automount point would mount something.
-        let is_trigger = listed.stat.attributes & StatxAttributes::AUTOMOUNT.bits() != 0;
-        let is_other = self.is_other_file_system(&listed.stat) || self.source.is_some() && is_trigger;
-        let is_of_kernel =
+        let is_automount = listed.stat.attributes & StatxAttributes::AUTOMOUNT.bits() != 0;
+        let is_other_fs = self.is_other_file_system(&listed.stat) || self.source.is_some() && is_automount;
+        let is_pseudo_fs =
             || self.builtin.is_on_pseudo_fs(&listed.stat).then_some(ExcludeReason::PseudoFileSystem);
-        is_other.then_some(ExcludeReason::OtherFileSystem).or_else(is_of_kernel)
+        is_other_fs.then_some(ExcludeReason::OtherFileSystem).or_else(is_pseudo_fs)
     }
 
     /// The rules inside a directory that has just been opened and listed, and whether its contents are
     /// wanted at all. `path` is its full path, starting with the source's.
     pub(crate) fn enter(&self, dir: &DirHandle, path: &[u8], listing: &DirListing) -> EnteredDir {
-        let mut entered = EnteredDir { filter: self.clone(), contents: None, warnings: Vec::new() };
-        entered.contents = self.evaluate_contents(dir, listing, &mut entered.warnings);
-        if entered.contents.is_some() || !self.criteria.ignore_files {
+        let mut entered = EnteredDir { filter: self.clone(), contents_excluded: None, warnings: Vec::new() };
+        entered.contents_excluded = self.evaluate_contents(dir, listing, &mut entered.warnings);
+        if entered.contents_excluded.is_some() || !self.criteria.ignore_files {
             return entered;
         }
         let Some(rules) = markers::ignore_rules(dir, path, listing, &mut entered.warnings) else {
@@ -267,8 +267,8 @@ impl DirFilter {
         if self.criteria.caches && markers::is_cache(dir, listing, warnings) {
             return Some(ExcludeReason::CacheDir);
         }
-        let mark = self.criteria.markers.iter().find(|mark| mark.is_in(dir, listing, warnings))?;
-        Some(ExcludeReason::MarkerFile(mark.name.clone()))
+        let marker = self.criteria.markers.iter().find(|mark| mark.is_in(dir, listing, warnings))?;
+        Some(ExcludeReason::MarkerFile(marker.name.clone()))
     }
 
     /// Why the entry `listed` of `dir` is left out; `None` if it is included. `path` is its full path.
@@ -295,12 +295,12 @@ impl DirFilter {
         {
             return Some(ExcludeReason::LargerThan(limit));
         }
-        if let Some(rule) = self.layers.as_ref().and_then(|layers| layers.decide(path, is_dir))
+        if let Some(rule) = self.layers.as_ref().and_then(|layers| layers.deciding_rule(path, is_dir))
             && !rule.re_includes
         {
             return Some(ExcludeReason::of_rule(rule));
         }
-        let xattr = criteria.xattrs.iter().find(|xattr| xattr.is_on(dir, &listed.name))?;
+        let xattr = criteria.xattrs.iter().find(|xattr| xattr.matches(dir, &listed.name))?;
         Some(ExcludeReason::Xattr(xattr.text.clone()))
     }
 }
@@ -318,7 +318,7 @@ impl XattrRule {
         Ok(Self { name: name.as_bytes().to_vec(), value, text })
     }
 
-    fn is_on(&self, dir: &DirHandle, name: &[u8]) -> bool {
+    fn matches(&self, dir: &DirHandle, name: &[u8]) -> bool {
         match xattrs::get_child(dir, name, &self.name) {
             Ok(Some(found)) => self.value.as_ref().is_none_or(|criteria| *criteria == found),
             Ok(None) | Err(_) => false,

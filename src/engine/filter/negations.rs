@@ -29,17 +29,17 @@ pub(super) fn why_ineffective(
         let why = "the last match wins, so put it after the pattern that it overrides";
         return later.iter().find(is_exclusion).map(|_| ("has no effect", why.to_owned()));
     }
-    let excluding = |directory: &Path, source: &Path| {
-        let last = *set.matching(relative_to_root(directory), true).last()?;
+    let exclusion_for = |directory: &Path, source: &Path| {
+        let last = *set.matching_indexes(relative_to_root(directory), true).last()?;
         let rule = earlier.get(last).filter(|rule| !rule.re_includes)?;
         // The walk drops such a rule for a source that it covers.
         (!rule.excludes_subtree(relative_to_root(source))).then(|| show_path(rule.text.as_bytes()))
     };
     let blocking_exclusion = |(rule, source): (&&FilterRule, &PathBuf)| {
-        let directory = source.join(fixed_directory(rule));
+        let directory = source.join(literal_prefix(rule));
         let ancestors =
             directory.ancestors().take_while(|above| above.starts_with(source) && above != source);
-        ancestors.filter_map(|above| Some((excluding(above, source)?, show_path(bytes_of(above))))).last()
+        ancestors.filter_map(|above| Some((exclusion_for(above, source)?, show_path(bytes_of(above))))).last()
     };
     let mut candidates = spellings.iter().flat_map(|rule| sources.iter().map(move |source| (rule, source)));
     if let Some((exclusion, directory)) =
@@ -51,12 +51,12 @@ pub(super) fn why_ineffective(
         );
         return Some(("cannot match", why));
     }
-    let emptied = |source: &PathBuf| {
+    let exclusion_of_contents = |source: &PathBuf| {
         let directory = source.join(named_directory(set, exception)?);
         let is_kept = directory.starts_with(source) && (exception.dirs_only || directory.is_dir());
-        excluding(&directory.join(ANY_DIRECTORY), source).filter(|_| is_kept)
+        exclusion_for(&directory.join(ANY_DIRECTORY), source).filter(|_| is_kept)
     };
-    if let Some(exclusion) = sources.iter().find_map(emptied) {
+    if let Some(exclusion) = sources.iter().find_map(exclusion_of_contents) {
         let why = format!(
             "`{exclusion}` also excludes the directory's contents; add the same exception with `/**` appended"
         );
@@ -69,8 +69,9 @@ pub(super) fn why_ineffective(
     let may_be_directory =
         |rule: &FilterRule| rule.dirs_only || !rule.spelling.contains('*') || rule.spelling.ends_with('*');
     let keeps_directories = set.rules.iter().any(|rule| rule.re_includes && may_be_directory(rule));
-    let of_all = sources.iter().find_map(|source| excluding(&source.join(ANY_DIRECTORY), source));
-    if let Some(exclusion) = of_all.filter(|_| !keeps_directories) {
+    let catch_all_exclusion =
+        sources.iter().find_map(|source| exclusion_for(&source.join(ANY_DIRECTORY), source));
+    if let Some(exclusion) = catch_all_exclusion.filter(|_| !keeps_directories) {
         let why = format!(
             "`{exclusion}` excludes every directory and all its contents; add `!*/` to descend into directories"
         );
@@ -78,9 +79,9 @@ pub(super) fn why_ineffective(
     }
     // Matches are only known after a walk. An exclude file may be shared with jobs that have such files.
     let is_after_walk = earlier.iter().filter(is_exclusion).any(FilterRule::has_matched);
-    let is_idle = is_new && is_after_walk && !exception.has_matched() && exception.origin.line.is_none();
+    let is_unused = is_new && is_after_walk && !exception.has_matched() && exception.origin.line.is_none();
     let why = "there is no such file, or it is in an excluded directory, where exceptions do not apply";
-    is_idle.then(|| ("has matched nothing", why.to_owned()))
+    is_unused.then(|| ("has matched nothing", why.to_owned()))
 }
 
 /// The path that `exception` names, if it has no wildcard, and no other exception of `set` may keep something below it.
@@ -95,11 +96,11 @@ fn named_directory<'r>(set: &RuleSet, exception: &'r FilterRule) -> Option<&'r s
 }
 
 /// The directories that `exception` names before its last name and before any wildcard.
-fn fixed_directory(exception: &FilterRule) -> PathBuf {
+fn literal_prefix(exception: &FilterRule) -> PathBuf {
     let path = Path::new(exception.spelling.trim_start_matches('!'));
-    let is_fixed =
+    let is_literal =
         |name: &&std::ffi::OsStr| !name.as_encoded_bytes().iter().any(|byte| b"*?[\\".contains(byte));
-    path.parent().into_iter().flatten().take_while(is_fixed).collect()
+    path.parent().into_iter().flatten().take_while(is_literal).collect()
 }
 
 fn relative_to_root(path: &Path) -> &[u8] {
@@ -117,7 +118,7 @@ mod tests {
         let exclude = patterns.iter().map(|pattern| (*pattern).to_owned()).collect();
         let filter = Filter::new(FilterOptions { exclude, ..FilterOptions::default() }).unwrap();
         for file in files {
-            filter.rules.decide(file.as_bytes(), false);
+            filter.rules.deciding_rule(file.as_bytes(), false);
         }
         filter.lints(&[PathBuf::from("/data")], true).iter().map(ToString::to_string).collect()
     }

@@ -43,7 +43,7 @@ pub struct FilterOptions {
     /// Apply `.lifeboatignore` files.
     pub ignore_files: bool,
     /// Lifeboat's own directories (repository, cache and state), which are never backed up.
-    pub own: Vec<PathBuf>,
+    pub own_dirs: Vec<PathBuf>,
     /// What `~/` and `$HOME/` at the start of a pattern stand for.
     pub home: HomeDir,
 }
@@ -61,7 +61,7 @@ impl Default for FilterOptions {
             xattr_names: Vec::new(),
             one_file_system: false,
             ignore_files: true,
-            own: Vec::new(),
+            own_dirs: Vec::new(),
             home: HomeDir::default(),
         }
     }
@@ -89,36 +89,40 @@ type RawPattern = (String, PatternOrigin, bool);
 
 /// Parses the patterns of all options, in order of increasing precedence.
 pub(super) fn parse_rules(options: &FilterOptions) -> Result<Vec<FilterRule>, FilterError> {
-    let mut written: Vec<RawPattern> = Vec::new();
+    let mut raw_patterns: Vec<RawPattern> = Vec::new();
     for (place, texts, ignore_case) in
         [("exclude", &options.exclude, false), ("iexclude", &options.iexclude, true)]
     {
         let origin = PatternOrigin { source: place.into(), line: None };
-        written.extend(texts.iter().map(|text| (text.clone(), origin.clone(), ignore_case)));
+        raw_patterns.extend(texts.iter().map(|text| (text.clone(), origin.clone(), ignore_case)));
     }
     for (path, contents) in &options.exclude_files {
-        let place: Arc<str> = show_path(path.as_os_str().as_bytes()).into();
-        let room = (PATTERNS_MAX + 1).saturating_sub(written.len());
-        for (line, text) in pattern::lines(contents.as_bytes()).take(room) {
+        let display_path: Arc<str> = show_path(path.as_os_str().as_bytes()).into();
+        let remaining_capacity = (PATTERNS_MAX + 1).saturating_sub(raw_patterns.len());
+        for (line, text) in pattern::lines(contents.as_bytes()).take(remaining_capacity) {
             // Lossless: the input is valid UTF-8 and is split at character boundaries.
             let text = String::from_utf8_lossy(text).into_owned();
-            written.push((text, PatternOrigin { source: place.clone(), line: Some(line) }, false));
+            raw_patterns.push((
+                text,
+                PatternOrigin { source: display_path.clone(), line: Some(line) },
+                false,
+            ));
         }
     }
-    check_limits(&written)?;
-    let mut rules = Vec::with_capacity(written.len());
-    for (text, origin, ignore_case) in written {
-        let spelled = parse_with_variants(&text, origin.clone(), ignore_case, &options.home);
-        rules.extend(spelled.map_err(|problem| pattern_error(&text, &origin, problem))?);
+    check_limits(&raw_patterns)?;
+    let mut rules = Vec::with_capacity(raw_patterns.len());
+    for (text, origin, ignore_case) in raw_patterns {
+        let variants = parse_with_variants(&text, origin.clone(), ignore_case, &options.home);
+        rules.extend(variants.map_err(|problem| pattern_error(&text, &origin, problem))?);
     }
     Ok(rules)
 }
 
-fn check_limits(written: &[RawPattern]) -> Result<(), FilterError> {
+fn check_limits(raw_patterns: &[RawPattern]) -> Result<(), FilterError> {
     let costly =
-        written.iter().filter(|(text, _, ignore_case)| *ignore_case || text.contains(['*', '?', '[']));
+        raw_patterns.iter().filter(|(text, _, ignore_case)| *ignore_case || text.contains(['*', '?', '[']));
     let (count, bytes) = costly.fold((0, 0), |(count, bytes), (text, ..)| (count + 1, bytes + text.len()));
-    if written.len() <= PATTERNS_MAX && count <= WILDCARDS_MAX && bytes <= WILDCARDS_MAX_BYTES {
+    if raw_patterns.len() <= PATTERNS_MAX && count <= WILDCARDS_MAX && bytes <= WILDCARDS_MAX_BYTES {
         return Ok(());
     }
     let problem = format!(
@@ -170,11 +174,11 @@ fn parse_with_variants(
     let mut spellings: Vec<String> = Vec::new();
     for text in [text].into_iter().chain(rule.trimmed()) {
         let expanded = expand_home(text, home);
-        let real = resolve_symlinks(expanded.as_deref().unwrap_or(text));
-        spellings.extend([text.to_owned()].into_iter().chain(expanded).chain(real));
+        let resolved = resolve_symlinks(expanded.as_deref().unwrap_or(text));
+        spellings.extend([text.to_owned()].into_iter().chain(expanded).chain(resolved));
     }
-    let alike: Vec<String> = spellings.iter().map(String::as_str).flat_map(unicode_variants).collect();
-    for other in spellings.iter().skip(1).chain(&alike) {
+    let variants: Vec<String> = spellings.iter().map(String::as_str).flat_map(unicode_variants).collect();
+    for other in spellings.iter().skip(1).chain(&variants) {
         rules.push(rule.variant(other, ignore_case)?);
     }
     Ok(rules)

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use globset::{Candidate, Glob, GlobBuilder};
 
-use crate::base::text_decode::is_blank;
+use crate::base::text_decode::is_whitespace_or_invisible;
 use crate::filter::class;
 
 /// Longest line of a pattern file, in bytes: a pattern longer than any path matches nothing.
@@ -53,7 +53,7 @@ pub(super) struct FilterRule {
     matched: Arc<AtomicBool>,
     pub glob: Glob,
     /// The exact trailing components of a matching path, if `glob` cannot express them.
-    pub exact: Option<Vec<u8>>,
+    pub exact_suffix: Option<Vec<u8>>,
     /// True if the rule takes `text` as a plain name.
     pub is_literal: bool,
     /// Why `text` can only be a plain name, if it is not a valid glob.
@@ -96,7 +96,7 @@ impl FilterRule {
             .case_insensitive(ignore_case)
             .build()
             .map_err(|error| error.kind().to_string())?;
-        let (spelling, matched, exact) = (text.into(), Arc::default(), None);
+        let (spelling, matched, exact_suffix) = (text.into(), Arc::default(), None);
         Ok(Self {
             text: text.into(),
             origin,
@@ -106,7 +106,7 @@ impl FilterRule {
             ignore_case,
             matched,
             glob,
-            exact,
+            exact_suffix,
             is_literal: false,
             syntax_error: None,
         })
@@ -128,10 +128,10 @@ impl FilterRule {
             spelling.extend(chunk.invalid().iter().map(|_| '?'));
         }
         let names: Vec<&[u8]> = name.split(|byte| *byte == b'/').filter(|name| !name.is_empty()).collect();
-        let exact = str::from_utf8(name).is_err().then(|| names.join(&b'/'));
+        let exact_suffix = str::from_utf8(name).is_err().then(|| names.join(&b'/'));
         Ok(Self {
             text: text.into(),
-            exact,
+            exact_suffix,
             is_literal: true,
             ..Self::parse(&spelling, origin, ignore_case)?
         })
@@ -151,9 +151,10 @@ impl FilterRule {
     /// For a line with surrounding whitespace, the trimmed pattern, which also applies. Negated patterns are not
     /// trimmed, because that would include files which the literal line excludes.
     pub(crate) fn trimmed(&self) -> Option<&str> {
-        let bare = trim(&self.text);
-        let is_padded = self.origin.line.is_some() && bare.len() < self.text.len();
-        (is_padded && !is_blank_or_comment(bare) && !bare.starts_with('!') && is_valid(bare)).then_some(bare)
+        let trimmed = trim(&self.text);
+        let is_padded = self.origin.line.is_some() && trimmed.len() < self.text.len();
+        (is_padded && !is_blank_or_comment(trimmed) && !trimmed.starts_with('!') && is_valid(trimmed))
+            .then_some(trimmed)
     }
 
     /// Records that the rule has matched something.
@@ -205,7 +206,7 @@ fn push_literal(c: char, ignore_case: bool, glob: &mut String) {
         _ if c.is_ascii() || !ignore_case => glob.push(c),
         _ => {
             let mut choices = Vec::new();
-            class::each_case(c, true, |c| choices.push(c.to_string()));
+            class::for_each_case(c, true, |c| choices.push(c.to_string()));
             match choices.as_slice() {
                 [only] => glob.push_str(only),
                 choices => glob.push_str(&format!("{{{}}}", choices.join(","))),
@@ -242,7 +243,9 @@ pub(super) fn is_blank_or_comment(line: &str) -> bool {
 
 /// `line` without surrounding whitespace. A CR that is not part of a line ending is kept, as in `Icon\r`.
 pub(super) fn trim(line: &str) -> &str {
-    trim_end(line.trim_start_matches(is_blank), |c| is_blank(c) && c != '\r')
+    trim_end(line.trim_start_matches(is_whitespace_or_invisible), |c| {
+        is_whitespace_or_invisible(c) && c != '\r'
+    })
 }
 
 /// Whitespace after a backslash is part of the pattern.

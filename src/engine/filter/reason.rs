@@ -98,10 +98,10 @@ pub enum FilterError {
         problem: String,
     },
     /// The value of `exclude-if-present` is not a valid file name.
-    #[error("exclude-if-present `{}`: {problem}; specify NAME or NAME:HEADER", show_path(.mark.as_bytes()))]
-    Mark {
+    #[error("exclude-if-present `{}`: {problem}; specify NAME or NAME:HEADER", show_path(.marker.as_bytes()))]
+    Marker {
         /// As the user wrote it.
-        mark: String,
+        marker: String,
         problem: String,
     },
     /// Not the name of an extended attribute.

@@ -12,7 +12,7 @@ use crate::filter::pattern::FilterRule;
 /// Patterns that apply together; the last match decides.
 #[derive(Debug, Default)]
 pub(super) struct RuleSet {
-    set: GlobSet,
+    glob_set: GlobSet,
     pub rules: Vec<FilterRule>,
 }
 
@@ -23,11 +23,11 @@ impl RuleSet {
             let culprit = rules.iter().find(|rule| GlobSet::new([&rule.glob]).is_err());
             (culprit.cloned().map(Box::new), error.kind().to_string())
         })?;
-        Ok(Self { set, rules })
+        Ok(Self { glob_set: set, rules })
     }
 
     /// The last rule that matches `path`, which is relative to these patterns' base directory.
-    pub(crate) fn decide(&self, path: &[u8], is_dir: bool) -> Option<&FilterRule> {
+    pub(crate) fn deciding_rule(&self, path: &[u8], is_dir: bool) -> Option<&FilterRule> {
         self.last_match(path, is_dir).map(|index| &self.rules[index])
     }
 
@@ -36,27 +36,27 @@ impl RuleSet {
         if self.rules.is_empty() {
             return None;
         }
-        let matches = self.matching(path, is_dir);
+        let matches = self.matching_indexes(path, is_dir);
         matches.iter().for_each(|index| self.rules[*index].record_match());
         matches.last().copied()
     }
 
     /// The indexes of all rules that match `path`, in order. They do not count as having matched.
-    pub(crate) fn matching(&self, path: &[u8], is_dir: bool) -> Vec<usize> {
+    pub(crate) fn matching_indexes(&self, path: &[u8], is_dir: bool) -> Vec<usize> {
         // Allocates only if something matches.
         let mut matches = Vec::new();
-        self.set.matches_candidate_into(&Candidate::from_bytes(path), &mut matches);
+        self.glob_set.matches_candidate_into(&Candidate::from_bytes(path), &mut matches);
         matches.retain(|index| is_dir || !self.rules[*index].dirs_only);
-        let is_end = |exact: &Vec<u8>| {
+        let matches_suffix = |exact: &Vec<u8>| {
             path.strip_suffix(&exact[..]).is_some_and(|above| above.is_empty() || above.ends_with(b"/"))
         };
-        matches.retain(|index| self.rules[*index].exact.as_ref().is_none_or(is_end));
+        matches.retain(|index| self.rules[*index].exact_suffix.as_ref().is_none_or(matches_suffix));
         matches
     }
 
-    /// The `wanted` rules that have matched nothing so far, as the user wrote them.
-    pub(crate) fn unmatched(&self, wanted: impl Fn(&FilterRule) -> bool) -> Vec<String> {
-        let unmatched = self.rules.iter().filter(|rule| !rule.has_matched() && wanted(rule));
+    /// The `is_wanted` rules that have matched nothing so far, as the user wrote them.
+    pub(crate) fn unmatched(&self, is_wanted: impl Fn(&FilterRule) -> bool) -> Vec<String> {
+        let unmatched = self.rules.iter().filter(|rule| !rule.has_matched() && is_wanted(rule));
         let mut texts: Vec<String> = unmatched.map(|rule| rule.text.to_string()).collect();
         texts.dedup();
         texts
@@ -73,28 +73,28 @@ pub(super) struct RuleLayer {
     rules: Arc<RuleSet>,
     /// Leading bytes of a path that the rules ignore: the directory's path and a slash.
     strip_bytes: usize,
-    above: Option<Arc<RuleLayer>>,
+    parent: Option<Arc<RuleLayer>>,
     /// Number of layers, including this one.
     pub depth: usize,
 }
 
 impl RuleLayer {
     /// Adds `rules` for everything below the directory `dir`.
-    pub(crate) fn new(rules: Arc<RuleSet>, dir: &[u8], above: Option<Arc<RuleLayer>>) -> Arc<Self> {
+    pub(crate) fn new(rules: Arc<RuleSet>, dir: &[u8], parent: Option<Arc<RuleLayer>>) -> Arc<Self> {
         let slash = usize::from(!dir.is_empty() && !dir.ends_with(b"/"));
-        let depth = above.as_ref().map_or(0, |above| above.depth) + 1;
-        Arc::new(Self { rules, strip_bytes: dir.len() + slash, above, depth })
+        let depth = parent.as_ref().map_or(0, |above| above.depth) + 1;
+        Arc::new(Self { rules, strip_bytes: dir.len() + slash, parent, depth })
     }
 
     /// The deciding rule of the deepest layer that has a match for `path`.
-    pub(crate) fn decide(&self, path: &[u8], is_dir: bool) -> Option<&FilterRule> {
+    pub(crate) fn deciding_rule(&self, path: &[u8], is_dir: bool) -> Option<&FilterRule> {
         let mut layer = self;
         loop {
             let relative = path.get(layer.strip_bytes..).unwrap_or_default();
-            if let Some(rule) = layer.rules.decide(relative, is_dir) {
+            if let Some(rule) = layer.rules.deciding_rule(relative, is_dir) {
                 return Some(rule);
             }
-            layer = layer.above.as_deref()?;
+            layer = layer.parent.as_deref()?;
         }
     }
 }

@@ -78,11 +78,15 @@ impl ExcludeRules {
 
     /// The rules for walking the sources as the backup did.
     pub(crate) fn for_walk(&self) -> Result<Filter, FilterError> {
-        let place: std::sync::Arc<str> = "the snapshot's rules".into();
+        let origin_name: std::sync::Arc<str> = "the snapshot's rules".into();
         let parse = |pattern: &StoredPattern| {
-            let origin = PatternOrigin { source: place.clone(), line: None };
+            let origin = PatternOrigin { source: origin_name.clone(), line: None };
             FilterRule::parse(&pattern.text, origin, pattern.ignore_case).map_err(|problem| {
-                FilterError::Pattern { pattern: pattern.text.clone(), origin: place.to_string(), problem }
+                FilterError::Pattern {
+                    pattern: pattern.text.clone(),
+                    origin: origin_name.to_string(),
+                    problem,
+                }
             })
         };
         let options = FilterOptions {
@@ -109,7 +113,7 @@ impl Filter {
 impl DirFilter {
     /// Adds the rules from `contents`, the ignore file of the directory `path`.
     pub(crate) fn with_ignore_file(self, path: &[u8], contents: &[u8], warnings: &mut Vec<String>) -> Self {
-        match markers::parse_ignore_file(contents, &markers::ignore_file_in(path), warnings) {
+        match markers::parse_ignore_file(contents, &markers::ignore_file_path(path), warnings) {
             Some(rules) => self.with_layer(path, rules, warnings),
             None => self,
         }
@@ -134,7 +138,7 @@ mod tests {
         let text = serde_json::to_string(&Filter::new(options).unwrap().snapshot_rules().unwrap()).unwrap();
         let filter = serde_json::from_str::<ExcludeRules>(&text).unwrap().compile().unwrap();
         assert_eq!(serde_json::to_string(&filter.snapshot_rules()).unwrap(), text);
-        let rules = filter.root(b"/", &DirHandle::open_root("/".as_ref()).unwrap().stat().unwrap());
+        let rules = filter.for_source(b"/", &DirHandle::open_root("/".as_ref()).unwrap().stat().unwrap());
         for (path, kind, is_out) in [
             ("/a/x.tmp", FileKind::File, true),
             ("/srv/kept.tmp", FileKind::File, false),

@@ -14,9 +14,9 @@ use crate::sys::home::HomeDir;
 ///
 /// A name on its own is left alone: `~` is the pattern for files that were given this name by mistake.
 pub fn expand_home(pattern: &str, home: &HomeDir) -> Option<String> {
-    let (mark, path) = pattern.strip_prefix('!').map_or(("", pattern), |path| ("!", path));
+    let (negation_prefix, path) = pattern.strip_prefix('!').map_or(("", pattern), |path| ("!", path));
     let (first, below) = path.split_once('/').filter(|(_, below)| !below.is_empty())?;
-    Some(format!("{mark}{}/{below}", escape(home.lookup(first)?.to_str()?)))
+    Some(format!("{negation_prefix}{}/{below}", escape(home.lookup(first)?.to_str()?)))
 }
 
 /// The other Unicode normal forms of `pattern`: macOS decomposes accents, and other systems compose them.
@@ -45,7 +45,7 @@ fn unescaped(text: &str, has_double_backslashes: bool) -> Vec<u8> {
     let (mut name, mut rest) = (Vec::with_capacity(text.len()), text);
     while let Some((before, after)) = rest.split_once('\\') {
         name.extend(before.bytes());
-        let (bytes, length) = match escape_in(after) {
+        let (bytes, length) = match decode_escape(after) {
             Some(found) => found,
             None if has_double_backslashes && after.starts_with('\\') => (vec![b'\\'], 1),
             None => (vec![b'\\'], 0),
@@ -59,8 +59,8 @@ fn unescaped(text: &str, has_double_backslashes: bool) -> Vec<u8> {
 
 /// Decodes the escape sequence at the start of `text`, which follows a backslash; returns its bytes and its length.
 /// A printable character is never escaped, so the `\x2d` in the name of a systemd unit stays.
-fn escape_in(text: &str) -> Option<(Vec<u8>, usize)> {
-    let number = |digits: &str| {
+fn decode_escape(text: &str) -> Option<(Vec<u8>, usize)> {
+    let parse_hex = |digits: &str| {
         digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then(|| u32::from_str_radix(digits, 16).ok())?
     };
     match text.as_bytes().first()? {
@@ -68,12 +68,13 @@ fn escape_in(text: &str) -> Option<(Vec<u8>, usize)> {
         b'r' => Some((vec![b'\r'], 1)),
         b't' => Some((vec![b'\t'], 1)),
         b'x' => {
-            let byte = u8::try_from(number(text.get(1..3)?)?).ok()?;
+            let byte = u8::try_from(parse_hex(text.get(1..3)?)?).ok()?;
             (!byte.is_ascii() || byte.is_ascii_control()).then(|| (vec![byte], 3))
         }
         b'u' => {
             let (digits, _) = text.strip_prefix("u{")?.split_once('}')?;
-            let character = char::from_u32(number(digits)?).filter(|character| !is_printable(*character))?;
+            let character =
+                char::from_u32(parse_hex(digits)?).filter(|character| !is_printable(*character))?;
             Some((character.to_string().into_bytes(), digits.len() + 3))
         }
         _ => None,

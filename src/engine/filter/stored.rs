@@ -26,19 +26,24 @@ impl EntryPatterns {
         self.0.is_empty()
     }
 
-    /// True if the entry at the absolute snapshot `path` matches. The first `above` bytes of `path` are the
+    /// True if the entry at the absolute snapshot `path` matches. The first `base_len` bytes of `path` are the
     /// directory being restored, without a trailing slash.
-    pub fn matches(&self, path: &[u8], above: usize, is_dir: bool) -> bool {
-        let from = |top: usize| path.get(top + 1..).and_then(|below| self.0.last_match(below, is_dir));
-        let decisive = if above == 0 { from(0) } else { from(0).max(from(above)) };
+    pub fn matches(&self, path: &[u8], base_len: usize, is_dir: bool) -> bool {
+        let last_match_from =
+            |prefix_len: usize| path.get(prefix_len + 1..).and_then(|below| self.0.last_match(below, is_dir));
+        let decisive = if base_len == 0 {
+            last_match_from(0)
+        } else {
+            last_match_from(0).max(last_match_from(base_len))
+        };
         decisive.is_some_and(|index| !self.0.rules[index].re_includes)
     }
 
     /// True if the entry at `path`, or a directory above it, matches.
-    pub fn covers(&self, path: &[u8], above: usize, is_dir: bool) -> bool {
-        let ends = path.iter().enumerate().skip(above + 1).filter(|(_, byte)| **byte == b'/');
-        ends.into_iter().any(|(end, _)| self.matches(&path[..end], above, true))
-            || self.matches(path, above, is_dir)
+    pub fn covers(&self, path: &[u8], base_len: usize, is_dir: bool) -> bool {
+        let ancestor_ends = path.iter().enumerate().skip(base_len + 1).filter(|(_, byte)| **byte == b'/');
+        ancestor_ends.into_iter().any(|(end, _)| self.matches(&path[..end], base_len, true))
+            || self.matches(path, base_len, is_dir)
     }
 
     /// Patterns that have not matched anything so far, as the user wrote them.
@@ -56,7 +61,7 @@ fn rules_of(text: &str) -> Result<Vec<FilterRule>, FilterError> {
     // The glob only finds the paths of the same depth; `exact` decides.
     let mut rules = parse("/*".repeat(names.len()))?;
     for rule in &mut rules {
-        (rule.text, rule.exact) = (text.into(), Some(names.join(&b'/')));
+        (rule.text, rule.exact_suffix) = (text.into(), Some(names.join(&b'/')));
     }
     Ok(rules)
 }

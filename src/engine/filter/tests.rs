@@ -58,7 +58,7 @@ impl Scene {
     }
 
     fn enter(&self, filter: &Filter) -> EnteredDir {
-        filter.root(&self.path, &self.stat()).enter(&self.handle, &self.path, &self.listing)
+        filter.for_source(&self.path, &self.stat()).enter(&self.handle, &self.path, &self.listing)
     }
 
     /// Judges `path`, a directory if it ends in `/`, with rules that start at `source`.
@@ -69,7 +69,7 @@ impl Scene {
         };
         let name = path.rsplit(|byte| *byte == b'/').next().unwrap().to_vec();
         let listed = StatEntry { name, stat: self.listed(like).stat.clone() };
-        filter.root(source, &self.stat()).evaluate(&self.handle, path, &listed)
+        filter.for_source(source, &self.stat()).evaluate(&self.handle, path, &listed)
     }
 
     /// The names that `entered` leaves out.
@@ -242,7 +242,7 @@ fn wrong_patterns_are_refused_by_name_and_place() {
     assert!(error.to_string().contains("`*[z-a]` (list:3)"), "{error}");
     for mark in ["", "a/b", "..", ":x"] {
         let options = FilterOptions { exclude_if_present: vec![mark.to_owned()], ..FilterOptions::default() };
-        assert!(matches!(Filter::new(options), Err(FilterError::Mark { .. })), "{mark}");
+        assert!(matches!(Filter::new(options), Err(FilterError::Marker { .. })), "{mark}");
     }
     for name in ["", "user", "user.", "=x", "a\0.b"] {
         let options = FilterOptions { xattr_names: vec![name.to_owned()], ..FilterOptions::default() };
@@ -352,7 +352,7 @@ fn warnings_about_one_file_are_bounded() {
 #[test]
 fn only_so_many_levels_of_ignore_files_are_heeded() {
     let scene = Scene::of(|dir| fs::write(dir.join(".lifeboatignore"), "x\n").unwrap());
-    let mut filter = filter(|_| {}).root(&scene.path, &scene.stat());
+    let mut filter = filter(|_| {}).for_source(&scene.path, &scene.stat());
     let mut warned = 0;
     for _ in 0..LAYERS_MAX + 3 {
         let entered = filter.enter(&scene.handle, &scene.path, &scene.listing);
@@ -379,9 +379,9 @@ fn a_cache_directory_needs_a_regular_tag_with_the_signature() {
     ];
     for (number, (fill, expected)) in fills.into_iter().enumerate() {
         let scene = Scene::of(|dir| fill(&dir.join("CACHEDIR.TAG")));
-        let found = scene.enter(&filter(|options| options.exclude_caches = true)).contents;
+        let found = scene.enter(&filter(|options| options.exclude_caches = true)).contents_excluded;
         assert_eq!(found, expected.then_some(ExcludeReason::CacheDir), "{number}");
-        assert!(scene.enter(&filter(|_| {})).contents.is_none(), "{number}");
+        assert!(scene.enter(&filter(|_| {})).contents_excluded.is_none(), "{number}");
     }
     assert_eq!(ExcludeReason::CacheDir.tag(), Some(&b"CACHEDIR.TAG"[..]));
 }
@@ -404,8 +404,12 @@ fn a_directory_with_a_mark_is_kept_without_its_contents() {
     ] {
         let filter = filter(|options| options.exclude_if_present = vec![".no".into(), mark.into()]);
         let entered = scene.enter(&filter);
-        assert_eq!(entered.contents, name.map(|name| ExcludeReason::MarkerFile(name.to_owned())), "{mark}");
-        assert_eq!(entered.contents.as_ref().and_then(ExcludeReason::tag), name.map(str::as_bytes));
+        assert_eq!(
+            entered.contents_excluded,
+            name.map(|name| ExcludeReason::MarkerFile(name.to_owned())),
+            "{mark}"
+        );
+        assert_eq!(entered.contents_excluded.as_ref().and_then(ExcludeReason::tag), name.map(str::as_bytes));
         assert!(entered.warnings.is_empty());
     }
 }
@@ -429,7 +433,7 @@ fn nodump_is_heeded_where_asked() {
     let mut listed = scene.listed("file").clone();
     listed.stat.attributes |= StatxAttributes::NODUMP.bits();
     let judge = |filter: &Filter, listed| {
-        filter.root(&scene.path, &scene.stat()).evaluate(&scene.handle, b"/x", listed)
+        filter.for_source(&scene.path, &scene.stat()).evaluate(&scene.handle, b"/x", listed)
     };
     let asked = filter(|options| options.nodump = true);
     assert_eq!(judge(&asked, &listed), Some(ExcludeReason::NoDump));

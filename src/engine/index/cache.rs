@@ -16,7 +16,7 @@ use crate::index::fetch::{SegmentListing, SegmentReader};
 use crate::index::locations::LocationTable;
 use crate::index::rows::{ChunkLocation, PackRow};
 use crate::index::run::IndexRun;
-use crate::index::run_writer::{KeepFilter, MergeSource, RunWriteError, make_run, write_run};
+use crate::index::run_writer::{KeepFilter, MergeSource, RunWriteError, build_run_in_memory, write_run};
 use crate::index::segment::SegmentRows;
 use crate::index::state::{BestLocation, IndexState, cached_runs};
 use crate::index::trust::{Publisher, PublisherTrust, SegmentOrigin};
@@ -30,10 +30,10 @@ const RUNS_MAX: usize = 8;
 pub struct Index {
     directory: PathBuf,
     segments: SegmentReader,
-    listener: SharedMonitor,
+    monitor: SharedMonitor,
     state: RwLock<IndexState>,
     /// Held while runs are replaced.
-    changing: Mutex<()>,
+    runs_lock: Mutex<()>,
     /// Set if the cache directory cannot be used: new runs stay in memory.
     in_memory: AtomicBool,
     /// Set after the first broken run. After a second, the disk cache is no longer used.
@@ -48,10 +48,10 @@ impl Index {
         segments: SegmentReader,
         directory: &Path,
         trust: PublisherTrust,
-        listener: SharedMonitor,
+        monitor: SharedMonitor,
     ) -> Result<Self, IndexError> {
         let listed = segments.list()?;
-        let mut index = Self::open_cached(segments, &listed, directory, trust, listener);
+        let mut index = Self::open_cached(segments, &listed, directory, trust, monitor);
         index.damaged = index.fetch(listed, &|_| true, None)?;
         Ok(index)
     }
@@ -62,16 +62,21 @@ impl Index {
         listed: &SegmentListing,
         directory: &Path,
         trust: PublisherTrust,
-        listener: SharedMonitor,
+        monitor: SharedMonitor,
     ) -> Self {
         let present: HashSet<SegmentName> = listed.keys().copied().collect();
         let runs = cached_runs(directory, &present);
         let index = Self {
             directory: directory.to_path_buf(),
             segments,
-            listener,
-            state: RwLock::new(IndexState { runs, present, trust, ..IndexState::default() }),
-            changing: Mutex::default(),
+            monitor,
+            state: RwLock::new(IndexState {
+                runs,
+                present_segments: present,
+                trust,
+                ..IndexState::default()
+            }),
+            runs_lock: Mutex::default(),
             in_memory: AtomicBool::new(false),
             was_broken: AtomicBool::new(false),
             damaged: Vec::new(),
@@ -110,23 +115,23 @@ impl Index {
         broken: Option<&Arc<IndexRun>>,
     ) -> Result<Vec<DamagedSegment>, IndexError> {
         let runs = self.state().runs.clone();
-        let whole = runs.iter().filter(|run| !broken.is_some_and(|broken| Arc::ptr_eq(broken, run)));
-        let cached = whole.flat_map(|run| &run.sources).map(|origin| origin.name);
+        let intact_runs = runs.iter().filter(|run| !broken.is_some_and(|broken| Arc::ptr_eq(broken, run)));
+        let cached = intact_runs.flat_map(|run| &run.sources).map(|origin| origin.name);
         let covered = cached.chain(listed.keys().copied().filter(|name| !is_wanted(name))).collect();
         // When rebuilding a broken run, distrust packs that are new to the index. They have not been checked
         // against the store, and a suspended backup may have published packs that `prune` has deleted.
-        let known: Option<HashSet<PackName>> =
+        let known_packs: Option<HashSet<PackName>> =
             broken.map(|_| self.packs().iter().map(|pack| pack.name).collect());
         let (present, damaged) = self.segments.read(listed, covered, &mut |mut batch| {
             batch.rows.sort();
-            if let Some(known) = &known {
+            if let Some(known) = &known_packs {
                 let packs = batch.rows.packs.iter().map(|pack| pack.name);
                 self.mark_suspect(packs.filter(|name| !known.contains(name)));
             }
             self.add(&MergeSource::Rows(&batch.origins, &batch.rows, &batch.sources));
         })?;
         let mut state = self.state_mut();
-        state.present = present;
+        state.present_segments = present;
         state.find_undescribed();
         Ok(damaged)
     }
@@ -145,7 +150,7 @@ impl Index {
     /// Adds the rows of the segment `name`, which this key has just published, to the index and the cache.
     pub(crate) fn add_segment(&self, name: SegmentName, rows: &mut SegmentRows) {
         rows.sort();
-        let publisher = self.state().trust.own();
+        let publisher = self.state().trust.own_publisher();
         self.add(&MergeSource::Rows(&[SegmentOrigin { name, publisher }], rows, &vec![0; rows.packs.len()]));
     }
 
@@ -168,9 +173,9 @@ impl Index {
                 Err(RunWriteError::Source(_)) => {}
             }
         }
-        let Some(run) = written.or_else(|| make_run(sources, &keep).ok()) else { return };
+        let Some(run) = written.or_else(|| build_run_in_memory(sources, &keep).ok()) else { return };
         let mut state = self.state_mut();
-        state.present.extend(names);
+        state.present_segments.extend(names);
         state.runs.push(Arc::new(run));
         drop(state);
         self.compact();
@@ -178,13 +183,13 @@ impl Index {
 
     fn fall_back_to_memory(&self, error: &SysError) {
         if !self.in_memory.swap(true, Ordering::Relaxed) {
-            self.listener.unusable(LocalDir::Cache, &format!("{error}: {}", error.source));
+            self.monitor.report_unusable_dir(LocalDir::Cache, &format!("{error}: {}", error.source));
         }
     }
 
     /// Merges small runs while there are too many; one thread at a time is enough.
     fn compact(&self) {
-        let Ok(changing) = self.changing.try_lock() else { return };
+        let Ok(guard) = self.runs_lock.try_lock() else { return };
         let in_memory = self.in_memory.load(Ordering::Relaxed);
         let mut runs = self.state().runs.clone();
         // In memory mode, do not merge on-disk runs, as that would load them into memory.
@@ -193,28 +198,32 @@ impl Index {
             return;
         }
         runs.sort_by_key(|run| run.chunk_count);
-        let mut merged = 0;
-        let mut chunks = 0;
+        let mut merge_count = 0;
+        let mut merged_chunks = 0;
         for run in &runs {
-            if merged >= 2 && run.chunk_count > 2 * chunks && runs.len() - merged < RUNS_MAX {
+            if merge_count >= 2 && run.chunk_count > 2 * merged_chunks && runs.len() - merge_count < RUNS_MAX
+            {
                 break;
             }
-            merged += 1;
-            chunks += run.chunk_count;
+            merge_count += 1;
+            merged_chunks += run.chunk_count;
         }
-        runs.truncate(merged);
+        runs.truncate(merge_count);
         let state = self.state();
-        let (present, mut needless) = (state.present.clone(), state.described());
-        needless.extend(&state.excluded);
+        let (present, mut obsolete_packs) = (state.present_segments.clone(), state.described_packs());
+        obsolete_packs.extend(&state.excluded);
         drop(state);
-        let keep = KeepFilter { present: &present, obsolete: &needless };
+        let keep = KeepFilter { present: &present, obsolete: &obsolete_packs };
         let sources: Vec<MergeSource<'_>> = runs.iter().map(|run| MergeSource::Run(run)).collect();
-        let written =
-            if in_memory { make_run(&sources, &keep) } else { write_run(&self.directory, &sources, &keep) };
+        let written = if in_memory {
+            build_run_in_memory(&sources, &keep)
+        } else {
+            write_run(&self.directory, &sources, &keep)
+        };
         match written {
             Ok(run) => self.replace(&runs, Some(run)),
             Err(RunWriteError::Source(number)) => {
-                drop(changing);
+                drop(guard);
                 // If the store fails now, the next look-up tries again.
                 let _ = self.rebuild_run(&runs[number]);
             }
@@ -234,7 +243,7 @@ impl Index {
     }
 
     fn rebuild_run(&self, broken: &Arc<IndexRun>) -> Result<(), IndexError> {
-        let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _guard = self.runs_lock.lock().unwrap_or_else(PoisonError::into_inner);
         if !self.state().runs.iter().any(|run| Arc::ptr_eq(run, broken)) {
             return Ok(());
         }
@@ -245,7 +254,7 @@ impl Index {
         if self.was_broken.swap(true, Ordering::Relaxed) {
             self.fall_back_to_memory(&error);
         } else {
-            self.listener.warn(&format!("{error}: {}; reloading it from the repository", error.source));
+            self.monitor.warn(&format!("{error}: {}; reloading it from the repository", error.source));
         }
         self.fetch(listed, &|_| true, Some(broken))?;
         self.replace(std::slice::from_ref(broken), None);
@@ -316,9 +325,9 @@ impl Index {
         let is_mismatched =
             |pack: &&PackRow| stored.get(&pack.name).is_some_and(|len| *len != pack.sealed_len);
         self.state_mut().mismatched.extend(packs.iter().filter(is_mismatched));
-        let gone = missing_packs(packs, stored);
-        self.exclude(&gone);
-        gone
+        let missing = missing_packs(packs, stored);
+        self.exclude(&missing);
+        missing
     }
 
     /// Uses the ignored packs `names` again, but only as a last resort.
@@ -331,7 +340,7 @@ impl Index {
 
     /// True if `pack` is known to be damaged, or no segment describes it.
     pub(crate) fn is_suspect(&self, pack: &PackName) -> bool {
-        !self.state().is_good(pack)
+        !self.state().is_reliable(pack)
     }
 
     /// Treats the packs `names` as damaged from now on.
@@ -356,8 +365,8 @@ impl Index {
     }
 
     /// Packs that a segment in the repository describes.
-    pub(crate) fn described(&self) -> HashSet<PackName> {
-        self.state().described()
+    pub(crate) fn described_packs(&self) -> HashSet<PackName> {
+        self.state().described_packs()
     }
 
     /// Packs that one of `segments` describes.
@@ -374,12 +383,12 @@ impl Index {
     /// Packs described both by a universally trusted publisher and by one that is not.
     pub(crate) fn endorsed_packs(&self) -> HashSet<PackName> {
         let state = self.state();
-        let others = state.described_by(|one| !state.trust.is_trusted_by_all(&one.publisher));
-        if others.is_empty() {
-            return others;
+        let untrusted_packs = state.described_by(|one| !state.trust.is_trusted_by_all(&one.publisher));
+        if untrusted_packs.is_empty() {
+            return untrusted_packs;
         }
-        let common = state.described_by(|one| state.trust.is_trusted_by_all(&one.publisher));
-        others.into_iter().filter(|pack| common.contains(pack)).collect()
+        let shared_packs = state.described_by(|one| state.trust.is_trusted_by_all(&one.publisher));
+        untrusted_packs.into_iter().filter(|pack| shared_packs.contains(pack)).collect()
     }
 
     /// Packs that no universally trusted publisher describes. Empty if all publishers trust each other and
@@ -388,14 +397,15 @@ impl Index {
         let state = self.state();
         let mut publishers: HashSet<Publisher> = HashSet::new();
         for origin in state.runs.iter().flat_map(|run| &run.sources) {
-            publishers.extend(state.present.contains(&origin.name).then_some(origin.publisher));
+            publishers.extend(state.present_segments.contains(&origin.name).then_some(origin.publisher));
         }
-        let covers = |one: &Publisher| publishers.iter().all(|other| PublisherTrust::of(*other).trusts(one));
-        if publishers.iter().all(|one| covers(one) && !state.trust.has_revoked(one)) {
+        let is_trusted_by_all =
+            |one: &Publisher| publishers.iter().all(|other| PublisherTrust::of(*other).trusts(one));
+        if publishers.iter().all(|one| is_trusted_by_all(one) && !state.trust.has_revoked(one)) {
             return HashSet::new();
         }
-        let common = state.described_by(|one| state.trust.is_trusted_by_all(&one.publisher));
-        state.described().difference(&common).copied().collect()
+        let shared_packs = state.described_by(|one| state.trust.is_trusted_by_all(&one.publisher));
+        state.described_packs().difference(&shared_packs).copied().collect()
     }
 
     /// Packs that are known to be damaged.
@@ -404,7 +414,7 @@ impl Index {
     }
 
     /// Packs that no segment in the repository describes.
-    pub(crate) fn undescribed(&self) -> HashSet<PackName> {
+    pub(crate) fn undescribed_packs(&self) -> HashSet<PackName> {
         self.state().undescribed.clone()
     }
 
@@ -413,14 +423,14 @@ impl Index {
         let mut names: Vec<PackName> = self.packs().iter().map(|pack| pack.name).collect();
         names.dedup();
         let state = self.state();
-        names.retain(|name| !state.excluded.contains(name) && state.is_good(name));
+        names.retain(|name| !state.excluded.contains(name) && state.is_reliable(name));
         names
     }
 
     pub(crate) fn segments(&self) -> HashSet<SegmentName> {
         let state = self.state();
         let names = state.runs.iter().flat_map(|run| &run.sources).map(|origin| origin.name);
-        names.filter(|name| state.present.contains(name)).collect()
+        names.filter(|name| state.present_segments.contains(name)).collect()
     }
 
     /// Number of rows: one for each location of each chunk.
@@ -448,14 +458,15 @@ impl Index {
     }
 
     /// The segments that could not be used when the index was opened.
-    pub(crate) fn damaged(&self) -> &[DamagedSegment] {
+    pub(crate) fn damaged_segments(&self) -> &[DamagedSegment] {
         &self.damaged
     }
 }
 
 /// Indexed packs that are missing from the store, or whose stored length matches no segment.
 pub(crate) fn missing_packs(packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
-    let same = packs.chunk_by(|one, next| one.name == next.name);
-    let is_gone = |rows: &&[PackRow]| !rows.iter().any(|row| stored.get(&row.name) == Some(&row.sealed_len));
-    same.filter(is_gone).map(|rows| rows[0].name).collect()
+    let rows_by_pack = packs.chunk_by(|one, next| one.name == next.name);
+    let is_missing =
+        |rows: &&[PackRow]| !rows.iter().any(|row| stored.get(&row.name) == Some(&row.sealed_len));
+    rows_by_pack.filter(is_missing).map(|rows| rows[0].name).collect()
 }

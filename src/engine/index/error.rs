@@ -4,7 +4,7 @@ use crate::base::ids::SegmentName;
 use crate::index::segment::SegmentError;
 use crate::store::error::StoreError;
 
-/// The index cannot be read. A single damaged segment is not an error: see `Index::damaged`.
+/// The index cannot be read. A single damaged segment is not an error: see `Index::damaged_segments`.
 #[derive(Debug, thiserror::Error)]
 pub enum IndexError {
     #[error("the index cannot be read")]

@@ -22,19 +22,19 @@ use crate::sys::{memory, parallel};
 /// Maximum number of segments fetched concurrently.
 const CONCURRENCY_MAX: usize = 32;
 /// Maximum number of times to list the segments, if some keep vanishing while they are read.
-const LISTINGS_MAX: usize = 5;
+const LIST_ATTEMPTS_MAX: usize = 5;
 
 /// The overhead of one concurrent request, as the number of bytes that could be fetched in the same time.
 const REQUEST_BYTES: u64 = 32 << 10;
 /// An index with a lower fetch cost is fetched completely, and has no lookup table.
-const LARGE_BYTES: u64 = 4 << 20;
+const LARGE_INDEX_BYTES: u64 = 4 << 20;
 /// Above this size, large buffers are returned to the system, or each thread's heap would retain a segment's buffers.
-const HUGE_BYTES: u64 = 128 << 20;
+const HUGE_INDEX_BYTES: u64 = 128 << 20;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ListedSegment {
     pub bytes: u64,
-    pub written: Option<Timestamp>,
+    pub modified: Option<Timestamp>,
 }
 
 impl ListedSegment {
@@ -53,7 +53,7 @@ pub(crate) fn cost_bytes(listed: &SegmentListing) -> u64 {
 
 /// Whether a reader should fetch only what it needs of the index.
 pub(crate) fn is_large(listed: &SegmentListing) -> bool {
-    cost_bytes(listed) >= LARGE_BYTES
+    cost_bytes(listed) >= LARGE_INDEX_BYTES
 }
 
 /// Checks the signature of a segment, and returns who published its packs; the error says what is wrong.
@@ -92,24 +92,24 @@ impl SegmentReader {
             .filter_map(|meta| {
                 Some((
                     segment_name(meta.key.as_str())?,
-                    ListedSegment { bytes: meta.size, written: meta.modified },
+                    ListedSegment { bytes: meta.size, modified: meta.modified },
                 ))
             })
             .collect())
     }
 
-    /// Reads the `listed` segments except those in `covered`, and passes them to `take` in batches. If a
+    /// Reads the `listed` segments except those in `covered`, and passes them to `on_batch` in batches. If a
     /// segment vanishes because it was merged, the listing is repeated. Returns the last listing and the
     /// damaged segments.
     pub(crate) fn read(
         &self,
         mut listed: SegmentListing,
         mut covered: HashSet<SegmentName>,
-        take: &mut dyn FnMut(SegmentBatch),
+        on_batch: &mut dyn FnMut(SegmentBatch),
     ) -> Result<(HashSet<SegmentName>, Vec<DamagedSegment>), IndexError> {
         let mut damaged = Vec::new();
         let mut batch = SegmentBatch::default();
-        for left in (0..LISTINGS_MAX).rev() {
+        for retries_left in (0..LIST_ATTEMPTS_MAX).rev() {
             let mut vanished = Vec::new();
             let mut missing: Vec<_> = listed
                 .iter()
@@ -117,12 +117,12 @@ impl SegmentReader {
                 .map(|(name, one)| (name, &one.bytes))
                 .collect();
             missing.sort_unstable();
-            if missing.iter().fold(0u64, |sum, (_, bytes)| sum.saturating_add(**bytes)) > HUGE_BYTES {
-                memory::return_large_buffers();
+            if missing.iter().fold(0u64, |sum, (_, bytes)| sum.saturating_add(**bytes)) > HUGE_INDEX_BYTES {
+                memory::release_large_allocations_on_free();
             }
             for (name, segment) in fetch_groups(&missing).flat_map(|names| {
                 parallel::map(
-                    self.client.concurrency(names.len()).max(parallel::workers(0)),
+                    self.client.concurrency(names.len()).max(parallel::worker_count(0)),
                     &names,
                     |name| (*name, self.fetch(name)),
                 )
@@ -138,22 +138,24 @@ impl SegmentReader {
                     }
                 }
                 if size_of_val(&batch.rows.chunks[..]) >= MemoryBudget::current().index_bytes() {
-                    take(std::mem::take(&mut batch));
+                    on_batch(std::mem::take(&mut batch));
                 }
             }
             if vanished.is_empty() {
                 break;
             }
-            if left == 0 {
+            if retries_left == 0 {
                 // Listed repeatedly, but never found.
-                let gone = || SegmentError::Rows("it is listed but cannot be found");
-                damaged.extend(vanished.into_iter().map(|name| DamagedSegment { name, error: gone() }));
+                let vanished_error = || SegmentError::Rows("it is listed but cannot be found");
+                damaged.extend(
+                    vanished.into_iter().map(|name| DamagedSegment { name, error: vanished_error() }),
+                );
             } else {
                 listed = self.list()?;
             }
         }
         if !batch.origins.is_empty() {
-            take(batch);
+            on_batch(batch);
         }
         Ok((listed.into_keys().collect(), damaged))
     }

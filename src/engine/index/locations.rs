@@ -16,18 +16,18 @@ use crate::index::trust::Publisher;
 pub(crate) struct LocationTable {
     /// Each run, with the number of its first row.
     runs: Vec<(usize, Arc<IndexRun>)>,
-    rows: usize,
+    row_count: usize,
 }
 
 impl LocationTable {
     pub(super) fn new(runs: Vec<Arc<IndexRun>>) -> Self {
-        let mut rows = 0;
+        let mut row_count = 0;
         let numbered = runs.into_iter().map(|run| {
-            let first = rows;
-            rows += run.chunk_count;
+            let first = row_count;
+            row_count += run.chunk_count;
             (first, run)
         });
-        Self { runs: numbered.collect(), rows }
+        Self { runs: numbered.collect(), row_count }
     }
 
     /// Visits every row. An error means that the cache was damaged in the meantime: try again later.
@@ -35,28 +35,28 @@ impl LocationTable {
         &self,
         visit: &mut dyn FnMut(usize, &ChunkId, &ChunkLocation),
     ) -> Result<(), BrokenRun> {
-        for (first, run) in &self.runs {
-            for (at, row) in run.rows().enumerate() {
+        for (first_row, run) in &self.runs {
+            for (index, row) in run.rows().enumerate() {
                 let row = row?;
                 if let Some(location) = run.location(&row) {
-                    visit(first + at, &row.id, &location);
+                    visit(first_row + index, &row.id, &location);
                 }
             }
         }
         Ok(())
     }
 
-    pub(crate) fn rows(&self) -> usize {
-        self.rows
+    pub(crate) fn row_count(&self) -> usize {
+        self.row_count
     }
 
     /// Collects the locations of `id` in `found`, always in the same order.
     pub(crate) fn find(&self, id: &ChunkId, found: &mut Vec<LocatedRow>) -> Result<(), BrokenRun> {
         found.clear();
-        for (first, run) in &self.runs {
+        for (first_row, run) in &self.runs {
             run.find_row(id, &mut |row, publisher, location| {
                 found.push(LocatedRow {
-                    row: first + row,
+                    row: first_row + row,
                     publisher: publisher.copied(),
                     location: *location,
                 });
@@ -90,14 +90,14 @@ impl AtomicBitSet {
         Self(self.0.iter().map(|word| AtomicU64::new(word.load(Ordering::Relaxed))).collect())
     }
 
-    pub(crate) fn is_set(&self, at: usize) -> bool {
-        self.0[at / 64].load(Ordering::Relaxed) & (1 << (at % 64)) != 0
+    pub(crate) fn is_set(&self, index: usize) -> bool {
+        self.0[index / 64].load(Ordering::Relaxed) & (1 << (index % 64)) != 0
     }
 
     /// Sets a bit; returns true if it was clear. If several threads set it, only one gets true.
-    pub(crate) fn set(&self, at: usize) -> bool {
-        let bit = 1 << (at % 64);
-        self.0[at / 64].fetch_or(bit, Ordering::Relaxed) & bit == 0
+    pub(crate) fn set(&self, index: usize) -> bool {
+        let bit = 1 << (index % 64);
+        self.0[index / 64].fetch_or(bit, Ordering::Relaxed) & bit == 0
     }
 }
 

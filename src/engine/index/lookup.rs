@@ -25,12 +25,12 @@ const SCHEMA: &str = "lifeboat.lookup/1";
 const HEAD_SUFFIX: &str = "-head";
 /// Each page is sealed by itself, so that one request is enough to read it.
 const PAGE_BYTES: usize = 64 << 10;
-const PART_PAGES: usize = 128;
+const PAGES_PER_PART: usize = 128;
 /// A pack's row, and the name of its segment.
-const PACK_BYTES: usize = PACK_ROW_BYTES + 16;
-const PAGE_PACKS: usize = PAGE_BYTES / PACK_BYTES;
+const PACK_ENTRY_BYTES: usize = PACK_ROW_BYTES + 16;
+const PACKS_PER_PAGE: usize = PAGE_BYTES / PACK_ENTRY_BYTES;
 /// A chunk's entry has 64 bits: a prefix of its id, then this many bits for its pack number.
-const PACK_BITS: u32 = 24;
+const PACK_NUMBER_BITS: u32 = 24;
 /// Maximum number of packs listed for one chunk. Each host may have its own copy of it.
 const LOCATIONS_MAX: usize = 4;
 /// Maximum number of tables tried: concurrent prunes each leave one.
@@ -48,13 +48,13 @@ struct LookupHead {
 }
 
 impl LookupHead {
-    fn pack_pages(&self) -> usize {
-        (self.packs as usize).div_ceil(PAGE_PACKS)
+    fn pack_page_count(&self) -> usize {
+        (self.packs as usize).div_ceil(PACKS_PER_PAGE)
     }
 }
 
 fn prefix_of(id: &ChunkId) -> u64 {
-    filter_key(&id.0) >> PACK_BITS
+    filter_key(&id.0) >> PACK_NUMBER_BITS
 }
 
 fn part_key(key_prefix: &str, part: usize) -> String {
@@ -88,12 +88,13 @@ impl LookupTable {
             let object = client.get_bounded(&meta.key, limits::RECORD_MAX_BYTES).ok()?;
             let head: LookupHead = serde_json::from_slice(&sealed::open(identities, &object).ok()?).ok()?;
             let key_prefix = meta.key.as_str().strip_suffix(HEAD_SUFFIX)?.to_owned();
-            let pages = head.pack_pages() + head.firsts.len();
+            let page_count = head.pack_page_count() + head.firsts.len();
             let is_stored = |part: usize| {
-                let bytes = PART_PAGES.min(pages - part * PART_PAGES) * sealed::sealed_len(PAGE_BYTES);
+                let bytes =
+                    PAGES_PER_PART.min(page_count - part * PAGES_PER_PART) * sealed::sealed_len(PAGE_BYTES);
                 sizes.get(part_key(&key_prefix, part).as_str()) == Some(&(bytes as u64))
             };
-            let is_usable = head.schema == SCHEMA && (0..pages.div_ceil(PART_PAGES)).all(is_stored);
+            let is_usable = head.schema == SCHEMA && (0..page_count.div_ceil(PAGES_PER_PART)).all(is_stored);
             let (client, identities) = (client.clone(), identities.to_vec());
             is_usable.then(|| Self { client, identities, key_prefix, head, pages: HashMap::new() })
         })
@@ -117,10 +118,11 @@ impl LookupTable {
         let start = end.saturating_sub(if self.head.firsts[..end].last() == Some(&prefix) { 2 } else { 1 });
         let mut numbers = Vec::new();
         for page in start..end {
-            let page = self.page(self.head.pack_pages() + page).unwrap_or_default();
+            let page = self.page(self.head.pack_page_count() + page).unwrap_or_default();
             let entries = page.as_chunks().0.iter().map(|entry| u64::from_le_bytes(*entry));
-            let own = entries.filter(|entry| entry >> PACK_BITS == prefix).take(2 * LOCATIONS_MAX);
-            numbers.extend(own.map(|entry| (entry % (1 << PACK_BITS)) as u32));
+            let matching =
+                entries.filter(|entry| entry >> PACK_NUMBER_BITS == prefix).take(2 * LOCATIONS_MAX);
+            numbers.extend(matching.map(|entry| (entry % (1 << PACK_NUMBER_BITS)) as u32));
         }
         numbers.retain(|number| *number < self.head.packs);
         numbers
@@ -128,17 +130,17 @@ impl LookupTable {
 
     /// The pack of this number, and the segment that described it.
     pub(crate) fn pack(&mut self, number: u32) -> Option<(PackRow, SegmentName)> {
-        let page = self.page(number as usize / PAGE_PACKS)?;
+        let page = self.page(number as usize / PACKS_PER_PAGE)?;
         let (row, segment) =
-            page.chunks_exact(PACK_BYTES).nth(number as usize % PAGE_PACKS)?.split_last_chunk()?;
+            page.chunks_exact(PACK_ENTRY_BYTES).nth(number as usize % PACKS_PER_PAGE)?.split_last_chunk()?;
         Some((PackRow::decode(row)?, SegmentName(*segment)))
     }
 
     fn page(&mut self, number: usize) -> Option<&[u8]> {
         if !self.pages.contains_key(&number) {
-            let key = ObjectKey::new(part_key(&self.key_prefix, number / PART_PAGES)).ok()?;
+            let key = ObjectKey::new(part_key(&self.key_prefix, number / PAGES_PER_PART)).ok()?;
             let bytes = sealed::sealed_len(PAGE_BYTES) as u64;
-            let start = (number % PART_PAGES) as u64 * bytes;
+            let start = (number % PAGES_PER_PART) as u64 * bytes;
             let page =
                 sealed::open(&self.identities, &self.client.get_range(&key, start..start + bytes).ok()?);
             if self.pages.len() >= CACHED_PAGES_MAX {

@@ -85,8 +85,8 @@ impl IndexRow {
         let (id, rest) = row.split_at_mut(32);
         id.copy_from_slice(&self.id.0);
         let numbers = [self.pack, self.block_offset, self.frame_len, self.raw_len, self.offset, self.len];
-        for (place, number) in rest.as_chunks_mut::<4>().0.iter_mut().zip(numbers) {
-            *place = number.to_le_bytes();
+        for (field, number) in rest.as_chunks_mut::<4>().0.iter_mut().zip(numbers) {
+            *field = number.to_le_bytes();
         }
         row
     }
@@ -94,15 +94,15 @@ impl IndexRow {
     pub(crate) fn decode(row: &[u8; ROW_BYTES]) -> Self {
         let mut id = [0; 32];
         id.copy_from_slice(&row[..32]);
-        let number = |at: usize| u32::from_le_bytes([row[at], row[at + 1], row[at + 2], row[at + 3]]);
+        let read_u32 = |at: usize| u32::from_le_bytes([row[at], row[at + 1], row[at + 2], row[at + 3]]);
         Self {
             id: ChunkId(id),
-            pack: number(32),
-            block_offset: number(36),
-            frame_len: number(40),
-            raw_len: number(44),
-            offset: number(48),
-            len: number(52),
+            pack: read_u32(32),
+            block_offset: read_u32(36),
+            frame_len: read_u32(40),
+            raw_len: read_u32(44),
+            offset: read_u32(48),
+            len: read_u32(52),
         }
     }
 }
@@ -150,10 +150,10 @@ impl BlockRow {
     /// Decodes a row of exactly [`BLOCK_ROW_BYTES`]; `None` if it is truncated.
     pub(crate) fn decode(row: &[u8]) -> Option<Self> {
         Some(Self {
-            pack: number(row, 0)?,
-            offset: number(row, 4)?,
-            frame_len: number(row, 8)?,
-            raw_len: number(row, 12)?,
+            pack: read_u32(row, 0)?,
+            offset: read_u32(row, 4)?,
+            frame_len: read_u32(row, 8)?,
+            raw_len: read_u32(row, 12)?,
         })
     }
 }
@@ -170,9 +170,9 @@ impl ChunkRow {
     pub(crate) fn decode(row: &[u8]) -> Option<Self> {
         Some(Self {
             id: ChunkId(row.get(..32)?.try_into().ok()?),
-            block: number(row, 32)?,
-            offset: number(row, 36)?,
-            len: number(row, 40)?,
+            block: read_u32(row, 32)?,
+            offset: read_u32(row, 36)?,
+            len: read_u32(row, 40)?,
         })
     }
 }
@@ -214,6 +214,6 @@ pub(crate) fn filter_key(id: &[u8; 32]) -> u64 {
     u64::from_be_bytes([id[0], id[1], id[2], id[3], id[4], id[5], id[6], id[7]])
 }
 
-fn number(row: &[u8], at: usize) -> Option<u32> {
-    Some(u32::from_le_bytes(row.get(at..at + 4)?.try_into().ok()?))
+fn read_u32(row: &[u8], offset: usize) -> Option<u32> {
+    Some(u32::from_le_bytes(row.get(offset..offset + 4)?.try_into().ok()?))
 }

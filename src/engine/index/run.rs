@@ -1,7 +1,7 @@
 //! Runs: index files on this machine, searched without loading them.
 //!
 //! A run holds the rows of one or more segments, sorted by chunk id. Memory holds only the filters and the
-//! first id of each group of [`GROUP_ROWS`] rows, about 11 bits per chunk. A look-up that passes the filter
+//! first id of each group of [`ROWS_PER_GROUP`] rows, about 11 bits per chunk. A look-up that passes the filter
 //! reads one group and verifies its checksum, so rows corrupted on disk are never used. Files are read, not
 //! mapped, so that truncating a file in use causes an error instead of a crash. A run is a cache: [`BrokenRun`]
 //! means that it must be rebuilt from its segments.
@@ -17,7 +17,7 @@ use xorf::{BinaryFuse8Ref, Filter, FilterRef};
 use crate::base::ids::{ChunkId, SegmentName};
 use crate::index::rows::{ChunkLocation, IndexRow, PACK_ROW_BYTES, PackRow, ROW_BYTES, filter_key};
 use crate::index::trust::{PUBLISHER_BYTES, Publisher, SegmentOrigin};
-use crate::sys::file::open_own;
+use crate::sys::file::open_owned_file;
 
 /// First bytes of a run; the last byte is the version.
 pub(crate) const MAGIC: &[u8; 8] = b"LBRUN\0\0\x03";
@@ -26,15 +26,15 @@ pub(crate) const HEADER_BYTES: usize = 8 + 4 * 8 + 32;
 /// Bytes of a source: the segment's name, and who published its packs.
 pub(crate) const SOURCE_BYTES: usize = 16 + PUBLISHER_BYTES;
 /// Bytes of a pack: its row, and the number of the source that describes it.
-const PACK_BYTES: usize = PACK_ROW_BYTES + 4;
+const PACK_ENTRY_BYTES: usize = PACK_ROW_BYTES + 4;
 /// Rows that are read and verified together.
-pub(crate) const GROUP_ROWS: usize = 64;
+pub(crate) const ROWS_PER_GROUP: usize = 64;
 /// Bytes of a group's entry: the first eight bytes of its first id, and the checksum of its rows.
-const GROUP_BYTES: usize = 16;
+const GROUP_ENTRY_BYTES: usize = 16;
 /// Maximum chunks per filter.
-pub(crate) const PART_CHUNKS: usize = 1 << 20;
+pub(crate) const CHUNKS_PER_PART: usize = 1 << 20;
 /// Bytes of a part's entry: offset of its filter 8, length 8, descriptor 32.
-const PART_BYTES: usize = 48;
+const PART_ENTRY_BYTES: usize = 48;
 /// Bytes reserved for a filter's descriptor.
 pub(crate) const DESCRIPTOR_BYTES: usize = 32;
 /// Source number of packs that no segment describes; their rows came from their own directories.
@@ -61,13 +61,13 @@ pub struct IndexRun {
     groups: Vec<(u64, u64)>,
     parts: Vec<FilterPartition>,
     filters: Vec<u8>,
-    rows_at: u64,
+    rows_offset: u64,
     pub chunk_count: usize,
 }
 
 struct FilterPartition {
     /// First eight bytes of the part's first id.
-    first: u64,
+    first_key: u64,
     filter: Range<usize>,
     descriptor: [u8; DESCRIPTOR_BYTES],
 }
@@ -80,12 +80,12 @@ impl IndexRunStorage {
         }
     }
 
-    fn read(&self, at: u64, buffer: &mut [u8]) -> Result<(), BrokenRun> {
+    fn read(&self, offset: u64, buffer: &mut [u8]) -> Result<(), BrokenRun> {
         match self {
-            IndexRunStorage::File(file, _) => file.read_exact_at(buffer, at).map_err(|_| BrokenRun),
+            IndexRunStorage::File(file, _) => file.read_exact_at(buffer, offset).map_err(|_| BrokenRun),
             IndexRunStorage::Memory(bytes) => {
-                let at = usize::try_from(at).map_err(|_| BrokenRun)?;
-                let found = bytes.get(at..).and_then(|rest| rest.get(..buffer.len())).ok_or(BrokenRun)?;
+                let offset = usize::try_from(offset).map_err(|_| BrokenRun)?;
+                let found = bytes.get(offset..).and_then(|rest| rest.get(..buffer.len())).ok_or(BrokenRun)?;
                 buffer.copy_from_slice(found);
                 Ok(())
             }
@@ -96,52 +96,59 @@ impl IndexRunStorage {
 impl IndexRun {
     /// Opens the run at `path`; `None` if it is missing or damaged, and must be rebuilt.
     pub fn open(path: &Path) -> Option<Self> {
-        Self::load(IndexRunStorage::File(open_own(path).ok()?, path.to_path_buf()))
+        Self::load(IndexRunStorage::File(open_owned_file(path).ok()?, path.to_path_buf()))
     }
 
     /// Reads and verifies everything but the rows.
     pub(crate) fn load(storage: IndexRunStorage) -> Option<Self> {
         let mut head = [0; HEADER_BYTES];
         storage.read(0, &mut head).ok()?;
-        let (counts, sum) = head.split_at(HEADER_BYTES - 32);
+        let (counts, checksum) = head.split_at(HEADER_BYTES - 32);
         let mut numbers = counts.strip_prefix(MAGIC)?.as_chunks::<8>().0.iter();
         let mut count = || usize::try_from(u64::from_le_bytes(*numbers.next()?)).ok();
         let (source_count, pack_count, chunk_count, filter_bytes) = (count()?, count()?, count()?, count()?);
-        let packs_len = pack_count.checked_mul(PACK_BYTES)?;
-        let first_len = source_count.checked_mul(SOURCE_BYTES)?.checked_add(packs_len)?;
+        let packs_len = pack_count.checked_mul(PACK_ENTRY_BYTES)?;
+        let leading_len = source_count.checked_mul(SOURCE_BYTES)?.checked_add(packs_len)?;
         let rows_len = chunk_count.checked_mul(ROW_BYTES)?;
-        let groups_len = chunk_count.div_ceil(GROUP_ROWS).checked_mul(GROUP_BYTES)?;
-        let parts_len = chunk_count.div_ceil(PART_CHUNKS).checked_mul(PART_BYTES)?;
-        let last_len = groups_len.checked_add(filter_bytes)?.checked_add(parts_len)?;
-        let rows_at = first_len.checked_add(HEADER_BYTES)?;
-        let last_at = rows_at.checked_add(rows_len)?;
+        let groups_len = chunk_count.div_ceil(ROWS_PER_GROUP).checked_mul(GROUP_ENTRY_BYTES)?;
+        let parts_len = chunk_count.div_ceil(CHUNKS_PER_PART).checked_mul(PART_ENTRY_BYTES)?;
+        let trailing_len = groups_len.checked_add(filter_bytes)?.checked_add(parts_len)?;
+        let rows_offset = leading_len.checked_add(HEADER_BYTES)?;
+        let trailing_offset = rows_offset.checked_add(rows_len)?;
         // Check the counts against the file's length before allocating, as they may be corrupt.
-        if last_at.checked_add(last_len)? as u64 != storage.len()? {
+        if trailing_offset.checked_add(trailing_len)? as u64 != storage.len()? {
             return None;
         }
-        let (mut first, mut last) = (vec![0; first_len], vec![0; last_len]);
-        storage.read(HEADER_BYTES as u64, &mut first).ok()?;
-        storage.read(last_at as u64, &mut last).ok()?;
-        if blake3::Hasher::new().update(counts).update(&first).update(&last).finalize().as_bytes() != sum {
+        let (mut leading_tables, mut trailing_tables) = (vec![0; leading_len], vec![0; trailing_len]);
+        storage.read(HEADER_BYTES as u64, &mut leading_tables).ok()?;
+        storage.read(trailing_offset as u64, &mut trailing_tables).ok()?;
+        if blake3::Hasher::new()
+            .update(counts)
+            .update(&leading_tables)
+            .update(&trailing_tables)
+            .finalize()
+            .as_bytes()
+            != checksum
+        {
             return None;
         }
-        let (sources, packs) = first.split_at(source_count * SOURCE_BYTES);
-        let parts = last.split_off(groups_len + filter_bytes);
-        let filters = last.split_off(groups_len);
+        let (sources, packs) = leading_tables.split_at(source_count * SOURCE_BYTES);
+        let parts = trailing_tables.split_off(groups_len + filter_bytes);
+        let filters = trailing_tables.split_off(groups_len);
         let number = |bytes: &[u8; 8]| u64::from_le_bytes(*bytes);
         let group = |entry: &[[u8; 8]]| (number(&entry[0]), number(&entry[1]));
-        let groups: Vec<(u64, u64)> = last.as_chunks::<8>().0.chunks_exact(2).map(group).collect();
-        let firsts = groups.iter().step_by(PART_CHUNKS / GROUP_ROWS).map(|(first, _)| *first);
-        let parts = parts.chunks_exact(PART_BYTES).zip(firsts);
+        let groups: Vec<(u64, u64)> = trailing_tables.as_chunks::<8>().0.chunks_exact(2).map(group).collect();
+        let first_keys = groups.iter().step_by(CHUNKS_PER_PART / ROWS_PER_GROUP).map(|(first, _)| *first);
+        let parts = parts.chunks_exact(PART_ENTRY_BYTES).zip(first_keys);
         let parts = parts.map(|(entry, first)| decode_part(entry, first, filter_bytes));
         let parts = parts.collect::<Option<_>>()?;
         Some(Self {
             sources: sources.chunks_exact(SOURCE_BYTES).map(decode_source).collect::<Option<_>>()?,
-            packs: packs.chunks_exact(PACK_BYTES).map(decode_pack).collect::<Option<_>>()?,
+            packs: packs.chunks_exact(PACK_ENTRY_BYTES).map(decode_pack).collect::<Option<_>>()?,
             groups,
             parts,
             filters,
-            rows_at: rows_at as u64,
+            rows_offset: rows_offset as u64,
             chunk_count,
             storage,
         })
@@ -162,7 +169,7 @@ impl IndexRun {
     }
 
     pub(crate) fn rows(&self) -> IndexRowIter<'_> {
-        IndexRowIter { run: self, group: 0, read: Vec::new(), at: 0 }
+        IndexRowIter { run: self, group: 0, buffer: Vec::new(), offset: 0 }
     }
 
     /// The chunk's location; `None` if the row is inconsistent.
@@ -187,24 +194,24 @@ impl IndexRun {
     ) -> Result<Option<ChunkLocation>, BrokenRun> {
         let key = filter_key(&id.0);
         // Fast path: nearly always only one part could hold the id, and its filter rules the id out.
-        let parts = self.parts.partition_point(|part| part.first <= key);
+        let parts = self.parts.partition_point(|part| part.first_key <= key);
         match self.parts[..parts].last() {
             None => return Ok(None),
-            Some(last) if last.first < key && self.filter_rules_out(last, key) => return Ok(None),
+            Some(last) if last.first_key < key && self.filter_rules_out(last, key) => return Ok(None),
             Some(_) => {}
         }
         let end = self.groups_up_to(key);
         let start = self.groups[..end].iter().rposition(|(first, _)| *first < key).unwrap_or(0);
-        let mut buffer = [0; GROUP_ROWS * ROW_BYTES];
+        let mut buffer = [0; ROWS_PER_GROUP * ROW_BYTES];
         for group in start..end {
             let rows = self.read_group(group, &mut buffer)?.as_chunks::<ROW_BYTES>().0;
-            for (at, bytes) in rows.iter().enumerate() {
+            for (index, bytes) in rows.iter().enumerate() {
                 if bytes[..32] != id.0 {
                     continue;
                 }
                 let row = IndexRow::decode(bytes);
                 if let Some(location) = self.location(&row)
-                    && accept(group * GROUP_ROWS + at, self.publisher_of(row.pack), &location)
+                    && accept(group * ROWS_PER_GROUP + index, self.publisher_of(row.pack), &location)
                 {
                     return Ok(Some(location));
                 }
@@ -217,10 +224,14 @@ impl IndexRun {
     /// saves the cache misses of a binary search.
     fn groups_up_to(&self, key: u64) -> usize {
         let (count, is_before) = (self.groups.len(), |(first, _): &(u64, u64)| *first <= key);
-        let (guess, reach) = (((u128::from(key) * count as u128) >> 64) as usize, count.isqrt() / 8 + 1);
-        let near = guess.saturating_sub(reach)..count.min(guess + reach);
-        let found = near.start + self.groups[near.clone()].partition_point(is_before);
-        if near.start < found && found < near.end { found } else { self.groups.partition_point(is_before) }
+        let (guess, radius) = (((u128::from(key) * count as u128) >> 64) as usize, count.isqrt() / 8 + 1);
+        let window = guess.saturating_sub(radius)..count.min(guess + radius);
+        let found = window.start + self.groups[window.clone()].partition_point(is_before);
+        if window.start < found && found < window.end {
+            found
+        } else {
+            self.groups.partition_point(is_before)
+        }
     }
 
     fn filter_rules_out(&self, part: &FilterPartition, key: u64) -> bool {
@@ -232,10 +243,10 @@ impl IndexRun {
     }
 
     fn read_group<'b>(&self, group: usize, buffer: &'b mut [u8]) -> Result<&'b [u8], BrokenRun> {
-        let first = group * GROUP_ROWS;
-        let rows = GROUP_ROWS.min(self.chunk_count - first);
+        let first = group * ROWS_PER_GROUP;
+        let rows = ROWS_PER_GROUP.min(self.chunk_count - first);
         let bytes = &mut buffer[..rows * ROW_BYTES];
-        self.storage.read(self.rows_at + (first * ROW_BYTES) as u64, bytes)?;
+        self.storage.read(self.rows_offset + (first * ROW_BYTES) as u64, bytes)?;
         if group_checksum(bytes) == self.groups[group].1 { Ok(bytes) } else { Err(BrokenRun) }
     }
 }
@@ -254,43 +265,43 @@ fn decode_pack(entry: &[u8]) -> Option<(PackRow, u32)> {
     Some((PackRow::decode(row)?, u32::from_le_bytes(*source)))
 }
 
-fn decode_part(entry: &[u8], first: u64, filter_bytes: usize) -> Option<FilterPartition> {
+fn decode_part(entry: &[u8], first_key: u64, filter_bytes: usize) -> Option<FilterPartition> {
     let number =
         |at: usize| usize::try_from(u64::from_le_bytes(entry.get(at..at + 8)?.try_into().ok()?)).ok();
     let start = number(0)?;
     let end = start.checked_add(number(8)?).filter(|end| *end <= filter_bytes)?;
-    Some(FilterPartition { first, filter: start..end, descriptor: entry[16..].try_into().ok()? })
+    Some(FilterPartition { first_key, filter: start..end, descriptor: entry[16..].try_into().ok()? })
 }
 
 pub(crate) struct IndexRowIter<'r> {
     run: &'r IndexRun,
     group: usize,
-    read: Vec<u8>,
-    at: usize,
+    buffer: Vec<u8>,
+    offset: usize,
 }
 
 impl Iterator for IndexRowIter<'_> {
     type Item = Result<IndexRow, BrokenRun>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.at == self.read.len() {
+        if self.offset == self.buffer.len() {
             if self.group == self.run.groups.len() {
                 return None;
             }
-            self.read.resize(GROUP_ROWS * ROW_BYTES, 0);
-            match self.run.read_group(self.group, &mut self.read).map(<[u8]>::len) {
-                Ok(len) => self.read.truncate(len),
+            self.buffer.resize(ROWS_PER_GROUP * ROW_BYTES, 0);
+            match self.run.read_group(self.group, &mut self.buffer).map(<[u8]>::len) {
+                Ok(len) => self.buffer.truncate(len),
                 Err(broken) => {
                     self.group = self.run.groups.len();
-                    self.read.clear();
-                    self.at = 0;
+                    self.buffer.clear();
+                    self.offset = 0;
                     return Some(Err(broken));
                 }
             }
-            (self.group, self.at) = (self.group + 1, 0);
+            (self.group, self.offset) = (self.group + 1, 0);
         }
-        let row = self.read[self.at..].first_chunk::<ROW_BYTES>()?;
-        self.at += ROW_BYTES;
+        let row = self.buffer[self.offset..].first_chunk::<ROW_BYTES>()?;
+        self.offset += ROW_BYTES;
         Some(Ok(IndexRow::decode(row)))
     }
 }

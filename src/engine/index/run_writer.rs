@@ -12,8 +12,8 @@ use crate::base::ids::{ChunkId, PackName, SegmentName};
 use crate::crypto::derive::random_bytes;
 use crate::index::rows::{IndexRow, PackRow, ROW_BYTES, filter_key};
 use crate::index::run::{
-    BrokenRun, DESCRIPTOR_BYTES, GROUP_ROWS, HEADER_BYTES, IndexRun, IndexRunStorage, MAGIC, NO_SOURCE,
-    PART_CHUNKS, SOURCE_BYTES, group_checksum,
+    BrokenRun, CHUNKS_PER_PART, DESCRIPTOR_BYTES, HEADER_BYTES, IndexRun, IndexRunStorage, MAGIC, NO_SOURCE,
+    ROWS_PER_GROUP, SOURCE_BYTES, group_checksum,
 };
 use crate::index::segment::SegmentRows;
 use crate::index::trust::SegmentOrigin;
@@ -106,7 +106,10 @@ pub(crate) fn write_run(
 }
 
 /// Merges `sources` into a run in memory.
-pub fn make_run(sources: &[MergeSource<'_>], keep: &KeepFilter<'_>) -> Result<IndexRun, RunWriteError> {
+pub fn build_run_in_memory(
+    sources: &[MergeSource<'_>],
+    keep: &KeepFilter<'_>,
+) -> Result<IndexRun, RunWriteError> {
     let mut out = Cursor::new(Vec::new());
     match write_to(&mut out, sources, keep) {
         Err(MergeError::Source(source)) => Err(RunWriteError::Source(source)),
@@ -149,30 +152,30 @@ struct MergedTables {
     sources: Vec<SegmentOrigin>,
     packs: Vec<u8>,
     pack_count: u32,
-    numbers: Vec<Vec<Option<u32>>>,
+    pack_number_maps: Vec<Vec<Option<u32>>>,
 }
 
 impl MergedTables {
     fn add(&mut self, source: &MergeSource<'_>, keep: &KeepFilter<'_>) {
         // Packs of a segment that is left out count as undescribed.
-        let mut renamed = Vec::new();
+        let mut source_number_map = Vec::new();
         for origin in source.origins() {
             let is_present = keep.present.contains(&origin.name);
-            renamed.push(if is_present { self.sources.len() as u32 } else { NO_SOURCE });
+            source_number_map.push(if is_present { self.sources.len() as u32 } else { NO_SOURCE });
             self.sources.extend(is_present.then_some(*origin));
         }
         let mut numbers = Vec::new();
-        for (pack, of) in source.packs() {
-            let of = renamed.get(of as usize).copied().unwrap_or(NO_SOURCE);
-            let is_kept = of != NO_SOURCE || !keep.obsolete.contains(&pack.name);
+        for (pack, source_number) in source.packs() {
+            let source_number = source_number_map.get(source_number as usize).copied().unwrap_or(NO_SOURCE);
+            let is_kept = source_number != NO_SOURCE || !keep.obsolete.contains(&pack.name);
             numbers.push(is_kept.then_some(self.pack_count));
             if is_kept {
                 pack.encode(&mut self.packs);
-                self.packs.extend_from_slice(&of.to_le_bytes());
+                self.packs.extend_from_slice(&source_number.to_le_bytes());
                 self.pack_count += 1;
             }
         }
-        self.numbers.push(numbers);
+        self.pack_number_maps.push(numbers);
     }
 }
 
@@ -181,27 +184,28 @@ fn write_to(
     sources: &[MergeSource<'_>],
     keep: &KeepFilter<'_>,
 ) -> Result<(), MergeError> {
-    let mut head = MergedTables::default();
-    sources.iter().for_each(|source| head.add(source, keep));
-    let mut first: Vec<u8> = Vec::with_capacity(head.sources.len() * SOURCE_BYTES + head.packs.len());
-    for origin in &head.sources {
-        first.extend_from_slice(&origin.name.0);
-        first.extend_from_slice(&origin.publisher.encode());
+    let mut tables = MergedTables::default();
+    sources.iter().for_each(|source| tables.add(source, keep));
+    let mut leading_tables: Vec<u8> =
+        Vec::with_capacity(tables.sources.len() * SOURCE_BYTES + tables.packs.len());
+    for origin in &tables.sources {
+        leading_tables.extend_from_slice(&origin.name.0);
+        leading_tables.extend_from_slice(&origin.publisher.encode());
     }
-    first.append(&mut head.packs);
+    leading_tables.append(&mut tables.packs);
     out.write_all(&[0; HEADER_BYTES])?;
-    out.write_all(&first)?;
+    out.write_all(&leading_tables)?;
     let mut parts = PartitionBuilder::default();
-    let mut group = Vec::with_capacity(GROUP_ROWS * ROW_BYTES);
+    let mut group = Vec::with_capacity(ROWS_PER_GROUP * ROW_BYTES);
     merge(sources, |source, mut row| {
-        let Some(Some(pack)) = head.numbers[source].get(row.pack as usize) else { return Ok(()) };
+        let Some(Some(pack)) = tables.pack_number_maps[source].get(row.pack as usize) else { return Ok(()) };
         row.pack = *pack;
         if group.is_empty() {
             parts.groups.extend_from_slice(&filter_key(&row.id.0).to_le_bytes());
         }
         group.extend_from_slice(&row.encode());
         parts.push(&row.id);
-        if group.len() == GROUP_ROWS * ROW_BYTES {
+        if group.len() == ROWS_PER_GROUP * ROW_BYTES {
             parts.end_group(&mut group, out)?;
         }
         Ok::<_, MergeError>(())
@@ -209,27 +213,31 @@ fn write_to(
     if !group.is_empty() {
         parts.end_group(&mut group, out)?;
     }
-    parts.close();
+    parts.finish_part();
     let mut header = MAGIC.to_vec();
-    let counts =
-        [head.sources.len() as u64, u64::from(head.pack_count), parts.seen, parts.filters.len() as u64];
+    let counts = [
+        tables.sources.len() as u64,
+        u64::from(tables.pack_count),
+        parts.chunk_count,
+        parts.filters.len() as u64,
+    ];
     counts.iter().for_each(|count| header.extend_from_slice(&count.to_le_bytes()));
-    let mut sum = blake3::Hasher::new();
-    sum.update(&header).update(&first);
-    for table in [&parts.groups, &parts.filters, &parts.rows] {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(&header).update(&leading_tables);
+    for table in [&parts.groups, &parts.filters, &parts.part_entries] {
         out.write_all(table)?;
-        sum.update(table);
+        hasher.update(table);
     }
-    header.extend_from_slice(sum.finalize().as_bytes());
+    header.extend_from_slice(hasher.finalize().as_bytes());
     out.seek(SeekFrom::Start(0))?;
     out.write_all(&header)?;
     Ok(())
 }
 
-/// Passes all rows to `take` in id order, each with the index of its source.
+/// Passes all rows to `on_row` in id order, each with the index of its source.
 pub(super) fn merge<E: From<BrokenSource>>(
     sources: &[MergeSource<'_>],
-    mut take: impl FnMut(usize, IndexRow) -> Result<(), E>,
+    mut on_row: impl FnMut(usize, IndexRow) -> Result<(), E>,
 ) -> Result<(), E> {
     let mut rows: Vec<_> = sources.iter().map(MergeSource::rows).collect();
     let mut heads: Vec<Option<IndexRow>> = vec![None; sources.len()];
@@ -247,7 +255,7 @@ pub(super) fn merge<E: From<BrokenSource>>(
     }
     while let Some(Reverse((_, source))) = heap.pop() {
         if let Some(row) = heads[source].take() {
-            take(source, row)?;
+            on_row(source, row)?;
         }
         heap.extend(next(source, &mut heads)?);
     }
@@ -258,18 +266,18 @@ pub(super) fn merge<E: From<BrokenSource>>(
 #[derive(Default)]
 struct PartitionBuilder {
     keys: Vec<u64>,
-    seen: u64,
+    chunk_count: u64,
     groups: Vec<u8>,
     filters: Vec<u8>,
-    rows: Vec<u8>,
+    part_entries: Vec<u8>,
 }
 
 impl PartitionBuilder {
     fn push(&mut self, id: &ChunkId) {
         self.keys.push(filter_key(&id.0));
-        self.seen += 1;
-        if self.seen.is_multiple_of(PART_CHUNKS as u64) {
-            self.close();
+        self.chunk_count += 1;
+        if self.chunk_count.is_multiple_of(CHUNKS_PER_PART as u64) {
+            self.finish_part();
         }
     }
 
@@ -280,7 +288,7 @@ impl PartitionBuilder {
         Ok(())
     }
 
-    fn close(&mut self) {
+    fn finish_part(&mut self) {
         if self.keys.is_empty() {
             return;
         }
@@ -293,9 +301,9 @@ impl PartitionBuilder {
             self.filters.extend_from_slice(filter.dma_fingerprints());
         }
         for number in [offset as u64, (self.filters.len() - offset) as u64] {
-            self.rows.extend_from_slice(&number.to_le_bytes());
+            self.part_entries.extend_from_slice(&number.to_le_bytes());
         }
-        self.rows.extend_from_slice(&descriptor);
+        self.part_entries.extend_from_slice(&descriptor);
         self.keys.clear();
     }
 }

@@ -22,7 +22,7 @@ const MAGIC: &[u8; 8] = b"LBSEG\0\0\x01";
 /// Bytes of the Ed25519 signature that ends the body.
 const SIGNATURE_BYTES: usize = 64;
 /// The zstd level for segments. Ids are incompressible, and the rest compresses well at any level.
-const LEVEL: i32 = 1;
+const COMPRESSION_LEVEL: i32 = 1;
 pub(crate) const SIGN_CONTEXT: &str = "segment";
 
 /// The publisher of a segment, and its place in the publisher's sequence.
@@ -126,10 +126,12 @@ impl SegmentRows {
 
     /// Adds the rows of another segment.
     pub(crate) fn append(&mut self, other: SegmentRows) {
-        let (packs, blocks) = (self.packs.len() as u32, self.blocks.len() as u32);
+        let (pack_base, block_base) = (self.packs.len() as u32, self.blocks.len() as u32);
         self.packs.extend(other.packs);
-        self.blocks.extend(other.blocks.into_iter().map(|row| BlockRow { pack: row.pack + packs, ..row }));
-        self.chunks.extend(other.chunks.into_iter().map(|row| ChunkRow { block: row.block + blocks, ..row }));
+        self.blocks
+            .extend(other.blocks.into_iter().map(|row| BlockRow { pack: row.pack + pack_base, ..row }));
+        self.chunks
+            .extend(other.chunks.into_iter().map(|row| ChunkRow { block: row.block + block_base, ..row }));
     }
 
     /// The location of the chunk `id`, once the chunks are sorted.
@@ -152,24 +154,24 @@ pub fn encode_segment(
     recipient: &Recipient,
     sign: impl FnOnce(&[u8; 32]) -> [u8; 64],
 ) -> Result<Bytes, SegmentError> {
-    let text = serde_json::to_vec(header).map_err(SegmentError::Header)?;
+    let header_json = serde_json::to_vec(header).map_err(SegmentError::Header)?;
     let mut body = Vec::with_capacity(
-        64 + text.len()
+        64 + header_json.len()
             + rows.packs.len() * PACK_ROW_BYTES
             + rows.blocks.len() * BLOCK_ROW_BYTES
             + rows.chunks.len() * CHUNK_ROW_BYTES,
     );
     body.extend_from_slice(MAGIC);
-    for count in [text.len(), rows.packs.len(), rows.blocks.len(), rows.chunks.len()] {
+    for count in [header_json.len(), rows.packs.len(), rows.blocks.len(), rows.chunks.len()] {
         body.extend_from_slice(&(count as u32).to_le_bytes());
     }
-    body.extend_from_slice(&text);
+    body.extend_from_slice(&header_json);
     rows.packs.iter().for_each(|row| row.encode(&mut body));
     rows.blocks.iter().for_each(|row| row.encode(&mut body));
     rows.chunks.iter().for_each(|row| row.encode(&mut body));
     let signature = sign(blake3::hash(&body).as_bytes());
     body.extend_from_slice(&signature);
-    let mut plain = compress::compress_record(&body, LEVEL).map_err(SegmentError::Compress)?;
+    let mut plain = compress::compress_record(&body, COMPRESSION_LEVEL).map_err(SegmentError::Compress)?;
     drop(body);
     pad_with_trailer(&mut plain, &[]);
     sealed::seal_in_place(recipient, plain).map(Bytes::from).map_err(SegmentError::Crypto)
@@ -181,30 +183,32 @@ pub fn decode_segment(identities: &[Identity], object: &[u8]) -> Result<Segment,
     let body = compress::decompress_stream(&plain, limits::SEGMENT_MAX_BYTES as usize)
         .map_err(SegmentError::Compress)?;
     drop(plain);
-    let cut = SegmentError::Rows("it is truncated");
-    let Some((signed, signature)) = body.split_last_chunk::<SIGNATURE_BYTES>() else { return Err(cut) };
-    let Some((head, rest)) = signed.split_first_chunk::<24>() else { return Err(cut) };
+    let truncated_error = SegmentError::Rows("it is truncated");
+    let Some((signed, signature)) = body.split_last_chunk::<SIGNATURE_BYTES>() else {
+        return Err(truncated_error);
+    };
+    let Some((head, rest)) = signed.split_first_chunk::<24>() else { return Err(truncated_error) };
     if &head[..8] != MAGIC {
         return Err(SegmentError::Rows("its magic number or version is unknown"));
     }
     let count = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]) as usize;
-    let (text_len, packs, blocks, chunks) = (count(8), count(12), count(16), count(20));
-    let pack_bytes = packs.checked_mul(PACK_ROW_BYTES);
-    let block_bytes = blocks.checked_mul(BLOCK_ROW_BYTES);
-    let chunk_bytes = chunks.checked_mul(CHUNK_ROW_BYTES);
+    let (header_len, pack_count, block_count, chunk_count) = (count(8), count(12), count(16), count(20));
+    let pack_bytes = pack_count.checked_mul(PACK_ROW_BYTES);
+    let block_bytes = block_count.checked_mul(BLOCK_ROW_BYTES);
+    let chunk_bytes = chunk_count.checked_mul(CHUNK_ROW_BYTES);
     let (Some(pack_bytes), Some(block_bytes), Some(chunk_bytes)) = (pack_bytes, block_bytes, chunk_bytes)
     else {
         return Err(SegmentError::Rows("its counts are out of range"));
     };
     let total =
-        [pack_bytes, block_bytes, chunk_bytes].iter().try_fold(text_len, |sum, n| sum.checked_add(*n));
+        [pack_bytes, block_bytes, chunk_bytes].iter().try_fold(header_len, |sum, n| sum.checked_add(*n));
     if total != Some(rest.len()) {
         return Err(SegmentError::Rows("its length does not match its row counts"));
     }
-    let (text, rest) = rest.split_at(text_len);
+    let (header_json, rest) = rest.split_at(header_len);
     let (pack_rows, rest) = rest.split_at(pack_bytes);
     let (block_rows, chunk_rows) = rest.split_at(block_bytes);
-    let header = serde_json::from_slice(text).map_err(SegmentError::Header)?;
+    let header = serde_json::from_slice(header_json).map_err(SegmentError::Header)?;
     let rows = decode_rows(pack_rows, block_rows, chunk_rows).map_err(SegmentError::Rows)?;
     Ok(Segment { header, rows, signed_hash: *blake3::hash(signed).as_bytes(), signature: *signature })
 }

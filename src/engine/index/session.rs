@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 
 use crate::base::ids::ChunkId;
 
-const SHARDS: usize = 64;
+const SHARD_COUNT: usize = 64;
 
 /// Claimed chunks that are not in a run yet.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(crate) struct SessionChunks {
 
 impl Default for SessionChunks {
     fn default() -> Self {
-        Self { shards: (0..SHARDS).map(|_| Mutex::default()).collect() }
+        Self { shards: (0..SHARD_COUNT).map(|_| Mutex::default()).collect() }
     }
 }
 
@@ -41,7 +41,7 @@ impl SessionChunks {
 
     fn shard(&self, id: &ChunkId) -> std::sync::MutexGuard<'_, HashSet<ChunkId>> {
         // A panic cannot leave the set half-updated, so a poisoned lock is safe to use.
-        self.shards[usize::from(id.0[31]) % SHARDS].lock().unwrap_or_else(PoisonError::into_inner)
+        self.shards[usize::from(id.0[31]) % SHARD_COUNT].lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

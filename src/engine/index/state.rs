@@ -15,7 +15,7 @@ pub(crate) struct IndexState {
     /// The runs; the newest come last.
     pub runs: Vec<Arc<IndexRun>>,
     /// The segments in the repository.
-    pub present: HashSet<SegmentName>,
+    pub present_segments: HashSet<SegmentName>,
     /// Packs that look-ups ignore.
     pub excluded: HashSet<PackName>,
     /// Rows that differ from the stored packs. Another segment may still describe the same packs correctly.
@@ -67,7 +67,7 @@ impl IndexState {
             if location.kind != kind {
                 return false;
             }
-            let is_good = self.is_good(&location.pack);
+            let is_good = self.is_reliable(&location.pack);
             match &mut best {
                 Some((_, found)) if found.location.len != location.len => found.is_disputed = true,
                 Some((true, _)) => {}
@@ -85,28 +85,29 @@ impl IndexState {
         let mut last = None;
         let is_found = self.look_up(id, &mut |publisher, location| {
             last = Some(location.pack);
-            self.is_good(&location.pack) && publisher.is_some_and(|one| self.trust.trusts(one))
+            self.is_reliable(&location.pack) && publisher.is_some_and(|one| self.trust.trusts(one))
         })?;
         Ok(last.filter(|_| is_found))
     }
 
-    pub(crate) fn is_good(&self, pack: &PackName) -> bool {
+    pub(crate) fn is_reliable(&self, pack: &PackName) -> bool {
         !self.suspect.contains(pack) && !self.undescribed.contains(pack)
     }
 
     /// Packs that a segment in the repository describes.
-    pub(crate) fn described(&self) -> HashSet<PackName> {
+    pub(crate) fn described_packs(&self) -> HashSet<PackName> {
         self.described_by(|_| true)
     }
 
-    /// Packs described by a segment that is in the repository and satisfies `fits`.
-    pub(crate) fn described_by(&self, fits: impl Fn(&SegmentOrigin) -> bool) -> HashSet<PackName> {
+    /// Packs described by a segment that is in the repository and satisfies `predicate`.
+    pub(crate) fn described_by(&self, predicate: impl Fn(&SegmentOrigin) -> bool) -> HashSet<PackName> {
         let mut described = HashSet::new();
         for run in &self.runs {
             let sources = run.sources.iter();
-            let counts: Vec<bool> =
-                sources.map(|one| self.present.contains(&one.name) && fits(one)).collect();
-            let packs = run.packs.iter().filter(|(_, of)| counts.get(*of as usize) == Some(&true));
+            let is_source_included: Vec<bool> =
+                sources.map(|one| self.present_segments.contains(&one.name) && predicate(one)).collect();
+            let packs =
+                run.packs.iter().filter(|(_, of)| is_source_included.get(*of as usize) == Some(&true));
             described.extend(packs.map(|(pack, _)| pack.name));
         }
         described
@@ -114,7 +115,7 @@ impl IndexState {
 
     /// Finds the packs that no segment describes.
     pub(crate) fn find_undescribed(&mut self) {
-        let described = self.described();
+        let described = self.described_packs();
         let names = self.runs.iter().flat_map(|run| &run.packs).map(|(pack, _)| pack.name);
         self.undescribed = names.filter(|name| !described.contains(name)).collect();
     }
@@ -122,20 +123,20 @@ impl IndexState {
 
 /// Opens the usable runs of the cache, and removes the others.
 pub(crate) fn cached_runs(directory: &Path, present: &HashSet<SegmentName>) -> Vec<Arc<IndexRun>> {
-    let mut found: Vec<(usize, IndexRun)> = Vec::new();
+    let mut candidates: Vec<(usize, IndexRun)> = Vec::new();
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     for path in entries.map(|entry| entry.path()).filter(|path| path.extension() == Some("run".as_ref())) {
         match IndexRun::open(&path) {
             Some(run) => {
-                found.push((run.sources.iter().filter(|one| present.contains(&one.name)).count(), run))
+                candidates.push((run.sources.iter().filter(|one| present.contains(&one.name)).count(), run))
             }
             None => drop(std::fs::remove_file(&path)),
         }
     }
-    found.sort_by_key(|(count, _)| std::cmp::Reverse(*count));
+    candidates.sort_by_key(|(count, _)| std::cmp::Reverse(*count));
     let mut covered = HashSet::new();
     let mut runs = Vec::new();
-    for (count, run) in found {
+    for (count, run) in candidates {
         // Keep a run even if some of its segments were deleted, unless it overlaps a run already kept.
         let names = run.sources.iter().map(|origin| origin.name);
         let names: Vec<SegmentName> = names.filter(|name| present.contains(name)).collect();

@@ -12,7 +12,7 @@ use crate::index::cache::Index;
 use crate::index::fetch::SegmentReader;
 use crate::index::rows::{ChunkLocation, PackRow};
 use crate::index::run::IndexRun;
-use crate::index::run_writer::{KeepFilter, MergeSource, make_run, write_run};
+use crate::index::run_writer::{KeepFilter, MergeSource, build_run_in_memory, write_run};
 use crate::index::segment::{SegmentHeader, SegmentRows, encode_segment, segment_key};
 use crate::index::trust::{Publisher, PublisherTrust, SegmentOrigin, TrustGroup};
 use crate::pack::directory::{PackBlock, PackDirectory};
@@ -71,9 +71,10 @@ fn merged_runs_know_every_chunk_and_leave_out_packs_that_nobody_needs() {
     let (one, two) = two_runs(dir.path());
     let present = HashSet::from([SegmentName([1; 16])]);
     let sources = [MergeSource::Run(&one), MergeSource::Run(&two)];
-    let all = make_run(&sources, &KeepFilter { present: &present, obsolete: &HashSet::new() }).unwrap();
+    let all =
+        build_run_in_memory(&sources, &KeepFilter { present: &present, obsolete: &HashSet::new() }).unwrap();
     let none = HashSet::from([PackName([1; 16]), PackName([2; 16])]);
-    let some = make_run(&sources, &KeepFilter { present: &present, obsolete: &none }).unwrap();
+    let some = build_run_in_memory(&sources, &KeepFilter { present: &present, obsolete: &none }).unwrap();
     assert_eq!((all.chunk_count, some.chunk_count), (6000, 3000));
     assert_eq!((all.sources.len(), all.sources[0].name), (1, SegmentName([1; 16])));
     assert_eq!(all.packs[1].1, u32::MAX);
@@ -156,7 +157,7 @@ fn a_segment_that_is_merged_into_another_while_it_is_read_is_no_damage() {
     let segments = SegmentReader::new(client, vec![identity], Box::new(merge));
     let index =
         Index::open(segments, dir.path(), PublisherTrust::default(), SharedMonitor::default()).unwrap();
-    assert_eq!(index.damaged().len(), 0);
+    assert_eq!(index.damaged_segments().len(), 0);
     assert!((0..20 * CHUNKS).step_by(7).all(|number| index.contains(&id(number))));
     assert!(index.segments().contains(&SegmentName([20; 16])));
 }

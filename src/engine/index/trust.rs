@@ -60,18 +60,18 @@ pub struct SegmentOrigin {
 /// The publishers that one key relies on.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PublisherTrust {
-    own: Publisher,
+    own_publisher: Publisher,
     revoked: HashSet<[u8; 32]>,
 }
 
 impl PublisherTrust {
-    /// The initial trust settings for the key `own`, with nothing revoked.
-    pub(crate) fn of(own: Publisher) -> Self {
-        Self { own, revoked: HashSet::new() }
+    /// The initial trust settings for the key `own_publisher`, with nothing revoked.
+    pub(crate) fn of(own_publisher: Publisher) -> Self {
+        Self { own_publisher, revoked: HashSet::new() }
     }
 
-    pub(crate) fn own(&self) -> Publisher {
-        self.own
+    pub(crate) fn own_publisher(&self) -> Publisher {
+        self.own_publisher
     }
 
     /// Stops trusting `keys`.
@@ -81,9 +81,10 @@ impl PublisherTrust {
 
     /// True if `publisher` is trusted when it claims that a chunk is stored.
     pub(crate) fn trusts(&self, publisher: &Publisher) -> bool {
-        let is_trusted = publisher.key == self.own.key
+        let is_trusted = publisher.key == self.own_publisher.key
             || publisher.trust_group == TrustGroup::ALL
-            || (publisher.trust_group == self.own.trust_group && publisher.trust_group != TrustGroup::ALONE);
+            || (publisher.trust_group == self.own_publisher.trust_group
+                && publisher.trust_group != TrustGroup::ALONE);
         is_trusted && !self.has_revoked(publisher)
     }
 

@@ -13,18 +13,18 @@ pub(crate) struct MemoryPool {
 pub(crate) struct Reservation<'a>(&'a MemoryPool, u64);
 
 impl MemoryPool {
-    pub(crate) fn new(all: u64) -> Self {
-        Self { free_bytes: Mutex::new(all), freed: Condvar::new(), total_bytes: all }
+    pub(crate) fn new(total_bytes: u64) -> Self {
+        Self { free_bytes: Mutex::new(total_bytes), freed: Condvar::new(), total_bytes }
     }
 
     /// Waits until `bytes` are free, and reserves them.
     pub(crate) fn reserve(&self, bytes: u64) -> Reservation<'_> {
         let bytes = bytes.min(self.total_bytes);
-        let mut left = self.free_bytes.lock().unwrap_or_else(PoisonError::into_inner);
-        while *left < bytes {
-            left = self.freed.wait(left).unwrap_or_else(PoisonError::into_inner);
+        let mut available = self.free_bytes.lock().unwrap_or_else(PoisonError::into_inner);
+        while *available < bytes {
+            available = self.freed.wait(available).unwrap_or_else(PoisonError::into_inner);
         }
-        *left -= bytes;
+        *available -= bytes;
         Reservation(self, bytes)
     }
 }

@@ -46,21 +46,21 @@ pub struct ObjectNeeds {
 impl ObjectNeeds {
     /// Classifies by object name alone, which needs no repository key.
     pub fn without_key(keys: &BTreeSet<String>) -> Self {
-        Self { by_key: keys.iter().map(|key| (key.clone(), by_name(key))).collect(), permit: None }
+        Self { by_key: keys.iter().map(|key| (key.clone(), classify_by_name(key))).collect(), permit: None }
     }
 
-    pub(crate) fn of(&self, key: &str) -> ObjectNeed {
+    pub(crate) fn need_of(&self, key: &str) -> ObjectNeed {
         self.by_key.get(key).copied().unwrap_or(ObjectNeed::Unknown)
     }
 
     /// The keys with this verdict.
-    pub fn with(&self, wanted: ObjectNeed) -> BTreeSet<String> {
+    pub fn keys_with(&self, wanted: ObjectNeed) -> BTreeSet<String> {
         self.by_key.iter().filter(|(_, need)| **need == wanted).map(|(key, _)| key.clone()).collect()
     }
 }
 
 /// Classifies an object by its name alone.
-fn by_name(key: &str) -> ObjectNeed {
+fn classify_by_name(key: &str) -> ObjectNeed {
     match ObjectKind::of(key) {
         ObjectKind::Evidence if verified::is_list(key) => ObjectNeed::Optional,
         // Lifeboat deletes none of these.
@@ -86,7 +86,7 @@ fn by_name(key: &str) -> ObjectNeed {
 
 /// False if no state of the repository can make the object `key` needed.
 pub(crate) fn may_be_needed(key: &str) -> bool {
-    matches!(by_name(key), ObjectNeed::Needed | ObjectNeed::Unknown)
+    matches!(classify_by_name(key), ObjectNeed::Needed | ObjectNeed::Unknown)
 }
 
 /// Whether the garbage `key` can be deleted without a collection.
@@ -137,10 +137,10 @@ pub(crate) fn classify_slots(
     keys: &BTreeSet<String>,
 ) -> Result<ObjectNeeds, CollectError> {
     let mut needs = ObjectNeeds::without_key(keys);
-    let own: Vec<&str> =
+    let slot_keys: Vec<&str> =
         keys.iter().map(String::as_str).filter(|key| ObjectKind::of(key) == ObjectKind::Slot).collect();
-    let verdicts = of_slots(client, config, keys, &own)?;
-    needs.by_key.extend(own.into_iter().map(str::to_owned).zip(verdicts));
+    let verdicts = classify_slot_keys(client, config, keys, &slot_keys)?;
+    needs.by_key.extend(slot_keys.into_iter().map(str::to_owned).zip(verdicts));
     Ok(needs)
 }
 
@@ -148,31 +148,39 @@ pub(crate) fn classify_slots(
 /// `merged` has the segments that others have replaced. Reads every tree if there are packs or segments among the keys.
 pub(crate) fn classify(
     repository: &Repository,
-    kept: &RetainedSet,
+    retained: &RetainedSet,
     keys: &BTreeSet<String>,
     merged: Option<&HashSet<SegmentName>>,
     interrupt: &Interrupt,
 ) -> Result<ObjectNeeds, CollectError> {
-    let mut needs = ObjectNeeds { permit: kept.prune_permit.clone(), ..ObjectNeeds::without_key(keys) };
+    let mut needs = ObjectNeeds { permit: retained.prune_permit.clone(), ..ObjectNeeds::without_key(keys) };
     let mut kinds: BTreeMap<ObjectKind, Vec<&str>> = BTreeMap::new();
     keys.iter().for_each(|key| kinds.entry(ObjectKind::of(key)).or_default().push(key));
     let mut contents = None;
-    for (kind, own) in kinds {
+    for (kind, kind_keys) in kinds {
         let verdicts: Vec<ObjectNeed> = match kind {
-            ObjectKind::Snapshot => own.iter().map(|key| kept.need_of_record(key)).collect(),
+            ObjectKind::Snapshot => kind_keys.iter().map(|key| retained.need_of_record(key)).collect(),
             ObjectKind::Pack | ObjectKind::Segment => {
                 let contents = match &contents {
                     Some(contents) => contents,
-                    None => contents.insert(of_contents(repository, kept, keys, merged, interrupt)?),
+                    None => contents
+                        .insert(classify_packs_and_segments(repository, retained, keys, merged, interrupt)?),
                 };
-                own.iter().map(|key| contents.get(*key).copied().unwrap_or(ObjectNeed::Optional)).collect()
+                kind_keys
+                    .iter()
+                    .map(|key| contents.get(*key).copied().unwrap_or(ObjectNeed::Optional))
+                    .collect()
             }
-            ObjectKind::Log => of_log(repository, kept, &own)?,
-            ObjectKind::Epoch => own.iter().map(|key| of_epoch(key, &kept.visibility.epoch)).collect(),
-            ObjectKind::Decision if merged.is_some() => of_deleted_decisions(kept, &own),
-            ObjectKind::Decision => of_decisions(kept, &own),
-            ObjectKind::HostNote => of_notes(repository, kept, &own)?,
-            ObjectKind::Slot => of_slots(repository.client(), repository.config(), keys, &own)?,
+            ObjectKind::Log => classify_wal(repository, retained, &kind_keys)?,
+            ObjectKind::Epoch => {
+                kind_keys.iter().map(|key| classify_epoch(key, &retained.visibility.epoch)).collect()
+            }
+            ObjectKind::Decision if merged.is_some() => classify_deleted_decisions(retained, &kind_keys),
+            ObjectKind::Decision => classify_decisions(retained, &kind_keys),
+            ObjectKind::HostNote => classify_host_notes(repository, retained, &kind_keys)?,
+            ObjectKind::Slot => {
+                classify_slot_keys(repository.client(), repository.config(), keys, &kind_keys)?
+            }
             ObjectKind::Config
             | ObjectKind::Generation
             | ObjectKind::Session
@@ -186,17 +194,18 @@ pub(crate) fn classify(
             | ObjectKind::EarlyClaim
             | ObjectKind::Foreign => continue,
         };
-        needs.by_key.extend(own.into_iter().map(str::to_owned).zip(verdicts));
+        needs.by_key.extend(kind_keys.into_iter().map(str::to_owned).zip(verdicts));
     }
     // An under-replicated sidecar is needed if its object is. One behind a delete marker can be regenerated.
     if merged.is_none() && keys.iter().any(|key| ObjectKind::of(key) == ObjectKind::Parity) {
         for meta in repository.client().list("")? {
             let need = needs.by_key.get(meta.key.as_str()).copied().unwrap_or(ObjectNeed::Needed);
-            let own = sidecar::key_of(&meta.key).and_then(|side| needs.by_key.get_mut(side.as_str()));
-            own.into_iter().filter(|_| need != ObjectNeed::Unknown).for_each(|own| *own = need);
+            let sidecar_need =
+                sidecar::key_of(&meta.key).and_then(|side| needs.by_key.get_mut(side.as_str()));
+            sidecar_need.into_iter().filter(|_| need != ObjectNeed::Unknown).for_each(|own| *own = need);
         }
     }
-    if epoch_store::is_undecided(repository.client(), &kept.visibility.epoch) {
+    if epoch_store::is_undecided(repository.client(), &retained.visibility.epoch) {
         let garbage =
             needs.by_key.iter_mut().filter(|(key, need)| **need == ObjectNeed::Garbage && may_be_needed(key));
         garbage.for_each(|(_, need)| *need = ObjectNeed::Unknown);
@@ -208,12 +217,12 @@ fn needed_or_garbage(is_needed: bool) -> ObjectNeed {
     if is_needed { ObjectNeed::Needed } else { ObjectNeed::Garbage }
 }
 
-fn of_log(
+fn classify_wal(
     repository: &Repository,
-    kept: &RetainedSet,
+    retained: &RetainedSet,
     keys: &[&str],
 ) -> Result<Vec<ObjectNeed>, CollectError> {
-    let expired = kept.expired_wal(WalArchive::all(repository)?);
+    let expired = retained.expired_wal(WalArchive::all(repository)?);
     let expired: HashSet<&str> = expired.iter().map(|meta| meta.key.as_str()).collect();
     let is_file = |key: &str| ObjectKey::new(key).is_ok_and(|key| WalObject::parse(&key).is_some());
     let need = |key: &&str| {
@@ -222,7 +231,7 @@ fn of_log(
     Ok(keys.iter().map(need).collect())
 }
 
-fn of_epoch(key: &str, newest: &Epoch) -> ObjectNeed {
+fn classify_epoch(key: &str, newest: &Epoch) -> ObjectNeed {
     let key = spare::original_of(key).unwrap_or(key);
     let is_record = epoch::parse_record_key(key).is_some_and(|number| number <= newest.number);
     if epoch_store::is_obsolete(key, newest) {
@@ -235,9 +244,9 @@ fn of_epoch(key: &str, newest: &Epoch) -> ObjectNeed {
     }
 }
 
-fn of_decisions(kept: &RetainedSet, keys: &[&str]) -> Vec<ObjectNeed> {
-    let obsolete: HashSet<SnapshotId> = kept.obsolete_decisions().iter().map(|one| one.name).collect();
-    let all = kept.visibility.decisions.all.iter();
+fn classify_decisions(retained: &RetainedSet, keys: &[&str]) -> Vec<ObjectNeed> {
+    let obsolete: HashSet<SnapshotId> = retained.obsolete_decisions().iter().map(|one| one.name).collect();
+    let all = retained.visibility.decisions.all.iter();
     let by_key: HashMap<String, &Decision> = all.map(|one| (decisions::name_of(&one.name), one)).collect();
     let need = |key: &&str| match by_key.get(spare::original_of(key).unwrap_or(key)) {
         // An unreachable replica may have a protected snapshot, or a decision that an undo must still cancel.
@@ -250,34 +259,35 @@ fn of_decisions(kept: &RetainedSet, keys: &[&str]) -> Vec<ObjectNeed> {
 }
 
 /// Readers ignore a decision behind a delete marker, so it is needed only if undeleting it changes anything.
-fn of_deleted_decisions(kept: &RetainedSet, keys: &[&str]) -> Vec<ObjectNeed> {
+fn classify_deleted_decisions(retained: &RetainedSet, keys: &[&str]) -> Vec<ObjectNeed> {
     let original = |key: &str| spare::original_of(key).unwrap_or(key).to_owned();
     let hidden: HashSet<&str> = keys.iter().copied().collect();
-    let obsolete: HashSet<SnapshotId> = kept.obsolete_decisions().iter().map(|one| one.name).collect();
-    let all = &kept.visibility.decisions.all;
-    let stays = |one: &&Decision| {
+    let obsolete: HashSet<SnapshotId> = retained.obsolete_decisions().iter().map(|one| one.name).collect();
+    let all = &retained.visibility.decisions.all;
+    let is_kept = |one: &&Decision| {
         !hidden.contains(decisions::name_of(&one.name).as_str())
             || one.kind != DecisionKind::Undo && !obsolete.contains(&one.name)
     };
-    let staying: Vec<&Decision> = all.iter().filter(stays).collect();
-    let undoing = all.iter().filter(|undo| staying.iter().any(|other| undo.cancels(other).next().is_some()));
+    let kept_decisions: Vec<&Decision> = all.iter().filter(is_kept).collect();
+    let undoing =
+        all.iter().filter(|undo| kept_decisions.iter().any(|other| undo.cancels(other).next().is_some()));
     let needed: HashSet<String> =
-        undoing.chain(staying.iter().copied()).map(|one| decisions::name_of(&one.name)).collect();
+        undoing.chain(kept_decisions.iter().copied()).map(|one| decisions::name_of(&one.name)).collect();
     keys.iter().map(|key| needed_or_garbage(needed.contains(&original(key)))).collect()
 }
 
-fn of_notes(
+fn classify_host_notes(
     repository: &Repository,
-    kept: &RetainedSet,
+    retained: &RetainedSet,
     keys: &[&str],
 ) -> Result<Vec<ObjectNeed>, CollectError> {
-    let obsolete = HostNotes::read(repository)?.obsolete(&kept.visibility.epoch.revoked);
+    let obsolete = HostNotes::read(repository)?.obsolete(&retained.visibility.epoch.revoked);
     let obsolete: HashSet<&str> = obsolete.iter().map(ObjectKey::as_str).collect();
     Ok(keys.iter().map(|key| needed_or_garbage(!obsolete.contains(key))).collect())
 }
 
 /// A missing slot without a removal record may have been deleted by hand to revoke it.
-fn of_slots(
+fn classify_slot_keys(
     client: &Client,
     config: &Config,
     hidden: &BTreeSet<String>,
@@ -289,7 +299,9 @@ fn of_slots(
         removal::leftover_objects(client, all()).into_values().flatten().collect();
     let visible: HashSet<&str> = all().filter(|key| !hidden.contains(*key)).collect();
     let need = |key: &&str| match spare::original_of(key).unwrap_or(key) {
-        key if removed.contains(key) || rotate::is_outdated(key, config.current()) => ObjectNeed::Garbage,
+        key if removed.contains(key) || rotate::is_outdated(key, config.current_generation()) => {
+            ObjectNeed::Garbage
+        }
         key if key.ends_with(removal::SUFFIX) || !slots::is_removed(key, &visible) => ObjectNeed::Needed,
         _ => ObjectNeed::Unknown,
     };
@@ -297,29 +309,36 @@ fn of_slots(
 }
 
 /// The verdicts on the packs and segments among `keys`.
-fn of_contents(
+fn classify_packs_and_segments(
     repository: &Repository,
-    kept: &RetainedSet,
+    retained: &RetainedSet,
     keys: &BTreeSet<String>,
     merged: Option<&HashSet<SegmentName>>,
     interrupt: &Interrupt,
 ) -> Result<BTreeMap<String, ObjectNeed>, CollectError> {
     let survey = repository.clone().load_with_all_packs()?;
     let packs: HashSet<PackName> = keys.iter().filter_map(|key| pack_name(key)).collect();
-    let revoked = kept.visibility.epoch.revoked.iter().map(|key| key.0).collect();
+    let revoked = retained.visibility.epoch.revoked.iter().map(|key| key.0).collect();
     // Prefer the copies of a chunk that are in visible packs.
-    let choice =
-        MarkOptions { condemned: &packs, doomed: &HashSet::new(), revoked, earlier: None, newest: None };
-    let snapshots: Vec<Snapshot> = kept.snapshots().cloned().collect();
-    let (needed, rest): (HashSet<PackName>, _) =
-        match mark(&survey, &snapshots, &choice, &NullMonitor, interrupt) {
-            Ok(marked) if kept.is_complete() => (marked.needed.into_keys().collect(), ObjectNeed::Garbage),
-            Ok(marked) => (marked.needed.into_keys().collect(), ObjectNeed::Unknown),
+    let mark_options = MarkOptions {
+        condemned: &packs,
+        doomed: &HashSet::new(),
+        revoked,
+        previous_result: None,
+        newest_snapshots: None,
+    };
+    let snapshots: Vec<Snapshot> = retained.snapshots().cloned().collect();
+    let (needed, unmarked_need): (HashSet<PackName>, _) =
+        match mark(&survey, &snapshots, &mark_options, &NullMonitor, interrupt) {
+            Ok(marked) if retained.is_complete() => {
+                (marked.needed_packs.into_keys().collect(), ObjectNeed::Garbage)
+            }
+            Ok(marked) => (marked.needed_packs.into_keys().collect(), ObjectNeed::Unknown),
             Err(error) if error.kind() == ErrorKind::Damage => (HashSet::new(), ObjectNeed::Unknown),
             Err(error) => return Err(error),
         };
-    let need = |is_needed: bool| if is_needed { ObjectNeed::Needed } else { rest };
-    let mut found: BTreeMap<String, ObjectNeed> =
+    let need = |is_needed: bool| if is_needed { ObjectNeed::Needed } else { unmarked_need };
+    let mut verdicts: BTreeMap<String, ObjectNeed> =
         packs.iter().map(|pack| (pack_key(pack), need(needed.contains(pack)))).collect();
 
     let index = survey.indexed.index();
@@ -332,18 +351,18 @@ fn of_contents(
         Some(merged) => (&needed - &index.endorsed_packs(), &hidden - merged),
         None => (HashSet::new(), hidden.clone()),
     };
-    let left = &undescribed - &index.described_in(&unmerged);
+    let still_undescribed = &undescribed - &index.described_in(&unmerged);
     for name in &hidden {
-        let own = index.described_in(&[*name].into());
+        let segment_packs = index.described_in(&[*name].into());
         let is_needed = if unmerged.contains(name) {
             // Until the first collection, each snapshot requires all segments of its session.
-            kept.visibility.epoch.settled == 0
-                || !own.is_disjoint(&undescribed)
-                || !own.is_disjoint(&unattested)
+            retained.visibility.epoch.settled == 0
+                || !segment_packs.is_disjoint(&undescribed)
+                || !segment_packs.is_disjoint(&unattested)
         } else {
-            !own.is_disjoint(&left)
+            !segment_packs.is_disjoint(&still_undescribed)
         };
-        found.insert(segment_key(name), need(is_needed));
+        verdicts.insert(segment_key(name), need(is_needed));
     }
-    Ok(found)
+    Ok(verdicts)
 }

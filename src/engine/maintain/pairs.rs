@@ -21,7 +21,7 @@ use crate::store::key::ObjectKey;
 use crate::sys::parallel;
 
 /// Number of concurrent comparisons: on a remote store each object costs a round trip.
-const READERS: usize = 16;
+const CONCURRENT_READS: usize = 16;
 
 /// The state of an object and its redundant copy.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(crate) enum PairState {
     Leftover,
     /// This key slot is gone, and no record says that it was removed. If somebody deleted it by hand, it must
     /// not come back; if it was lost, its redundant copy is the last one.
-    SlotGone(String),
+    SlotMissing(String),
     /// Neither copy is intact.
     Lost(PairLoss),
     /// The store refuses to return it, which says nothing about its state.
@@ -69,16 +69,16 @@ pub(crate) fn inspect(
     names.insert(CONFIG_KEY);
     let keys: Vec<ObjectKey> =
         names.into_iter().map(ObjectKey::new).collect::<Result<_, _>>().map_err(DecisionError::Store)?;
-    let compared = parallel::map(READERS, &keys, |key| compare_spare(client, keyring, key));
+    let compared = parallel::map(CONCURRENT_READS, &keys, |key| compare_spare(client, keyring, key));
     let has_missing = compared.iter().any(|pair| matches!(pair, Ok(SparePairState::Missing(_))));
-    let needless = if has_missing { leftovers(repository, listed)? } else { BTreeSet::new() };
+    let leftover_keys = if has_missing { leftovers(repository, listed)? } else { BTreeSet::new() };
     let state = |key: &ObjectKey, pair: SparePairState| {
         let name = key.as_str();
         let slot = slots::slot_name(name).filter(|_| slots::is_removed(name, &stored));
         Ok(match (pair, slot) {
             (SparePairState::Intact, _) => PairState::Intact,
-            (SparePairState::Missing(_), _) if needless.contains(name) => PairState::Leftover,
-            (SparePairState::Missing(_), Some(slot)) => PairState::SlotGone(slot.into()),
+            (SparePairState::Missing(_), _) if leftover_keys.contains(name) => PairState::Leftover,
+            (SparePairState::Missing(_), Some(slot)) => PairState::SlotMissing(slot.into()),
             (SparePairState::Missing(_), _) if is_unused_list(repository, name) => PairState::Intact,
             (SparePairState::Lost, _) if is_deleted(repository, key)? => PairState::Intact,
             (SparePairState::Lost, _) => PairState::Lost(loss_of(repository, name, &stored)),
@@ -93,17 +93,17 @@ pub(crate) fn inspect(
 }
 
 fn loss_of(repository: &Repository, name: &str, stored: &HashSet<&str>) -> PairLoss {
-    let known = repository.config().public.generations.len();
+    let generation_count = repository.config().public.generations.len();
     let generation = name.strip_prefix(generations::PREFIX).and_then(|number| number.parse::<usize>().ok());
     let is_stored = |slot: &&str| stored.iter().any(|key| slots::slot_name(key) == Some(*slot));
-    match companions::needed_by(name, repository.config().current()).filter(is_stored) {
+    match companions::dependent_slot(name, repository.config().current_generation()).filter(is_stored) {
         Some(slot) => PairLoss::Slot(slot.into()),
         None if name == CONFIG_KEY => PairLoss::Config,
         None if name.starts_with(DECISIONS_PREFIX) => PairLoss::Decision,
-        None if name.starts_with(epoch::PREFIX) && !matches!(restart::damage(repository), Ok(None)) => {
+        None if name.starts_with(epoch::PREFIX) && !matches!(restart::find_damage(repository), Ok(None)) => {
             PairLoss::Epoch
         }
-        None if generation.is_some_and(|number| number > known) => PairLoss::Generations,
+        None if generation.is_some_and(|number| number > generation_count) => PairLoss::Generations,
         None => PairLoss::Harmless,
     }
 }
@@ -117,10 +117,10 @@ fn is_unused_list(repository: &Repository, key: &str) -> bool {
 
 /// True if the object and its copy were deleted since the listing. The config must always exist.
 fn is_deleted(repository: &Repository, key: &ObjectKey) -> Result<bool, StoreError> {
-    let is_there = |key: &ObjectKey| match repository.client().stat(key) {
+    let exists = |key: &ObjectKey| match repository.client().stat(key) {
         Ok(_) => Ok(true),
         Err(error) if error.is_not_found() => Ok(false),
         Err(error) => Err(error),
     };
-    Ok(key.as_str() != CONFIG_KEY && !is_there(key)? && !is_there(&spare_key(key)?)?)
+    Ok(key.as_str() != CONFIG_KEY && !exists(key)? && !exists(&spare_key(key)?)?)
 }

@@ -64,15 +64,17 @@ pub struct RepairReport {
     pub unchecked: Vec<String>,
 }
 
-/// Moves the damaged objects that `found` says nothing needs to `aside/`. Segments are left to
+/// Moves the damaged objects that `check_report` says nothing needs to `aside/`. Segments are left to
 /// [`repair_index`], which first indexes their packs again.
 pub fn quarantine_unneeded(
     repository: &Repository,
-    found: &CheckReport,
+    check_report: &CheckReport,
     report: &mut RepairReport,
     is_dry_run: bool,
 ) -> Result<(), CollectError> {
-    for finding in found.findings.iter().filter(|one| one.is_useless && segment_name(&one.object).is_none()) {
+    for finding in
+        check_report.findings.iter().filter(|one| one.is_useless && segment_name(&one.object).is_none())
+    {
         let key = ObjectKey::new(&finding.object)?;
         if !is_dry_run {
             match QuarantinePermit::quarantine(repository, &[&key], &mut report.kept_aside)?
@@ -98,14 +100,15 @@ pub fn repair_index(
 ) -> Result<RepairReport, CollectError> {
     repository.keyring().require_role(Role::Restorer, "reading packs")?;
     let mut report = RepairReport::default();
-    small::repair_small(repository, &mut report, is_dry_run, now)?;
+    small::repair_small_objects(repository, &mut report, is_dry_run, now)?;
     // To an older key, everything encrypted since the last rotation would look damaged.
     repository.keyring().require_newest_keys()?;
-    let standing = epoch_store::read_state(repository.client(), repository.keyring())?;
-    let IndexAndPacks { indexed, stored } = repository.clone().load_for_prune(&standing.excluded)?;
-    let SegmentScan { packs: named, damaged } = segments::scan(repository)?;
+    let epoch_state = epoch_store::read_state(repository.client(), repository.keyring())?;
+    let IndexAndPacks { indexed, stored_packs: stored } =
+        repository.clone().load_for_prune(&epoch_state.excluded)?;
+    let SegmentScan { packs: described, damaged } = segments::scan(repository)?;
     let is_unindexed =
-        |(name, _): &(&PackName, &u64)| !named.contains(name) && !standing.excluded.contains(name);
+        |(name, _): &(&PackName, &u64)| !described.contains(name) && !epoch_state.excluded.contains(name);
     let mut unindexed: Vec<(PackName, u64)> =
         stored.iter().filter(is_unindexed).map(|(name, len)| (*name, *len)).collect();
     unindexed.sort_unstable();
@@ -121,7 +124,7 @@ pub fn repair_index(
         if interrupt.is_set() {
             return Err(CollectError::Interrupted);
         }
-        match read_whole(&indexed, name, len) {
+        match verify_pack(&indexed, name, len) {
             Ok(directory) => {
                 rows.add_pack(PackRow { name, kind: directory.kind, sealed_len: len }, &directory);
                 report.packs_indexed += 1;
@@ -140,7 +143,7 @@ pub fn repair_index(
         segments::write(repository, &mut rows, publisher, damaged.clone())?;
     }
     let mut lost =
-        salvage_chunks(repository, &standing.excluded, &mut report, (monitor, interrupt), is_dry_run)?;
+        salvage_chunks(repository, &epoch_state.excluded, &mut report, (monitor, interrupt), is_dry_run)?;
     // A dry run has not copied the chunks of a damaged pack, but has read them.
     let is_salvaged = |name: &PackName| is_dry_run && stored.contains_key(name);
     lost.extend(lost_packs(repository)?.into_iter().filter(|name| !is_salvaged(name)));
@@ -165,31 +168,32 @@ fn salvage_chunks(
 ) -> Result<BTreeSet<PackName>, CollectError> {
     let survey = repository.clone().load_with_all_packs()?;
     let (indexed, index) = (&survey.indexed, survey.indexed.index());
-    let mut broken: HashSet<PackName> = missing_packs(&index.packs(), &survey.stored).into_iter().collect();
+    let mut broken: HashSet<PackName> =
+        missing_packs(&index.packs(), &survey.stored_packs).into_iter().collect();
     broken.extend(indexed.damage().packs.keys());
     broken.extend(report.packs_unusable.iter().map(|(name, _)| *name));
-    broken.retain(|name| survey.stored.contains_key(name) && !excluded.contains(name));
-    let (mut moved, mut lost, mut seen) = (Vec::new(), BTreeSet::new(), HashSet::new());
+    broken.retain(|name| survey.stored_packs.contains_key(name) && !excluded.contains(name));
+    let (mut to_copy, mut lost, mut seen) = (Vec::new(), BTreeSet::new(), HashSet::new());
     if broken.is_empty() {
         return Ok(lost);
     }
-    indexed.search().map_err(CollectError::Repack)?;
-    index.for_each(|id, place| moved.extend(broken.contains(&place.pack).then_some((*id, *place))));
-    moved.sort_unstable_by_key(|(_, place)| (place.kind, place.pack, place.block_offset, place.offset));
+    indexed.index_unindexed_packs().map_err(CollectError::Repack)?;
+    index.for_each(|id, place| to_copy.extend(broken.contains(&place.pack).then_some((*id, *place))));
+    to_copy.sort_unstable_by_key(|(_, place)| (place.kind, place.pack, place.block_offset, place.offset));
     let mut intact = Vec::new();
-    for (id, place) in moved {
+    for (id, location) in to_copy {
         if interrupt.is_set() {
             return Err(CollectError::Interrupted);
         }
-        let places = index.locations(&id).map_err(OpenError::Index)?;
-        if places.iter().any(|other| !index.is_suspect(&other.pack)) || !seen.insert(id) {
+        let locations = index.locations(&id).map_err(OpenError::Index)?;
+        if locations.iter().any(|other| !index.is_suspect(&other.pack)) || !seen.insert(id) {
             continue;
         }
-        match indexed.read_chunk(place.kind, &id) {
-            Ok(_) => intact.push((id, place)),
-            Err(error) if error.kind() == ErrorKind::Damage => drop(lost.insert(place.pack)),
+        match indexed.read_chunk(location.kind, &id) {
+            Ok(_) => intact.push((id, location)),
+            Err(error) if error.kind() == ErrorKind::Damage => drop(lost.insert(location.pack)),
             Err(ReadError::Fetch { source, .. }) if source.is_denied_or_cold() => {
-                lost.insert(place.pack);
+                lost.insert(location.pack);
             }
             Err(error) => return Err(CollectError::Repack(error)),
         }
@@ -205,20 +209,20 @@ fn salvage_chunks(
 /// present if any replica has it.
 pub fn lost_packs(repository: &Repository) -> Result<Vec<PackName>, CollectError> {
     let deleted = epoch_store::read_state(repository.client(), repository.keyring())?.excluded;
-    let IndexAndPacks { indexed, stored } = repository.clone().load_with_all_packs()?;
+    let IndexAndPacks { indexed, stored_packs: stored } = repository.clone().load_with_all_packs()?;
     let (index, damage) = (indexed.index(), indexed.damage());
-    let relied_on = index.trusted_packs();
-    let mut gone: HashSet<PackName> = missing_packs(&index.packs(), &stored).into_iter().collect();
-    gone.retain(|name| relied_on.contains(name));
+    let trusted = index.trusted_packs();
+    let mut missing: HashSet<PackName> = missing_packs(&index.packs(), &stored).into_iter().collect();
+    missing.retain(|name| trusted.contains(name));
     let is_accepted = |name: &PackName| damage.accepted.keys().any(|known| known.ends_with(&pack_key(name)));
-    let is_bad = |id: &ChunkId, place: &ChunkLocation| {
+    let is_bad = |id: &ChunkId, location: &ChunkLocation| {
         let is_damaged = |bad: &BadPack| {
-            bad.is_lost || bad.blocks.contains(&place.block_offset) || bad.chunks.contains(id)
+            bad.is_lost || bad.blocks.contains(&location.block_offset) || bad.chunks.contains(id)
         };
-        gone.contains(&place.pack) || damage.packs.get(&place.pack).is_some_and(is_damaged)
+        missing.contains(&location.pack) || damage.packs.get(&location.pack).is_some_and(is_damaged)
     };
     let mut lost = BTreeSet::new();
-    if gone.is_empty() && damage.packs.is_empty() {
+    if missing.is_empty() && damage.packs.is_empty() {
         return Ok(Vec::new());
     }
     index.for_each(|id, place| {
@@ -234,12 +238,12 @@ pub fn lost_packs(repository: &Repository) -> Result<Vec<PackName>, CollectError
 }
 
 /// Reads a pack of unknown kind and compares every chunk with its id.
-fn read_whole(indexed: &IndexedRepository, name: PackName, len: u64) -> Result<PackDirectory, ReadError> {
+fn verify_pack(indexed: &IndexedRepository, name: PackName, len: u64) -> Result<PackDirectory, ReadError> {
     let reader = match indexed.pack_reader(&name, ChunkKind::Meta, len) {
         Err(ReadError::Pack { .. }) => indexed.pack_reader(&name, ChunkKind::Data, len)?,
         reader => reader?,
     };
-    let is_right = |kind, id: &ChunkId, chunk: &[u8]| indexed.verify(kind, id, chunk);
-    let read = reader.read_whole(&mut |range| indexed.fetch(&name, range), is_right);
+    let is_valid = |kind, id: &ChunkId, chunk: &[u8]| indexed.verify(kind, id, chunk);
+    let read = reader.verify_all_chunks(&mut |range| indexed.fetch(&name, range), is_valid);
     read.map_err(|error| pack_error(name, error))
 }

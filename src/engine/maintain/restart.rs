@@ -21,7 +21,7 @@ use crate::store::kind::ObjectKind;
 const EPOCH_JUMP_MAX: u64 = 1_000_000;
 
 /// The damage to the newest epoch record or its lists, unless a redundant copy is intact.
-pub fn damage(repository: &Repository) -> Result<Option<EpochError>, CollectError> {
+pub fn find_damage(repository: &Repository) -> Result<Option<EpochError>, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     match Visibility::read_gc_state(client, keyring).and_then(|_| epoch_store::read_state(client, keyring)) {
         Err(error) if error.is_loss() => {
@@ -38,16 +38,16 @@ pub fn damage(repository: &Repository) -> Result<Option<EpochError>, CollectErro
     }
 }
 
-/// Writes the new records. Call only if there is [`damage`].
+/// Writes the new records. Call only if there is [`find_damage`].
 pub fn restart(repository: &Repository, machine: &str, now: Timestamp) -> Result<(), CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let (highest, known) =
-        (epoch_store::highest(client)?, epoch_store::highest_seen(&repository.history_dir()));
-    let before = epoch_store::newest_intact(client, keyring)?;
-    if highest < known {
-        return Err(EpochError::RolledBack { known, found: highest }.into());
+    let (highest, highest_seen) =
+        (epoch_store::highest_number(client)?, epoch_store::highest_seen(&repository.history_dir()));
+    let last_intact = epoch_store::newest_intact(client, keyring)?;
+    if highest < highest_seen {
+        return Err(EpochError::RolledBack { highest_seen, found: highest }.into());
     }
-    if highest > before.number.max(known) + EPOCH_JUMP_MAX {
+    if highest > last_intact.number.max(highest_seen) + EPOCH_JUMP_MAX {
         return Err(CollectError::ForeignObject { key: record_key(highest) });
     }
     let write = |epoch: Epoch| match epoch_store::advance(client, keyring, &epoch)? {
@@ -55,26 +55,27 @@ pub fn restart(repository: &Repository, machine: &str, now: Timestamp) -> Result
         None => Err(EpochError::Contended),
     };
     let mut condemned = Vec::new();
-    for list in [before.condemned, before.doomed].into_iter().flatten() {
-        let packs = unless_lost(epoch_store::read_packs(client, &list))?;
+    for list in [last_intact.condemned, last_intact.doomed].into_iter().flatten() {
+        let packs = none_if_lost(epoch_store::read_packs(client, &list))?;
         condemned.extend(packs.into_iter().flatten().map(|name| name.0));
     }
-    let has_ledger =
-        before.ledger.is_some() && unless_lost(epoch_store::read_ledger(client, &before))?.is_some();
-    let next = epoch_store::successor(&NewestEpoch { epoch: before, next: highest + 1 }, machine, now);
+    let has_ledger = last_intact.ledger.is_some()
+        && none_if_lost(epoch_store::read_ledger(client, &last_intact))?.is_some();
+    let next =
+        epoch_store::successor(&NewestEpoch { epoch: last_intact, next_number: highest + 1 }, machine, now);
     let condemned = epoch_store::write_list(client, next.number, condemned)?;
     let raised = write(Epoch { doomed: None, ..next.condemn(condemned).raise_floor() })?;
     if !has_ledger {
         let listed = client.list(ObjectKind::Snapshot.prefix())?;
         let ids = listed.iter().filter_map(|meta| snapshot::parse_key(meta.key.as_str())).map(|(_, id)| id.0);
-        let ledger = Some(epoch_store::write_list(client, raised.next, ids.collect())?);
+        let ledger = Some(epoch_store::write_list(client, raised.next_number, ids.collect())?);
         let next = epoch_store::successor(&raised, machine, now);
         write(Epoch { settled: next.floor, ledger, heads: None, ..next })?;
     }
     Ok(())
 }
 
-fn unless_lost<T>(read: Result<T, EpochError>) -> Result<Option<T>, EpochError> {
+fn none_if_lost<T>(read: Result<T, EpochError>) -> Result<Option<T>, EpochError> {
     match read {
         Err(error) if error.is_loss() => Ok(None),
         read => read.map(Some),

@@ -25,17 +25,17 @@ use crate::maintain::retention::order::{CreationOrder, SequenceNumber, creation_
 use crate::text::zone::Zone;
 
 /// Number of newest snapshots that are always kept when the policy uses intervals.
-const NEWEST_KEPT: usize = 3;
+const NEWEST_KEPT_MIN: usize = 3;
 const PROTECTED: &str = "protected";
 /// One run may always forget this many snapshots, even if that exceeds the percentage limit.
-const FORGET_MIN: usize = 10;
+const FORGET_LIMIT_MIN: usize = 10;
 /// Default limit on the percentage of snapshots forgotten in one run.
-const FORGET_SHARE_PERCENT: f64 = 25.0;
+const DEFAULT_MAX_FORGET_PERCENT: f64 = 25.0;
 /// How long the limit holds a snapshot back before it goes ahead of newer ones.
 const HELD_BACK_SECONDS: i64 = 30 * 86_400;
 /// How many held-back snapshots are forgotten first in one run, oldest first. Few, because a stolen key can forge any date, and so
 /// make good snapshots look held back.
-const HELD_BACK_FIRST: usize = 3;
+const HELD_BACK_PER_RUN_MAX: usize = 3;
 
 /// The periods that a rule can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,18 +63,19 @@ impl RetentionPeriod {
     }
 
     /// A key that identifies the period containing `time`.
-    fn of(self, time: Timestamp, zone: Zone) -> [i64; 4] {
-        let clock: NaiveDateTime = zone.to_local(time.seconds).unwrap_or_default();
-        let (year, month, day) = (i64::from(clock.year()), i64::from(clock.month()), i64::from(clock.day()));
+    fn key_of(self, time: Timestamp, zone: Zone) -> [i64; 4] {
+        let local_time: NaiveDateTime = zone.to_local(time.seconds).unwrap_or_default();
+        let (year, month, day) =
+            (i64::from(local_time.year()), i64::from(local_time.month()), i64::from(local_time.day()));
         match self {
             // The hour that is repeated when summer time ends counts as two.
             RetentionPeriod::Hour => {
-                let offset = clock.and_utc().timestamp() - time.seconds;
-                [year, i64::from(clock.ordinal()), i64::from(clock.hour()), offset]
+                let offset = local_time.and_utc().timestamp() - time.seconds;
+                [year, i64::from(local_time.ordinal()), i64::from(local_time.hour()), offset]
             }
             RetentionPeriod::Day => [year, month, day, 0],
             RetentionPeriod::Week => {
-                let week = clock.iso_week();
+                let week = local_time.iso_week();
                 [i64::from(week.year()), i64::from(week.week()), 0, 0]
             }
             RetentionPeriod::Month => [year, month, 0, 0],
@@ -148,7 +149,7 @@ pub struct RetentionDecision {
     pub id: SnapshotId,
     pub is_forgotten: bool,
     /// Why the snapshot is kept, or which snapshot supersedes it.
-    pub why: String,
+    pub reason: String,
 }
 
 /// Applies `policy` to the snapshots of one job on one host, given oldest first; the result is in the same
@@ -159,9 +160,9 @@ fn evaluate(
     protected: &HashSet<SnapshotId>,
     now: Timestamp,
 ) -> Vec<RetentionDecision> {
-    let mut evaluation = PolicyEvaluation::by_rules(policy, snapshots, protected, now);
-    evaluation.limit(protected);
-    evaluation.verdicts()
+    let mut evaluation = PolicyEvaluation::apply_rules(policy, snapshots, protected, now);
+    evaluation.apply_forget_limit(protected);
+    evaluation.into_decisions()
 }
 
 struct PolicyEvaluation<'a> {
@@ -180,7 +181,7 @@ struct PolicyEvaluation<'a> {
 
 impl<'a> PolicyEvaluation<'a> {
     /// Applies every rule except the limit on one run.
-    fn by_rules(
+    fn apply_rules(
         policy: &'a RetentionPolicy,
         snapshots: &'a [RetentionCandidate],
         protected: &HashSet<SnapshotId>,
@@ -188,20 +189,20 @@ impl<'a> PolicyEvaluation<'a> {
     ) -> Self {
         let is_eligible = |at: &usize| !snapshots[*at].is_undecided && snapshots[*at].time <= now;
         let eligible: Vec<usize> = (0..snapshots.len()).filter(is_eligible).collect();
-        let places = creation_order(snapshots, &eligible);
+        let positions = creation_order(snapshots, &eligible);
         let mut evaluation = PolicyEvaluation {
             policy,
             snapshots,
-            order: newest_first(&places, eligible),
-            positions: places,
+            order: newest_first(&positions, eligible),
+            positions,
             now,
             zone: policy.zone.unwrap_or_default(),
             reasons: vec![Vec::new(); snapshots.len()],
             superseded_by: vec![None; snapshots.len()],
         };
-        evaluation.by_snapshot(protected);
+        evaluation.apply_snapshot_rules(protected);
         for (period, keep) in &policy.periods {
-            evaluation.by_period(*period, *keep);
+            evaluation.apply_period_rule(*period, *keep);
         }
         evaluation.keep_for_safety();
         evaluation
@@ -212,12 +213,13 @@ impl<'a> PolicyEvaluation<'a> {
     }
 
     /// Applies the rules that concern single snapshots.
-    fn by_snapshot(&mut self, protected: &HashSet<SnapshotId>) {
-        let last = self.policy.last.unwrap_or(0) as usize;
-        for at in self.newest_first().take(last) {
-            self.reasons[at].push(format!("one of the last {last}"));
+    fn apply_snapshot_rules(&mut self, protected: &HashSet<SnapshotId>) {
+        let keep_last = self.policy.last.unwrap_or(0) as usize;
+        for at in self.newest_first().take(keep_last) {
+            self.reasons[at].push(format!("one of the last {keep_last}"));
         }
-        for ((snapshot, place), reasons) in self.snapshots.iter().zip(&self.positions).zip(&mut self.reasons)
+        for ((snapshot, position), reasons) in
+            self.snapshots.iter().zip(&self.positions).zip(&mut self.reasons)
         {
             if snapshot.time > self.now {
                 reasons.push(
@@ -231,7 +233,7 @@ impl<'a> PolicyEvaluation<'a> {
                 reasons.push("kept until the running `lifeboat prune` has finished".into());
             }
             if let Some(within) = &self.policy.within
-                && place.created.seconds >= within.before(self.now, self.zone)
+                && position.created.seconds >= within.start_before(self.now, self.zone)
             {
                 reasons.push(format!("within {within}"));
             }
@@ -245,13 +247,13 @@ impl<'a> PolicyEvaluation<'a> {
     }
 
     /// Keeps the newest snapshot of each period, preferring snapshots that were not backdated.
-    fn by_period(&mut self, period: RetentionPeriod, keep: KeepRule) {
-        let (begin, count) = match keep {
+    fn apply_period_rule(&mut self, period: RetentionPeriod, rule: KeepRule) {
+        let (cutoff, count) = match rule {
             KeepRule::Count(count) => (i64::MIN, count as usize),
-            KeepRule::Within(interval) => (interval.before(self.now, self.zone), usize::MAX),
+            KeepRule::Within(interval) => (interval.start_before(self.now, self.zone), usize::MAX),
         };
-        let key = |at: &usize| period.of(self.snapshots[*at].time, self.zone);
-        let order = self.newest_first().take_while(|at| self.positions[*at].created.seconds >= begin);
+        let key = |at: &usize| period.key_of(self.snapshots[*at].time, self.zone);
+        let order = self.newest_first().take_while(|at| self.positions[*at].created.seconds >= cutoff);
         let order: Vec<usize> = order.collect();
         for one_period in order.chunk_by(|one, next| key(one) == key(next)).take(count) {
             let Some(kept) = one_period.iter().copied().min_by_key(|at| self.positions[*at].rank) else {
@@ -275,9 +277,9 @@ impl<'a> PolicyEvaluation<'a> {
     /// Keeps snapshots for safety, whatever the rules say.
     fn keep_for_safety(&mut self) {
         if self.policy.has_intervals() {
-            for at in self.newest_first().take(NEWEST_KEPT) {
+            for at in self.newest_first().take(NEWEST_KEPT_MIN) {
                 if self.reasons[at].is_empty() {
-                    self.reasons[at].push(format!("one of the newest {NEWEST_KEPT}"));
+                    self.reasons[at].push(format!("one of the newest {NEWEST_KEPT_MIN}"));
                 }
             }
         }
@@ -299,20 +301,22 @@ impl<'a> PolicyEvaluation<'a> {
     }
 
     /// Keeps the snapshots beyond the number that one run may forget.
-    fn limit(&mut self, protected: &HashSet<SnapshotId>) {
-        let share = self.policy.max_forget_percent.unwrap_or(FORGET_SHARE_PERCENT) / 100.0;
-        let allowed = ((self.snapshots.len() as f64 * share).ceil() as usize).max(FORGET_MIN);
+    fn apply_forget_limit(&mut self, protected: &HashSet<SnapshotId>) {
+        let share = self.policy.max_forget_percent.unwrap_or(DEFAULT_MAX_FORGET_PERCENT) / 100.0;
+        let max_forgotten = ((self.snapshots.len() as f64 * share).ceil() as usize).max(FORGET_LIMIT_MIN);
         let mut surplus: Vec<usize> = self.newest_first().filter(|at| self.reasons[*at].is_empty()).collect();
-        if surplus.len() <= allowed {
+        if surplus.len() <= max_forgotten {
             return;
         }
-        let then = Timestamp { seconds: self.now.seconds.saturating_sub(HELD_BACK_SECONDS), nanos: 0 };
-        let reasons_then = PolicyEvaluation::by_rules(self.policy, self.snapshots, protected, then).reasons;
-        let held_back = surplus.iter().rev().filter(|at| reasons_then[**at].is_empty());
-        let first: Vec<usize> = held_back.copied().take(HELD_BACK_FIRST).collect();
-        surplus.sort_by_key(|at| !first.contains(at));
-        for at in surplus.into_iter().skip(allowed) {
-            self.reasons[at].push(format!("kept for now: at most {allowed} are forgotten in one run"));
+        let hold_back_cutoff =
+            Timestamp { seconds: self.now.seconds.saturating_sub(HELD_BACK_SECONDS), nanos: 0 };
+        let earlier_reasons =
+            PolicyEvaluation::apply_rules(self.policy, self.snapshots, protected, hold_back_cutoff).reasons;
+        let held_back = surplus.iter().rev().filter(|at| earlier_reasons[**at].is_empty());
+        let forget_first: Vec<usize> = held_back.copied().take(HELD_BACK_PER_RUN_MAX).collect();
+        surplus.sort_by_key(|at| !forget_first.contains(at));
+        for at in surplus.into_iter().skip(max_forgotten) {
+            self.reasons[at].push(format!("kept for now: at most {max_forgotten} are forgotten in one run"));
         }
     }
 
@@ -321,27 +325,31 @@ impl<'a> PolicyEvaluation<'a> {
     /// shrinking by a tenth is enough. The incomplete snapshot is then kept too, so that later runs reach the
     /// same verdict.
     fn keep_last_before_loss(&mut self) {
-        let (mut newer, mut incomplete) = (None, None);
+        let (mut max_newer_bytes, mut incomplete) = (None, None);
         for at in self.newest_first() {
             let RetentionCandidate { bytes, is_complete, .. } = self.snapshots[at];
-            let is_half = newer.is_some_and(|newer| bytes / 2 > newer);
-            let witness = incomplete.filter(|_| newer.is_some_and(|newer| bytes - bytes / 10 > newer));
-            if (is_half || witness.is_some()) && !self.policy.ignores_data_loss {
-                let how = if is_half { "half" } else { "nine tenths" };
-                self.reasons[at].push(format!("the last snapshot before the source shrank to less than {how}"));
-                if let Some(witness) = witness.filter(|at: &usize| !is_half && self.reasons[*at].is_empty()) {
+            let has_halved = max_newer_bytes.is_some_and(|newer| bytes / 2 > newer);
+            let witness =
+                incomplete.filter(|_| max_newer_bytes.is_some_and(|newer| bytes - bytes / 10 > newer));
+            if (has_halved || witness.is_some()) && !self.policy.ignores_data_loss {
+                let fraction = if has_halved { "half" } else { "nine tenths" };
+                self.reasons[at]
+                    .push(format!("the last snapshot before the source shrank to less than {fraction}"));
+                if let Some(witness) =
+                    witness.filter(|at: &usize| !has_halved && self.reasons[*at].is_empty())
+                {
                     self.reasons[witness].push("incomplete backup from when the source shrank".into());
                 }
             }
-            newer = newer.max(Some(bytes));
+            max_newer_bytes = max_newer_bytes.max(Some(bytes));
             incomplete = if is_complete { incomplete } else { Some(at) };
         }
     }
 
-    fn verdicts(self) -> Vec<RetentionDecision> {
-        let verdict = |at: usize| {
+    fn into_decisions(self) -> Vec<RetentionDecision> {
+        let decide = |at: usize| {
             let is_forgotten = self.reasons[at].is_empty();
-            let why = match self.superseded_by[at] {
+            let reason = match self.superseded_by[at] {
                 _ if !is_forgotten => self.reasons[at].join(", "),
                 Some((period, newest)) => {
                     format!(
@@ -352,9 +360,9 @@ impl<'a> PolicyEvaluation<'a> {
                 }
                 None => "no rule keeps it".into(),
             };
-            RetentionDecision { id: self.snapshots[at].id, is_forgotten, why }
+            RetentionDecision { id: self.snapshots[at].id, is_forgotten, reason }
         };
-        (0..self.snapshots.len()).map(verdict).collect()
+        (0..self.snapshots.len()).map(decide).collect()
     }
 }
 
@@ -383,9 +391,9 @@ pub fn simulate(
             let id = SnapshotId(number.to_le_bytes());
             remaining.push(RetentionCandidate::complete(id, Timestamp { seconds, nanos: 0 }, bytes));
         }
-        let mut verdicts =
+        let mut decisions =
             evaluate(policy, &remaining, protected, Timestamp { seconds: now, nanos: 0 }).into_iter();
-        remaining.retain(|_| verdicts.next().is_some_and(|verdict| !verdict.is_forgotten));
+        remaining.retain(|_| decisions.next().is_some_and(|verdict| !verdict.is_forgotten));
     }
     remaining.into_iter().map(|snapshot| snapshot.time).collect()
 }
@@ -463,7 +471,10 @@ mod tests {
             &HashSet::new(),
             twice_a_day[59].time,
         );
-        assert_eq!(verdicts[58].why, format!("{} is kept instead for the same day", twice_a_day[59].id.short()));
+        assert_eq!(
+            verdicts[58].reason,
+            format!("{} is kept instead for the same day", twice_a_day[59].id.short())
+        );
     }
 
     #[test]
@@ -494,7 +505,7 @@ mod tests {
         let policy = RetentionPolicy { last: Some(1), tags: vec!["first".into()], ..policy(&[]) };
         assert_eq!(kept(&policy, &daily, BEGIN + 9 * DAY), [0, 8]);
         let verdicts = evaluate(&policy, &daily, &HashSet::from([daily[3].id]), daily[8].time);
-        assert!(!verdicts[3].is_forgotten && verdicts[3].why == "protected");
+        assert!(!verdicts[3].is_forgotten && verdicts[3].reason == "protected");
     }
 
     #[test]

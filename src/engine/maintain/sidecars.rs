@@ -39,7 +39,7 @@ pub(crate) enum SidecarState {
     /// It differs from its sidecar, and this key cannot tell which is right.
     Mismatch,
     /// It was deleted, or is a pack that the index does not have.
-    Gone,
+    Deleted,
     /// The store refuses to return it, or this key cannot verify it.
     Unverified,
 }
@@ -53,15 +53,15 @@ pub(crate) struct SidecarSizes {
 
 /// The objects of all kinds that can have a sidecar, including those of which only the sidecar is left.
 pub(crate) fn inventory(listed: &[ObjectMeta]) -> BTreeMap<ObjectKey, SidecarSizes> {
-    let mut all: BTreeMap<ObjectKey, SidecarSizes> = BTreeMap::new();
+    let mut sizes_by_key: BTreeMap<ObjectKey, SidecarSizes> = BTreeMap::new();
     for meta in listed {
         if let Some(object) = sidecar::object_of(&meta.key) {
-            all.entry(object).or_default().sidecar = Some(meta.size);
+            sizes_by_key.entry(object).or_default().sidecar = Some(meta.size);
         } else if sidecar::kind_for(&meta.key).is_some() {
-            all.entry(meta.key.clone()).or_default().object = Some(meta.size);
+            sizes_by_key.entry(meta.key.clone()).or_default().object = Some(meta.size);
         }
     }
-    all
+    sizes_by_key
 }
 
 pub(crate) struct SidecarInspector<'a> {
@@ -99,15 +99,15 @@ impl<'a> SidecarInspector<'a> {
         self.client().sidecar_layout(self.sidecar_for(key)?, object_bytes)
     }
 
-    /// Whether `key` has no sidecar, or too small a one. The packs `going` are about to be deleted, and need none.
+    /// Whether `key` has no sidecar, or too small a one. The packs `doomed` are about to be deleted, and need none.
     pub(crate) fn is_unprotected(
         &self,
         key: &ObjectKey,
         sizes: SidecarSizes,
-        going: &HashSet<PackName>,
+        doomed: &HashSet<PackName>,
     ) -> bool {
         sizes.object.and_then(|size| self.layout(key, size)).map(ShardLayout::file_bytes) > sizes.sidecar
-            && pack_name(key.as_str()).is_none_or(|name| !going.contains(&name))
+            && pack_name(key.as_str()).is_none_or(|name| !doomed.contains(&name))
     }
 
     /// Reads the object `key` and its sidecar.
@@ -135,33 +135,34 @@ impl<'a> SidecarInspector<'a> {
         } else {
             Some(OBJECT_MAX_BYTES)
         };
-        let Some(max_bytes) = max_bytes else { return Ok(SidecarState::Gone) };
+        let Some(max_bytes) = max_bytes else { return Ok(SidecarState::Deleted) };
         let lost = || client.repair_tracker().is_lost(key).then(Bytes::new);
         let Some(object) = client.salvage_object(key, max_bytes)?.or_else(lost) else {
-            return Ok(SidecarState::Gone);
+            return Ok(SidecarState::Deleted);
         };
         let stored = client.get_sidecar(key, max_bytes)?;
         let sizes = SidecarSizes {
             object: Some(object.len() as u64),
             sidecar: stored.as_ref().map(|sidecar| sidecar.len() as u64),
         };
-        let (differs, is_everywhere) = self.compare(key, &object, stored);
-        let is_short = self.is_unprotected(key, sizes, &HashSet::new()) || !is_everywhere;
+        let (differs, is_on_all_replicas) = self.compare_sidecars(key, &object, stored);
+        let needs_parity = self.is_unprotected(key, sizes, &HashSet::new()) || !is_on_all_replicas;
         let has_bad_copy = self.has_damaged_replica(key, &object);
-        if sizes.sidecar.is_some() && !differs && !is_short && !has_bad_copy {
+        if sizes.sidecar.is_some() && !differs && !needs_parity && !has_bad_copy {
             return Ok(SidecarState::Intact);
         }
         Ok(match self.verify(key, &object, differs || has_bad_copy) {
-            CopyValidity::Good if has_bad_copy => SidecarState::Repairable(object),
-            CopyValidity::Good if differs => SidecarState::SidecarDamaged(object),
-            CopyValidity::Good if is_short => SidecarState::Unprotected(object),
-            CopyValidity::Good => SidecarState::Intact,
+            CopyValidity::Valid if has_bad_copy => SidecarState::Repairable(object),
+            CopyValidity::Valid if differs => SidecarState::SidecarDamaged(object),
+            CopyValidity::Valid if needs_parity => SidecarState::Unprotected(object),
+            CopyValidity::Valid => SidecarState::Intact,
             CopyValidity::Unknown if differs => SidecarState::Mismatch,
             CopyValidity::Unknown => SidecarState::Unverified,
-            CopyValidity::Bad => {
+            CopyValidity::Invalid => {
                 drop(object);
-                let accept =
-                    |body: &Bytes| (self.verify(key, body, true) == CopyValidity::Good).then(|| body.clone());
+                let accept = |body: &Bytes| {
+                    (self.verify(key, body, true) == CopyValidity::Valid).then(|| body.clone())
+                };
                 client
                     .get_repaired(key, max_bytes, accept)?
                     .map_or(SidecarState::Lost, SidecarState::Repairable)
@@ -172,20 +173,24 @@ impl<'a> SidecarInspector<'a> {
     /// Whether a replica on a disk has a damaged copy beside `object`. Buckets charge for reading, and are skipped.
     fn has_damaged_replica(&self, key: &ObjectKey, object: &Bytes) -> bool {
         let client = self.client();
-        let members =
-            client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members()).enumerate();
+        let members = client
+            .store()
+            .replicas()
+            .into_iter()
+            .flat_map(|replicas| replicas.replica_set().members())
+            .enumerate();
         let mut disks =
             members.filter(|(_, member)| member.store().is_some_and(|store| store.vault().is_none()));
         disks.any(|(at, _)| match client.with_replicas(|set| set.read_copy(at, key, object.len() as u64)) {
             // Racing writers may have left different copies that are all valid.
-            Some(Ok(copy)) => copy != object && self.verify(key, &copy, true) == CopyValidity::Bad,
+            Some(Ok(copy)) => copy != object && self.verify(key, &copy, true) == CopyValidity::Invalid,
             Some(Err(error)) => error.is_unreadable(),
             None => false,
         })
     }
 
     /// Whether any replica's copy of the `stored` sidecar differs from `object`, and whether all have one.
-    fn compare(&self, key: &ObjectKey, object: &[u8], stored: Option<Bytes>) -> (bool, bool) {
+    fn compare_sidecars(&self, key: &ObjectKey, object: &[u8], stored: Option<Bytes>) -> (bool, bool) {
         let (client, mut copies) = (self.client(), 0);
         let Some((stored, sidecar)) = stored.zip(sidecar::key_of(key)) else { return (false, true) };
         let mut differs = !Sidecar::parse(&stored).is_some_and(|sidecar| sidecar.matches_object(object));
@@ -193,23 +198,25 @@ impl<'a> SidecarInspector<'a> {
             (differs, copies) = (differs || copy != stored, copies + 1);
             false
         });
-        let replicas = client.store().replicas().map_or(0, |replicas| replicas.set().members().len());
+        let replicas = client.store().replicas().map_or(0, |replicas| replicas.replica_set().members().len());
         (differs, copies + client.unreachable_replicas().len() >= replicas)
     }
 
     /// With `has_conflict`, a pack must be the one that the index describes, not just any valid pack.
     fn verify(&self, key: &ObjectKey, body: &Bytes, has_conflict: bool) -> CopyValidity {
         let keyring = self.indexed.repository().keyring();
-        let of_row = |row: &PackRow| match self.indexed.identities(row.kind) {
-            Ok(_) if has_conflict && self.indexed.is_verified_pack(row, key, body) => CopyValidity::Good,
-            Ok(_) if has_conflict => CopyValidity::Bad,
+        let verify_row = |row: &PackRow| match self.indexed.identities(row.kind) {
+            Ok(_) if has_conflict && self.indexed.is_verified_pack(row, key, body) => CopyValidity::Valid,
+            Ok(_) if has_conflict => CopyValidity::Invalid,
             _ => verify_copy(keyring, &|_| Some(*row), key, body),
         };
         match self.rows(key) {
             [] => verify_copy(keyring, &|_| None, key, body),
-            rows => {
-                rows.iter().map(of_row).find(|found| *found != CopyValidity::Bad).unwrap_or(CopyValidity::Bad)
-            }
+            rows => rows
+                .iter()
+                .map(verify_row)
+                .find(|found| *found != CopyValidity::Invalid)
+                .unwrap_or(CopyValidity::Invalid),
         }
     }
 }

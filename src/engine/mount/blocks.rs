@@ -24,7 +24,7 @@ const REMOTE_CACHE_BYTES: u64 = 192 << 20;
 /// Memory overhead per block.
 const OVERHEAD_BYTES: u64 = 512;
 /// Shorter chunks are verified at each read, which costs less than remembering them.
-const REMEMBERED_MIN_BYTES: u32 = 32 << 10;
+const VERIFY_CACHE_MIN_BYTES: u32 = 32 << 10;
 
 type BlockKey = (PackName, u32, u32, u32);
 
@@ -70,9 +70,9 @@ pub(crate) struct MountBlockCache {
 
 impl MountBlockCache {
     pub(crate) fn new(source: Arc<ReloadingRepository>) -> Self {
-        let most = if source.current().is_remote() { REMOTE_CACHE_BYTES } else { LOCAL_CACHE_BYTES };
+        let max_bytes = if source.current().is_remote() { REMOTE_CACHE_BYTES } else { LOCAL_CACHE_BYTES };
         // Blocks in flight can take the same amount again.
-        let limit_bytes = most.min(MemoryBudget::current().limit_bytes() / 4);
+        let limit_bytes = max_bytes.min(MemoryBudget::current().limit_bytes() / 4);
         Self {
             source,
             cache: Mutex::new(Lru::new(limit_bytes)),
@@ -103,7 +103,7 @@ impl MountBlockCache {
     }
 
     /// Waits for `block`, and returns the chunk `id` in it, verified.
-    pub(crate) fn chunk(
+    pub(crate) fn wait_for_chunk(
         &self,
         repository: &IndexedRepository,
         block: &CachedBlock,
@@ -113,12 +113,13 @@ impl MountBlockCache {
             Ok(data) => {
                 // `ChunkLocation::join` has checked that the chunk lies within the block.
                 let chunk = data.slice(location.offset as usize..(location.offset + location.len) as usize);
-                let mark = (*id, location.offset, location.len);
-                if lock(&block.verified).contains(&mark) {
+                let verified_key = (*id, location.offset, location.len);
+                if lock(&block.verified).contains(&verified_key) {
                     return Ok(chunk);
                 }
                 if repository.verify(ChunkKind::Data, id, &chunk) {
-                    lock(&block.verified).extend((location.len >= REMEMBERED_MIN_BYTES).then_some(mark));
+                    lock(&block.verified)
+                        .extend((location.len >= VERIFY_CACHE_MIN_BYTES).then_some(verified_key));
                     return Ok(chunk);
                 }
             }
@@ -137,11 +138,11 @@ impl MountBlockCache {
 
 /// Fetches the blocks of `span`, and wakes those who wait for them.
 pub(crate) fn fetch(repository: &IndexedRepository, span: &ClaimedSpan) {
-    let read = repository.read_span(span).map_err(Arc::new);
+    let result = repository.read_span(span).map_err(Arc::new);
     for (number, (_, claim)) in span.iter().enumerate() {
         claim
             .block
             .data
-            .get_or_init(|| read.as_ref().map(|blocks| blocks[number].clone()).map_err(Arc::clone));
+            .get_or_init(|| result.as_ref().map(|blocks| blocks[number].clone()).map_err(Arc::clone));
     }
 }

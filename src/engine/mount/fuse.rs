@@ -25,11 +25,11 @@ use crate::mount::view::{InodeInfo, MountView, ViewError, holes_of};
 use crate::mount::waiting::WaitingReplies;
 use crate::repo::tree::EntryKind;
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::mounts::{MountTable, OWN_SOURCE};
+use crate::sys::mounts::{LIFEBOAT_MOUNT_SOURCE, MountTable};
 
 /// Threads that serve requests. The kernel's own read-ahead may keep all but a few waiting for the store.
 const THREADS: usize = 16;
-const BACKGROUND_MAX: u16 = 12;
+const BACKGROUND_REQUESTS_MAX: u16 = 12;
 /// How long the kernel caches immutable and mutable entries.
 const IMMUTABLE_TTL: Duration = Duration::from_secs(24 * 60 * 60);
 const MUTABLE_TTL: Duration = Duration::from_secs(1);
@@ -41,20 +41,21 @@ const DOT_ENTRIES: u64 = 2;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) struct FuseSession {
-    point: PathBuf,
+    mount_point: PathBuf,
     unmounter: SessionUnmounter,
-    ended: Receiver<io::Result<()>>,
+    exit_receiver: Receiver<io::Result<()>>,
 }
 
 impl FuseSession {
-    pub(crate) fn open(view: Arc<MountView>, point: &Path, allows_others: bool) -> SysResult<Self> {
+    pub(crate) fn open(view: Arc<MountView>, mount_point: &Path, allows_others: bool) -> SysResult<Self> {
         // The message may be a line of output from fusermount3.
-        let failed =
-            |error: io::Error| SysError::at("mount at", point, io::Error::other(error.to_string().trim()));
-        let real = std::fs::canonicalize(point).map_err(failed)?;
+        let mount_error = |error: io::Error| {
+            SysError::at("mount at", mount_point, io::Error::other(error.to_string().trim()))
+        };
+        let canonical = std::fs::canonicalize(mount_point).map_err(mount_error)?;
         let mut config = Config::default();
         config.mount_options = vec![
-            MountOption::FSName(OWN_SOURCE.into()),
+            MountOption::FSName(LIFEBOAT_MOUNT_SOURCE.into()),
             MountOption::RO,
             MountOption::NoSuid,
             MountOption::NoDev,
@@ -67,25 +68,27 @@ impl FuseSession {
         }
         let (lookups, listings) = (WaitingReplies::new(), WaitingReplies::new());
         let handler = FuseHandler { view, allows_others, needs_open: true, lookups, listings };
-        let mut session = Session::new(handler, point, &config).map_err(failed)?;
-        let (unmounter, (end, ended)) = (session.unmount_callable(), bounded(1));
-        thread::Builder::new().spawn(move || end.send(session.run()).is_ok()).map_err(failed)?;
-        widen_read_ahead(point);
-        Ok(Self { point: real, unmounter, ended })
+        let mut session = Session::new(handler, mount_point, &config).map_err(mount_error)?;
+        let (unmounter, (exit_sender, exit_receiver)) = (session.unmount_callable(), bounded(1));
+        thread::Builder::new().spawn(move || exit_sender.send(session.run()).is_ok()).map_err(mount_error)?;
+        widen_read_ahead(mount_point);
+        Ok(Self { mount_point: canonical, unmounter, exit_receiver })
     }
 
     pub(crate) fn serve(&mut self, interrupt: &Interrupt) -> SysResult<()> {
         while !interrupt.is_set() {
-            let ended = match self.ended.recv_timeout(POLL_INTERVAL) {
+            let result = match self.exit_receiver.recv_timeout(POLL_INTERVAL) {
                 Err(RecvTimeoutError::Timeout) => continue,
                 ended => ended.unwrap_or_else(|error| Err(io::Error::other(error))),
             };
-            return ended.map_err(|error| SysError::at("serve", &self.point, error));
+            return result.map_err(|error| SysError::at("serve", &self.mount_point, error));
         }
         match self.unmounter.unmount() {
             // Another process has already unmounted it.
-            Err(_) if !MountTable::read()?.snapshot_mount_points().any(|point| point == self.point) => Ok(()),
-            unmounted => unmounted.map_err(|error| SysError::at("unmount", &self.point, error)),
+            Err(_) if !MountTable::read()?.snapshot_mount_points().any(|point| point == self.mount_point) => {
+                Ok(())
+            }
+            unmounted => unmounted.map_err(|error| SysError::at("unmount", &self.mount_point, error)),
         }
     }
 }
@@ -98,8 +101,8 @@ impl Drop for FuseSession {
 }
 
 /// Makes the kernel ask for larger pieces of files. Only root may; for others it stays at 128 KiB.
-fn widen_read_ahead(point: &Path) {
-    let Ok(stat) = std::fs::metadata(point) else { return };
+fn widen_read_ahead(mount_point: &Path) {
+    let Ok(stat) = std::fs::metadata(mount_point) else { return };
     let (major, minor) = (rustix::fs::major(stat.dev()), rustix::fs::minor(stat.dev()));
     if major == 0 {
         let _ = std::fs::write(format!("/sys/class/bdi/0:{minor}/read_ahead_kb"), READ_AHEAD_KIB);
@@ -126,10 +129,11 @@ impl Filesystem for FuseHandler {
         // Without ACLs, a file's mode could admit users whom its ACL denies.
         let needed = wanted & (InitFlags::FUSE_DO_READDIRPLUS | InitFlags::FUSE_POSIX_ACL);
         let added = config.add_capabilities(wanted & config.capabilities() | needed);
-        added.map_err(|lacking| io::Error::other(format!("the kernel's FUSE does not support {lacking:?}")))?;
+        added
+            .map_err(|lacking| io::Error::other(format!("the kernel's FUSE does not support {lacking:?}")))?;
         self.needs_open = !config.capabilities().contains(InitFlags::FUSE_NO_OPEN_SUPPORT);
         // Only 0 is refused.
-        let _ = config.set_max_background(BACKGROUND_MAX);
+        let _ = config.set_max_background(BACKGROUND_REQUESTS_MAX);
         Ok(())
     }
 
@@ -143,7 +147,7 @@ impl Filesystem for FuseHandler {
     fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         match self
             .lookups
-            .hold_during(origin(request), reply, || self.view.look_up(parent.0, name.as_bytes()))
+            .hold_during(request_id_and_pid(request), reply, || self.view.look_up(parent.0, name.as_bytes()))
         {
             (Some(reply), Ok(info)) => reply.entry(&time_to_live(&info), &attributes(&info), Generation(0)),
             (Some(reply), Err(error)) => reply.error(errno(error)),
@@ -212,24 +216,25 @@ impl Filesystem for FuseHandler {
         offset: u64,
         reply: ReplyDirectoryPlus,
     ) {
-        let mut reply = match self.listings.hold_during(origin(request), reply, || self.view.load(inode.0)) {
-            (Some(reply), Ok(())) => reply,
-            (Some(reply), Err(error)) => return reply.error(errno(error)),
-            (None, _) => return,
-        };
+        let mut reply =
+            match self.listings.hold_during(request_id_and_pid(request), reply, || self.view.load(inode.0)) {
+                (Some(reply), Ok(())) => reply,
+                (Some(reply), Err(error)) => return reply.error(errno(error)),
+                (None, _) => return,
+            };
         if offset < DOT_ENTRIES {
-            let own = match self.view.info(inode.0) {
+            let dir_attributes = match self.view.info(inode.0) {
                 Ok(info) => attributes(&info),
                 Err(error) => return reply.error(errno(error)),
             };
             // The kernel uses only the names of these two, and they always fit.
             for (position, name) in [(1, "."), (2, "..")].into_iter().skip(offset as usize) {
-                let _ = reply.add(inode, position, name, &MUTABLE_TTL, &own, Generation(0));
+                let _ = reply.add(inode, position, name, &MUTABLE_TTL, &dir_attributes, Generation(0));
             }
         }
         let listed = self.view.list(inode.0, offset.saturating_sub(DOT_ENTRIES), &mut |position, info| {
-            let (name, known) = (OsStr::from_bytes(&info.entry.name), attributes(info));
-            !reply.add(known.ino, position + DOT_ENTRIES, name, &time_to_live(info), &known, Generation(0))
+            let (name, attrs) = (OsStr::from_bytes(&info.entry.name), attributes(info));
+            !reply.add(attrs.ino, position + DOT_ENTRIES, name, &time_to_live(info), &attrs, Generation(0))
         });
         match listed {
             Ok(()) => reply.ok(),
@@ -239,7 +244,7 @@ impl Filesystem for FuseHandler {
 
     fn getxattr(&self, _: &Request, inode: INodeNo, name: &OsStr, size: u32, reply: ReplyXattr) {
         let value = self.view.xattrs(inode.0).map_err(errno).and_then(|pairs| {
-            let found = pairs.into_iter().find(|(own, _)| own == name.as_bytes());
+            let found = pairs.into_iter().find(|(xattr_name, _)| xattr_name == name.as_bytes());
             found.map(|(_, value)| value).ok_or(Errno::NO_XATTR)
         });
         send_sized(value, size, reply);
@@ -252,15 +257,15 @@ impl Filesystem for FuseHandler {
     }
 }
 
-fn origin(request: &Request) -> (u64, u32) {
+fn request_id_and_pid(request: &Request) -> (u64, u32) {
     (request.request_id().0, request.pid())
 }
 
-/// Sends `value` if it fits into `room` bytes. If `room` is 0, the caller wants only the length.
-fn send_sized(value: Result<Vec<u8>, Errno>, room: u32, reply: ReplyXattr) {
+/// Sends `value` if it fits into `buffer_size` bytes. If `buffer_size` is 0, the caller wants only the length.
+fn send_sized(value: Result<Vec<u8>, Errno>, buffer_size: u32, reply: ReplyXattr) {
     match value {
-        Ok(value) if room == 0 => reply.size(u32::try_from(value.len()).unwrap_or(u32::MAX)),
-        Ok(value) if value.len() <= room as usize => reply.data(&value),
+        Ok(value) if buffer_size == 0 => reply.size(u32::try_from(value.len()).unwrap_or(u32::MAX)),
+        Ok(value) if value.len() <= buffer_size as usize => reply.data(&value),
         Ok(_) => reply.error(Errno::ERANGE),
         Err(errno) => reply.error(errno),
     }
@@ -301,7 +306,7 @@ fn attributes(info: &InodeInfo) -> FileAttr {
             EntryKind::BlockDev => FileType::BlockDevice,
         },
         perm: entry.mode as u16,
-        nlink: info.links,
+        nlink: info.link_count,
         uid: entry.uid,
         gid: entry.gid,
         // The kernel's `new_encode_dev`.
@@ -313,7 +318,9 @@ fn attributes(info: &InodeInfo) -> FileAttr {
 
 fn system_time(time: Timestamp) -> SystemTime {
     let seconds = Duration::from_secs(time.seconds.unsigned_abs());
-    let whole =
+    let whole_seconds =
         if time.seconds < 0 { UNIX_EPOCH.checked_sub(seconds) } else { UNIX_EPOCH.checked_add(seconds) };
-    whole.and_then(|whole| whole.checked_add(Duration::from_nanos(time.nanos.into()))).unwrap_or(UNIX_EPOCH)
+    whole_seconds
+        .and_then(|whole| whole.checked_add(Duration::from_nanos(time.nanos.into())))
+        .unwrap_or(UNIX_EPOCH)
 }

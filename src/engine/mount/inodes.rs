@@ -15,25 +15,25 @@ const ROOT: u64 = 1;
 pub(crate) struct InodeKey {
     /// The preferred inode number, used unless it is taken.
     pub number: u64,
-    check: u64,
+    fingerprint: u64,
 }
 
 impl InodeKey {
-    pub(crate) const ROOT: Self = Self { number: ROOT, check: 0 };
+    pub(crate) const ROOT: Self = Self { number: ROOT, fingerprint: 0 };
 
     /// The key of the child `name`.
     pub(crate) fn child(self, name: &[u8]) -> Self {
         let mut hasher = blake3::Hasher::new();
-        hasher.update(&self.number.to_le_bytes()).update(&self.check.to_le_bytes()).update(name);
+        hasher.update(&self.number.to_le_bytes()).update(&self.fingerprint.to_le_bytes()).update(name);
         let hash = hasher.finalize();
         let (words, _) = hash.as_bytes().as_chunks::<8>();
         // The lowest numbers are special, and the highest would be negative as positions in a directory.
-        Self { number: (u64::from_le_bytes(words[0]) >> 2) + 16, check: u64::from_le_bytes(words[1]) }
+        Self { number: (u64::from_le_bytes(words[0]) >> 2) + 16, fingerprint: u64::from_le_bytes(words[1]) }
     }
 
     /// The key at `index` in the sequence of keys that begins with this one.
-    pub(crate) fn plus(self, index: u32) -> Self {
-        Self { number: self.number + u64::from(index), check: self.check ^ u64::from(index) }
+    pub(crate) fn offset_by(self, index: u32) -> Self {
+        Self { number: self.number + u64::from(index), fingerprint: self.fingerprint ^ u64::from(index) }
     }
 }
 
@@ -41,14 +41,14 @@ pub(crate) struct InodeTable<N>(HashMap<u64, InodeSlot<N>>);
 
 struct InodeSlot<N> {
     node: N,
-    check: u64,
+    fingerprint: u64,
     /// How often the kernel was given the number.
-    lookups: u64,
+    lookup_count: u64,
 }
 
 impl<N: Clone> InodeTable<N> {
     pub(crate) fn new(root: N) -> Self {
-        Self(HashMap::from([(ROOT, InodeSlot { node: root, check: 0, lookups: 1 })]))
+        Self(HashMap::from([(ROOT, InodeSlot { node: root, fingerprint: 0, lookup_count: 1 })]))
     }
 
     pub(crate) fn get(&self, number: u64) -> Option<N> {
@@ -58,17 +58,20 @@ impl<N: Clone> InodeTable<N> {
     /// The number for `key`, which the kernel is about to be given. `node` is kept if the key is new.
     pub(crate) fn acquire(&mut self, key: InodeKey, node: N) -> u64 {
         let mut number = key.number;
-        while self.0.get(&number).is_some_and(|slot| slot.check != key.check) {
+        while self.0.get(&number).is_some_and(|slot| slot.fingerprint != key.fingerprint) {
             number += 1;
         }
-        self.0.entry(number).or_insert(InodeSlot { node, check: key.check, lookups: 0 }).lookups += 1;
+        self.0
+            .entry(number)
+            .or_insert(InodeSlot { node, fingerprint: key.fingerprint, lookup_count: 0 })
+            .lookup_count += 1;
         number
     }
 
     pub(crate) fn forget(&mut self, number: u64, lookups: u64) {
         let Some(slot) = self.0.get_mut(&number).filter(|_| number != ROOT) else { return };
-        slot.lookups = slot.lookups.saturating_sub(lookups);
-        if slot.lookups == 0 {
+        slot.lookup_count = slot.lookup_count.saturating_sub(lookups);
+        if slot.lookup_count == 0 {
             self.0.remove(&number);
             if self.0.len() < self.0.capacity() / 8 {
                 self.0.shrink_to_fit();
@@ -84,7 +87,7 @@ mod tests {
     #[test]
     fn keys_that_ask_for_one_number_get_two_and_are_dropped_when_forgotten() {
         let mut inodes = InodeTable::new("root");
-        let (one, other) = (InodeKey { number: 20, check: 1 }, InodeKey { number: 20, check: 2 });
+        let (one, other) = (InodeKey { number: 20, fingerprint: 1 }, InodeKey { number: 20, fingerprint: 2 });
         let numbers =
             [inodes.acquire(one, "one"), inodes.acquire(other, "other"), inodes.acquire(one, "again")];
         assert_eq!(numbers, [20, 21, 20]);

@@ -25,42 +25,44 @@ pub(crate) const UNKNOWN_LINK_COUNT: u32 = 2;
 
 pub(crate) struct LinkCounter {
     source: Arc<ReloadingRepository>,
-    counting: BackgroundTask,
+    count_task: BackgroundTask,
 }
 
 impl LinkCounter {
     pub(crate) fn new(source: Arc<ReloadingRepository>) -> Self {
-        Self { source, counting: BackgroundTask::default() }
+        Self { source, count_task: BackgroundTask::default() }
     }
 
-    /// How many names `entry` has below `top`; `None` while they are not counted yet.
-    pub(crate) fn of(&self, top: &Arc<MountRoot>, entry: &TreeEntry) -> Option<u32> {
+    /// How many names `entry` has below `root`; `None` while they are not counted yet.
+    pub(crate) fn link_count(&self, root: &Arc<MountRoot>, entry: &TreeEntry) -> Option<u32> {
         let Some(identity) = identity(entry) else { return Some(1) };
-        if top.links.get().is_none() {
-            let (source, top) = (Arc::clone(&self.source), Arc::clone(top));
-            self.counting.run(Duration::ZERO, COUNT_TIMEOUT, move || {
-                top.links.get_or_init(|| count(&source, &top.entry.chunks));
+        if root.link_counts.get().is_none() {
+            let (source, root) = (Arc::clone(&self.source), Arc::clone(root));
+            self.count_task.run(Duration::ZERO, COUNT_TIMEOUT, move || {
+                root.link_counts.get_or_init(|| count_links(&source, &root.entry.chunks));
             });
         }
-        let counts = top.links.get()?.as_ref();
+        let counts = root.link_counts.get()?.as_ref();
         Some(counts.map_or(UNKNOWN_LINK_COUNT, |counts| counts.get(&identity).copied().unwrap_or(1)))
     }
 }
 
-fn count(source: &ReloadingRepository, root: &ChunkList) -> Option<HashMap<FileIdentity, u32>> {
-    let (mut counts, mut open) = (HashMap::new(), vec![root.clone()]);
+fn count_links(source: &ReloadingRepository, root: &ChunkList) -> Option<HashMap<FileIdentity, u32>> {
+    let (mut counts, mut pending) = (HashMap::new(), vec![root.clone()]);
     for _ in 0..DIRECTORIES_MAX {
-        let Some(list) = open.pop() else { return Some(counts) };
+        let Some(list) = pending.pop() else { return Some(counts) };
         let tree = source.read(|repository| Ok(repository.read_tree_bytes(&list)?)).ok()?;
         // Searching is much cheaper than decoding every line.
-        let matters = |line: &str| line.contains("\"hardlink\"") || line.contains("\"dir\"");
-        for (number, line) in entry_lines(&tree).filter(|(_, line)| str::from_utf8(line).is_ok_and(matters)) {
+        let is_relevant = |line: &str| line.contains("\"hardlink\"") || line.contains("\"dir\"");
+        for (number, line) in
+            entry_lines(&tree).filter(|(_, line)| str::from_utf8(line).is_ok_and(is_relevant))
+        {
             let entry = decode_entry(line, number).ok()?;
             if let Some(identity) = identity(&entry) {
                 let count: &mut u32 = counts.entry(identity).or_default();
                 *count = count.saturating_add(1);
             } else if entry.kind == EntryKind::Dir {
-                open.push(entry.chunks);
+                pending.push(entry.chunks);
             }
         }
         if counts.len() > FILES_MAX {

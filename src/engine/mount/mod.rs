@@ -50,8 +50,8 @@ pub struct MountOptions {
 #[derive(Debug, thiserror::Error)]
 pub enum MountError {
     /// The snapshots cannot be listed, or the one that is asked for cannot be shown.
-    #[error("{why}")]
-    Unreadable { kind: ErrorKind, why: String },
+    #[error("{reason}")]
+    Unreadable { kind: ErrorKind, reason: String },
     #[error(transparent)]
     System(#[from] SysError),
 }
@@ -70,17 +70,20 @@ pub struct MountOutcome {
     pub repository: Arc<IndexedRepository>,
 }
 
-/// Mounts at the directory `point`, and serves from threads of its own.
+/// Mounts at the directory `mount_point`, and serves from threads of its own.
 pub fn mount(
     repository: IndexedRepository,
     contents: MountContents,
-    point: &Path,
+    mount_point: &Path,
     options: MountOptions,
 ) -> Result<ActiveMount, MountError> {
     let view = MountView::open(Arc::new(ReloadingRepository::new(repository)), contents)
-        .map_err(|error| MountError::Unreadable { kind: error.kind, why: error.reason })?;
+        .map_err(|error| MountError::Unreadable { kind: error.kind, reason: error.reason })?;
     let view = Arc::new(view);
-    Ok(ActiveMount { connection: FuseSession::open(Arc::clone(&view), point, options.allows_others)?, view })
+    Ok(ActiveMount {
+        connection: FuseSession::open(Arc::clone(&view), mount_point, options.allows_others)?,
+        view,
+    })
 }
 
 impl ActiveMount {

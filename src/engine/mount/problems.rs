@@ -23,7 +23,7 @@ pub(crate) struct ProblemReporter {
 struct ReportedProblems {
     reported: HashSet<(SnapshotId, Vec<u8>, u8)>,
     forgotten: HashSet<SnapshotId>,
-    worst: Option<ErrorKind>,
+    worst_kind: Option<ErrorKind>,
 }
 
 impl ProblemReporter {
@@ -31,8 +31,8 @@ impl ProblemReporter {
         Self { repository, state: Mutex::default() }
     }
 
-    pub(crate) fn worst(&self) -> Option<ErrorKind> {
-        lock(&self.state).worst
+    pub(crate) fn worst_kind(&self) -> Option<ErrorKind> {
+        lock(&self.state).worst_kind
     }
 
     /// Reports that `path` of `snapshot` cannot be read.
@@ -43,8 +43,9 @@ impl ProblemReporter {
             return;
         }
         if error.kind == ErrorKind::Damage && self.is_forgotten(snapshot) {
-            let what = "cannot be read any more: the snapshot was forgotten and pruned while it was mounted";
-            return self.report(snapshot, Vec::new(), ErrorKind::Failed, what);
+            let message =
+                "cannot be read any more: the snapshot was forgotten and pruned while it was mounted";
+            return self.report(snapshot, Vec::new(), ErrorKind::Failed, message);
         }
         self.report(snapshot, path, error.kind, &format!("cannot be read: {}", error.reason));
     }
@@ -65,18 +66,18 @@ impl ProblemReporter {
         is_forgotten
     }
 
-    fn report(&self, snapshot: SnapshotId, path: Vec<u8>, kind: ErrorKind, what: &str) {
+    fn report(&self, snapshot: SnapshotId, path: Vec<u8>, kind: ErrorKind, message: &str) {
         let mut state = lock(&self.state);
-        if kind == ErrorKind::Damage || kind == ErrorKind::Partial && state.worst.is_none() {
-            state.worst = Some(kind);
+        if kind == ErrorKind::Damage || kind == ErrorKind::Partial && state.worst_kind.is_none() {
+            state.worst_kind = Some(kind);
         }
-        let text = format!("{} of {} {what}", show(&path), snapshot.short());
+        let text = format!("{} of {} {message}", show(&path), snapshot.short());
         if state.reported.len() < REPORTED_MAX && state.reported.insert((snapshot, path, kind.exit_status()))
         {
             let more =
                 if state.reported.len() == REPORTED_MAX { "; further problems are not reported" } else { "" };
             drop(state);
-            self.repository.listener().warn(&format!("{text}{more}"));
+            self.repository.monitor().warn(&format!("{text}{more}"));
         }
     }
 }

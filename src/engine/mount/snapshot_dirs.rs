@@ -51,7 +51,7 @@ pub(crate) struct SnapshotDir {
     pub time: Timestamp,
     pub items: BTreeMap<String, (SnapshotDirEntry, Timestamp)>,
     /// The hosts to load before this directory can be listed in full.
-    to_load: Option<HostSelection>,
+    hosts_to_load: Option<HostSelection>,
     /// Items that can be entered, but would only repeat others in a listing.
     unlisted: BTreeSet<String>,
 }
@@ -63,7 +63,7 @@ impl SnapshotDir {
 }
 
 pub(crate) struct SnapshotDirs {
-    listing: Arc<SnapshotDirsState>,
+    state: Arc<SnapshotDirsState>,
     refresh_task: BackgroundTask,
 }
 
@@ -86,41 +86,41 @@ impl SnapshotDirs {
         // An outline does not show which hosts have begun a job or a tag lately.
         let needs_newest = hosts.is_empty() && is_filtered;
         let watch = SnapshotWatch::new(source, HostSelection { hosts, needs_newest });
-        let listing = SnapshotDirsState { watch, repository, filter, dirs: Mutex::default() };
-        listing.read()?;
-        if is_filtered && lock(&listing.dirs).is_empty() {
+        let state = SnapshotDirsState { watch, repository, filter, dirs: Mutex::default() };
+        state.read()?;
+        if is_filtered && lock(&state.dirs).is_empty() {
             let text = format!(
                 "no snapshot matches{}, so the mount is empty; see `lifeboat snapshots`",
-                listing.filter
+                state.filter
             );
-            listing.repository.listener().warn(&text);
+            state.repository.monitor().warn(&text);
         }
-        Ok(Self { listing: Arc::new(listing), refresh_task: BackgroundTask::default() })
+        Ok(Self { state: Arc::new(state), refresh_task: BackgroundTask::default() })
     }
 
     /// The directory `path` as it was last seen; empty if it is gone. The top has the empty path.
     pub(crate) fn get(&self, path: &str) -> Arc<SnapshotDir> {
-        lock(&self.listing.dirs).get(path).cloned().unwrap_or_default()
+        lock(&self.state.dirs).get(path).cloned().unwrap_or_default()
     }
 
     /// Reads the directory `path` if it is not loaded yet, however long that takes. Returns false if that has failed.
     pub(crate) fn load(&self, path: &str) -> bool {
-        let Some(wanted) = self.get(path).to_load.clone() else { return true };
-        self.listing.watch.extend_selection(wanted);
+        let Some(hosts) = self.get(path).hosts_to_load.clone() else { return true };
+        self.state.watch.extend_selection(hosts);
         let warn = |error: &ReadFailure| {
-            self.listing.repository.listener().warn(&format!("snapshots cannot be listed: {}", error.reason));
+            self.state.repository.monitor().warn(&format!("snapshots cannot be listed: {}", error.reason));
         };
-        self.listing.read().inspect_err(warn).is_ok()
+        self.state.read().inspect_err(warn).is_ok()
     }
 
     /// Looks for new and forgotten snapshots.
     pub(crate) fn refresh(&self, timeout: Duration) {
-        let listing = Arc::clone(&self.listing);
-        let pause =
-            if listing.repository.client().is_remote() { REMOTE_REFRESH_INTERVAL } else { Duration::ZERO };
-        self.refresh_task.run(pause, timeout, move || {
-            if let Some(error) = listing.read().err().filter(|error| error.kind != ErrorKind::Interrupted) {
-                listing.repository.listener().warn(&format!("new snapshots are not shown: {}", error.reason));
+        let state = Arc::clone(&self.state);
+        let min_interval =
+            if state.repository.client().is_remote() { REMOTE_REFRESH_INTERVAL } else { Duration::ZERO };
+        self.refresh_task.run(min_interval, timeout, move || {
+            if let Some(error) = state.read().err().filter(|error| error.kind != ErrorKind::Interrupted) {
+                state.repository.monitor().warn(&format!("new snapshots are not shown: {}", error.reason));
             }
         });
     }
@@ -129,8 +129,8 @@ impl SnapshotDirs {
 impl SnapshotDirsState {
     fn read(&self) -> Result<(), ReadFailure> {
         self.watch.poll(|mut list| {
-            if let Some(skipped) = list.damage(|host| self.filter.matches_host(host)) {
-                self.repository.listener().warn(&skipped.text);
+            if let Some(skipped) = list.damage_warning(|host| self.filter.matches_host(host)) {
+                self.repository.monitor().warn(&skipped.text);
             }
             list.snapshots.retain(|snapshot| self.filter.matches(snapshot));
             *lock(&self.dirs) = build_dirs(&list, &self.filter, SystemClock.now());
@@ -150,7 +150,7 @@ fn build_dirs(
     for (snapshot, names) in list.snapshots.iter().flat_map(|snapshot| paths_of(snapshot, &shared)) {
         let Some(root) = snapshot.root.decode() else { continue };
         for (depth, name) in names.iter().enumerate() {
-            let (dir, below) = dirs.entry(names[..depth].join("/")).or_default();
+            let (dir, dir_snapshots) = dirs.entry(names[..depth].join("/")).or_default();
             let item = match depth {
                 2 => SnapshotDirEntry::Snapshot(snapshot.id, root.clone()),
                 _ => SnapshotDirEntry::Dir(names[..=depth].join("/")),
@@ -162,17 +162,19 @@ fn build_dirs(
                 continue;
             }
             dir.time = snapshot.time;
-            below.snapshots.push(snapshot.clone());
+            dir_snapshots.snapshots.push(snapshot.clone());
             if list.is_abridged(snapshot) && (depth > 0 || list.is_outline) {
-                let to_load = dir.to_load.get_or_insert_default();
+                let to_load = dir.hosts_to_load.get_or_insert_default();
                 to_load.needs_newest = depth == 0;
                 to_load.hosts.extend((depth > 0).then(|| snapshot.host.clone()));
             }
         }
     }
-    let finish = |(path, (mut dir, below)): (String, (SnapshotDir, SnapshotList))| {
-        if let (None, Ok(chosen)) = (&dir.to_load, below.choose(&SnapshotName::LATEST, filter, now)) {
-            let target = names_of(&chosen.snapshot)[path.split_terminator('/').count()..].join("/");
+    let finish = |(path, (mut dir, dir_snapshots)): (String, (SnapshotDir, SnapshotList))| {
+        if let (None, Ok(chosen)) =
+            (&dir.hosts_to_load, dir_snapshots.choose(&SnapshotName::LATEST, filter, now))
+        {
+            let target = path_components(&chosen.snapshot)[path.split_terminator('/').count()..].join("/");
             dir.items.insert(LATEST.into(), (SnapshotDirEntry::Latest(target), chosen.snapshot.time));
         }
         (path, Arc::new(dir))
@@ -191,14 +193,14 @@ fn shared_names(list: &SnapshotList) -> BTreeSet<String> {
 }
 
 fn paths_of<'s>(snapshot: &'s Snapshot, shared: &BTreeSet<String>) -> Vec<(&'s Snapshot, [String; 3])> {
-    let (names, host) = (names_of(snapshot), dir_name(snapshot.current_host()));
-    let second = shared.contains(&host).then(|| [host, names[1].clone(), names[2].clone()]);
-    second.into_iter().chain([names]).map(|names| (snapshot, names)).collect()
+    let (names, host) = (path_components(snapshot), dir_name(snapshot.current_host()));
+    let alias_path = shared.contains(&host).then(|| [host, names[1].clone(), names[2].clone()]);
+    alias_path.into_iter().chain([names]).map(|names| (snapshot, names)).collect()
 }
 
 /// Host, job and own name. The time is local, as `lifeboat snapshots` shows it, but without colons, which
 /// many programs take for the end of a host's name.
-fn names_of(snapshot: &Snapshot) -> [String; 3] {
+fn path_components(snapshot: &Snapshot) -> [String; 3] {
     let time = format::timestamp(snapshot.time).replace(' ', "_").replace(':', "-");
     let job = snapshot.job.as_deref().unwrap_or(NO_JOB);
     [dir_name(&host_of(snapshot)), dir_name(job), format!("{time}_{}", snapshot.id.short())]
@@ -206,12 +208,12 @@ fn names_of(snapshot: &Snapshot) -> [String; 3] {
 
 /// Makes `name` a valid directory name. Names that collide as a result share the directory.
 fn dir_name(name: &str) -> String {
-    let mut plain = name.replace(|c: char| c == '/' || c.is_control(), "_");
-    while plain.len() > NAME_MAX_BYTES {
-        plain.pop();
+    let mut sanitized = name.replace(|c: char| c == '/' || c.is_control(), "_");
+    while sanitized.len() > NAME_MAX_BYTES {
+        sanitized.pop();
     }
-    if matches!(plain.as_str(), "" | "." | ".." | LATEST) {
-        plain.push('_');
+    if matches!(sanitized.as_str(), "" | "." | ".." | LATEST) {
+        sanitized.push('_');
     }
-    plain
+    sanitized
 }

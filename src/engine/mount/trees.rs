@@ -35,15 +35,15 @@ pub(crate) struct CachedTree {
 impl CachedTree {
     fn parse(mut text: Vec<u8>) -> Result<Self, TreeError> {
         text.shrink_to_fit();
-        let (mut lines, mut last) = (Vec::new(), Vec::new());
+        let (mut lines, mut last_name) = (Vec::new(), Vec::new());
         let mut end = text.len() - entry_lines(&text).map(|(_, line)| line.len()).sum::<usize>();
         for (number, line) in entry_lines(&text) {
             let name = decode_entry(line, number)?.name;
-            if name <= last {
-                return Err(TreeError::Value { line: number, what: "names are not in ascending order" });
+            if name <= last_name {
+                return Err(TreeError::Value { line: number, reason: "names are not in ascending order" });
             }
             lines.push(end..end + line.len());
-            (last, end) = (name, end + line.len());
+            (last_name, end) = (name, end + line.len());
         }
         Ok(Self { text, lines })
     }
@@ -70,7 +70,7 @@ pub(crate) struct MountRoot {
     /// The directory that everything else is in.
     pub entry: TreeEntry,
     /// How many names each hard-linked file has below it, once counted; `None` if that failed.
-    pub links: OnceLock<Option<HashMap<FileIdentity, u32>>>,
+    pub link_counts: OnceLock<Option<HashMap<FileIdentity, u32>>>,
 }
 
 enum DirContents {
@@ -81,21 +81,21 @@ enum DirContents {
 }
 
 pub(crate) struct MountedDir {
-    pub top: Arc<MountRoot>,
+    pub root: Arc<MountRoot>,
     /// The directory that this one is in, and its index there.
     pub parent: Option<(Arc<MountedDir>, u32)>,
     /// The key of the first entry.
-    first: InodeKey,
+    first_key: InodeKey,
     name: Vec<u8>,
     contents: DirContents,
 }
 
 impl MountedDir {
     /// The top of a mounted snapshot, which is the directory `entry`.
-    pub(crate) fn top(snapshot: SnapshotId, key: InodeKey, entry: TreeEntry) -> Arc<Self> {
+    pub(crate) fn new_root(snapshot: SnapshotId, key: InodeKey, entry: TreeEntry) -> Arc<Self> {
         let contents = contents_of(&entry);
-        let top = Arc::new(MountRoot { snapshot, entry, links: OnceLock::new() });
-        Arc::new(Self { top, parent: None, first: key.child(b"/"), name: Vec::new(), contents })
+        let root = Arc::new(MountRoot { snapshot, entry, link_counts: OnceLock::new() });
+        Arc::new(Self { root, parent: None, first_key: key.child(b"/"), name: Vec::new(), contents })
     }
 
     /// A synthetic top directory that contains only `entry`.
@@ -107,28 +107,29 @@ impl MountedDir {
         let mut text = Vec::new();
         let tree =
             encode_entry(entry, &mut text).and_then(|()| CachedTree::parse(text)).map_err(ReadError::Tree)?;
-        let links = OnceLock::from(Some(HashMap::new()));
-        let top = Arc::new(MountRoot { snapshot, entry: synthetic_dir(entry.mtime), links });
+        let link_counts = OnceLock::from(Some(HashMap::new()));
+        let root = Arc::new(MountRoot { snapshot, entry: synthetic_dir(entry.mtime), link_counts });
         let contents = DirContents::Synthetic(Arc::new(tree));
-        Ok(Arc::new(Self { top, parent: None, first: key.child(b"/"), name: Vec::new(), contents }))
+        Ok(Arc::new(Self { root, parent: None, first_key: key.child(b"/"), name: Vec::new(), contents }))
     }
 
     /// The directory `entry`, which is at `index` in this one.
     pub(crate) fn child(self: &Arc<Self>, index: u32, entry: &TreeEntry) -> Arc<Self> {
-        let (top, parent, key) = (Arc::clone(&self.top), Some((Arc::clone(self), index)), self.key_of(index));
+        let (root, parent, key) =
+            (Arc::clone(&self.root), Some((Arc::clone(self), index)), self.key_of(index));
         let (name, contents) = (entry.name.clone(), contents_of(entry));
-        Arc::new(Self { top, parent, first: key.child(b"/"), name, contents })
+        Arc::new(Self { root, parent, first_key: key.child(b"/"), name, contents })
     }
 
     pub(crate) fn key_of(&self, index: u32) -> InodeKey {
-        self.first.plus(index)
+        self.first_key.offset_by(index)
     }
 
     /// The path below the top; empty for the top itself.
     pub(crate) fn path(&self) -> Vec<u8> {
-        let upward =
+        let ancestors =
             std::iter::successors(Some(self), |dir| dir.parent.as_ref().map(|(parent, _)| &**parent));
-        let names: Vec<&[u8]> = upward.map(|dir| &dir.name[..]).collect();
+        let names: Vec<&[u8]> = ancestors.map(|dir| &dir.name[..]).collect();
         names.into_iter().rev().collect::<Vec<_>>().join(&b'/')
     }
 }
@@ -142,21 +143,21 @@ fn contents_of(entry: &TreeEntry) -> DirContents {
 
 /// The entry of a directory that no snapshot describes. It belongs to the user who mounted.
 pub(crate) fn synthetic_dir(mtime: Timestamp) -> TreeEntry {
-    TreeEntry::minimal(b"", EntryKind::Dir, 0o755, process::own_ids(), mtime)
+    TreeEntry::minimal(b"", EntryKind::Dir, 0o755, process::uid_and_gid(), mtime)
 }
 
 pub(crate) struct MountTreeCache {
     source: Arc<ReloadingRepository>,
     cache: Mutex<Lru<[u8; 16], Arc<CachedTree>>>,
-    reading_large: Mutex<()>,
+    large_read_lock: Mutex<()>,
 }
 
 impl MountTreeCache {
     pub(crate) fn new(source: Arc<ReloadingRepository>) -> Self {
-        Self { source, cache: Mutex::new(Lru::new(CACHE_BYTES)), reading_large: Mutex::default() }
+        Self { source, cache: Mutex::new(Lru::new(CACHE_BYTES)), large_read_lock: Mutex::default() }
     }
 
-    pub(crate) fn of(&self, dir: &MountedDir) -> Result<Arc<CachedTree>, ReadFailure> {
+    pub(crate) fn tree_of(&self, dir: &MountedDir) -> Result<Arc<CachedTree>, ReadFailure> {
         let (list, key) = match &dir.contents {
             DirContents::Stored(list, key) => (list, key),
             DirContents::Synthetic(tree) => return Ok(Arc::clone(tree)),
@@ -168,12 +169,13 @@ impl MountTreeCache {
         if let Some(tree) = cached() {
             return Ok(tree);
         }
-        let _alone = (list.indirect || list.ids.len() > SMALL_CHUNKS_MAX).then(|| lock(&self.reading_large));
+        let _guard =
+            (list.indirect || list.ids.len() > SMALL_CHUNKS_MAX).then(|| lock(&self.large_read_lock));
         if let Some(tree) = cached() {
             return Ok(tree);
         }
         let text = self.source.read(|repository| {
-            repository.expect_snapshot(dir.top.snapshot);
+            repository.expect_snapshot(dir.root.snapshot);
             Ok(repository.read_tree_bytes(list)?)
         })?;
         let tree = Arc::new(CachedTree::parse(text).map_err(ReadError::Tree)?);
@@ -184,7 +186,7 @@ impl MountTreeCache {
 
     /// The entry at `index` in `dir`.
     pub(crate) fn entry(&self, dir: &MountedDir, index: u32) -> Result<TreeEntry, ReadFailure> {
-        let entry = self.of(dir)?.get(index);
+        let entry = self.tree_of(dir)?.get(index);
         entry.ok_or_else(|| ReadFailure::new(ErrorKind::Failed, "its directory has no such entry"))
     }
 }

@@ -37,7 +37,7 @@ pub(crate) type ViewResult<T> = Result<T, ViewError>;
 pub(crate) struct InodeInfo {
     pub number: u64,
     pub entry: TreeEntry,
-    pub links: u32,
+    pub link_count: u32,
     /// False if the name or the attributes may change.
     pub is_immutable: bool,
 }
@@ -59,7 +59,7 @@ pub(crate) struct MountView {
     inodes: Mutex<InodeTable<MountNode>>,
     trees: Arc<MountTreeCache>,
     files: MountFileReader,
-    links: LinkCounter,
+    link_counter: LinkCounter,
     problems: ProblemReporter,
 }
 
@@ -82,10 +82,10 @@ impl MountView {
                 let entry =
                     entry.map_or(TreeEntry { chunks, ..synthetic_dir(snapshot.time) }, |entry| *entry);
                 let top = match entry.kind {
-                    EntryKind::Dir => MountedDir::top(snapshot.id, InodeKey::ROOT, entry),
+                    EntryKind::Dir => MountedDir::new_root(snapshot.id, InodeKey::ROOT, entry),
                     _ => MountedDir::with_single_entry(snapshot.id, InodeKey::ROOT, &entry)?,
                 };
-                trees.of(&top)?;
+                trees.tree_of(&top)?;
                 (None, MountNode::Dir(top))
             }
         };
@@ -94,14 +94,14 @@ impl MountView {
             inodes: Mutex::new(InodeTable::new(root)),
             files: MountFileReader::new(Arc::clone(&source), Arc::clone(&trees)),
             trees,
-            links: LinkCounter::new(Arc::clone(&source)),
+            link_counter: LinkCounter::new(Arc::clone(&source)),
             problems: ProblemReporter::new(source.repository().clone()),
             source,
         })
     }
 
     pub(crate) fn outcome(&self) -> MountOutcome {
-        MountOutcome { worst_problem: self.problems.worst(), repository: self.source.current() }
+        MountOutcome { worst_problem: self.problems.worst_kind(), repository: self.source.current() }
     }
 
     pub(crate) fn forget(&self, number: u64, lookups: u64) {
@@ -142,27 +142,27 @@ impl MountView {
         }
     }
 
-    /// Passes the entries of the directory `number` that come after the position `after` to `take`, with
+    /// Passes the entries of the directory `number` that come after the position `after` to `emit`, with
     /// their positions, until it returns false. The first position is 1. Inodes that are taken count as
     /// looked up.
     pub(crate) fn list(
         &self,
         number: u64,
         after: u64,
-        take: &mut dyn FnMut(u64, &InodeInfo) -> bool,
+        emit: &mut dyn FnMut(u64, &InodeInfo) -> bool,
     ) -> ViewResult<()> {
         let mut offer = |position: u64, info: InodeInfo| {
-            let is_taken = take(position, &info);
-            if !is_taken {
+            let is_accepted = emit(position, &info);
+            if !is_accepted {
                 self.forget(info.number, 1);
             }
-            is_taken
+            is_accepted
         };
         match (self.node(number)?, &self.snapshot_dirs) {
             (MountNode::Dir(dir), _) => {
                 let tree = self.tree(&dir)?;
                 if let Some(fault) = (after == 0).then(|| self.entry(number).ok()?.fault).flatten() {
-                    self.problems.report_incomplete(dir.top.snapshot, dir.path(), &fault);
+                    self.problems.report_incomplete(dir.root.snapshot, dir.path(), &fault);
                 }
                 for index in u32::try_from(after).unwrap_or(u32::MAX)..u32::MAX {
                     let Some(entry) = tree.get(index) else { break };
@@ -198,18 +198,18 @@ impl MountView {
         Ok(match self.node(number)? {
             MountNode::Leaf(dir, ..) | MountNode::Dir(dir) => self.info_in(&dir, number, entry),
             MountNode::SnapshotDir(_) | MountNode::Latest(_) => {
-                InodeInfo { number, entry, links: 1, is_immutable: false }
+                InodeInfo { number, entry, link_count: 1, is_immutable: false }
             }
         })
     }
 
     pub(crate) fn entry(&self, number: u64) -> ViewResult<TreeEntry> {
-        let at = |dir: &MountedDir, index: u32| self.tree(dir)?.get(index).ok_or(ViewError::Invalid);
+        let entry_at = |dir: &MountedDir, index: u32| self.tree(dir)?.get(index).ok_or(ViewError::Invalid);
         match self.node(number)? {
-            MountNode::Leaf(dir, index, _) => at(&dir, index),
+            MountNode::Leaf(dir, index, _) => entry_at(&dir, index),
             MountNode::Dir(dir) => match &dir.parent {
-                Some((parent, index)) => at(parent, *index),
-                None => Ok(dir.top.entry.clone()),
+                Some((parent, index)) => entry_at(parent, *index),
+                None => Ok(dir.root.entry.clone()),
             },
             MountNode::Latest(entry) => Ok((*entry).clone()),
             MountNode::SnapshotDir(path) => {
@@ -232,7 +232,7 @@ impl MountView {
         let (file, bytes) =
             self.files.read(&dir, index, range).map_err(|why| self.report_unreadable(&dir, index, &why))?;
         if let Some(fault) = &file.entry.fault {
-            self.problems.report_incomplete(dir.top.snapshot, path_of(&dir, &file.entry.name), fault);
+            self.problems.report_incomplete(dir.root.snapshot, path_of(&dir, &file.entry.name), fault);
         }
         Ok(bytes)
     }
@@ -240,17 +240,20 @@ impl MountView {
     /// The offset of the first hole, or else the first data, at or after `offset`. The end counts as a hole.
     pub(crate) fn seek(&self, number: u64, offset: u64, wants_hole: bool) -> ViewResult<Option<u64>> {
         let MountNode::Leaf(dir, index, _) = self.node(number)? else { return Err(ViewError::Invalid) };
-        let file = self.files.open(&dir, index).map_err(|why| self.report_unreadable(&dir, index, &why))?;
+        let file =
+            self.files.open(&dir, index).map_err(|error| self.report_unreadable(&dir, index, &error))?;
         let (holes, size) = (holes_of(&file.entry), file.entry.size);
-        let mut later = holes[holes.partition_point(|(start, len)| start + len <= offset)..].iter();
+        let mut later_holes = holes[holes.partition_point(|(start, len)| start + len <= offset)..].iter();
         if wants_hole {
-            return Ok((offset < size).then(|| later.next().map_or(size, |(start, _)| offset.max(*start))));
+            return Ok(
+                (offset < size).then(|| later_holes.next().map_or(size, |(start, _)| offset.max(*start)))
+            );
         }
-        let mut data = offset;
-        while let Some((start, len)) = later.next().filter(|(start, _)| *start <= data) {
-            data = start + len;
+        let mut data_offset = offset;
+        while let Some((start, len)) = later_holes.next().filter(|(start, _)| *start <= data_offset) {
+            data_offset = start + len;
         }
-        Ok((data < size).then_some(data))
+        Ok((data_offset < size).then_some(data_offset))
     }
 
     fn node(&self, number: u64) -> ViewResult<MountNode> {
@@ -258,35 +261,40 @@ impl MountView {
     }
 
     fn tree(&self, dir: &MountedDir) -> ViewResult<Arc<CachedTree>> {
-        self.trees.of(dir).map_err(|why| {
-            self.problems.report_unreadable(dir.top.snapshot, dir.path(), &why);
+        self.trees.tree_of(dir).map_err(|why| {
+            self.problems.report_unreadable(dir.root.snapshot, dir.path(), &why);
             ViewError::Unreadable
         })
     }
 
     /// Reports that the entry at `index` in `dir` cannot be read.
-    fn report_unreadable(&self, dir: &MountedDir, index: u32, why: &ReadFailure) -> ViewError {
+    fn report_unreadable(&self, dir: &MountedDir, index: u32, error: &ReadFailure) -> ViewError {
         let path =
             self.trees.entry(dir, index).map_or_else(|_| dir.path(), |entry| path_of(dir, &entry.name));
-        self.problems.report_unreadable(dir.top.snapshot, path, why);
+        self.problems.report_unreadable(dir.root.snapshot, path, error);
         ViewError::Unreadable
     }
 
     /// Assigns an inode number to `entry`, which is at `index` in `dir`. All hard links to a file share one number.
     fn acquire(&self, dir: &Arc<MountedDir>, index: u32, entry: TreeEntry) -> InodeInfo {
-        let linked =
-            identity(&entry).map(|identity| InodeKey::ROOT.child(&dir.top.snapshot.0).child(&identity));
+        let link_key =
+            identity(&entry).map(|identity| InodeKey::ROOT.child(&dir.root.snapshot.0).child(&identity));
         let node = match entry.kind {
             EntryKind::Dir => MountNode::Dir(dir.child(index, &entry)),
             _ => MountNode::Leaf(Arc::clone(dir), index, !entry.xattrs.is_empty()),
         };
-        let number = lock(&self.inodes).acquire(linked.unwrap_or(dir.key_of(index)), node);
+        let number = lock(&self.inodes).acquire(link_key.unwrap_or(dir.key_of(index)), node);
         self.info_in(dir, number, entry)
     }
 
     fn info_in(&self, dir: &MountedDir, number: u64, entry: TreeEntry) -> InodeInfo {
-        let links = self.links.of(&dir.top, &entry);
-        InodeInfo { number, entry, links: links.unwrap_or(UNKNOWN_LINK_COUNT), is_immutable: links.is_some() }
+        let link_count = self.link_counter.link_count(&dir.root, &entry);
+        InodeInfo {
+            number,
+            entry,
+            link_count: link_count.unwrap_or(UNKNOWN_LINK_COUNT),
+            is_immutable: link_count.is_some(),
+        }
     }
 
     /// Gives a number to `item`, which is called `name` in the directory `path`.
@@ -297,7 +305,7 @@ impl MountView {
             SnapshotDirEntry::Dir(path) => MountNode::SnapshotDir(Arc::new(path)),
             SnapshotDirEntry::Snapshot(id, chunks) => {
                 key = key.child(&id.0);
-                MountNode::Dir(MountedDir::top(id, key, TreeEntry { chunks, ..synthetic_dir(time) }))
+                MountNode::Dir(MountedDir::new_root(id, key, TreeEntry { chunks, ..synthetic_dir(time) }))
             }
             SnapshotDirEntry::Latest(target) => {
                 // The kernel remembers targets, so a new target takes a new inode.
@@ -307,7 +315,7 @@ impl MountView {
                 MountNode::Latest(Arc::new(entry.clone()))
             }
         };
-        InodeInfo { number: lock(&self.inodes).acquire(key, node), entry, links: 1, is_immutable: false }
+        InodeInfo { number: lock(&self.inodes).acquire(key, node), entry, link_count: 1, is_immutable: false }
     }
 }
 

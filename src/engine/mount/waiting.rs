@@ -25,8 +25,8 @@ impl<R> WaitingReplies<R> {
         work: impl FnOnce() -> T,
     ) -> (Option<R>, T) {
         lock(&self.0).insert(request, (reader, reply));
-        let done = work();
-        (self.take(request), done)
+        let result = work();
+        (self.take(request), result)
     }
 
     /// Cancels the reply to `request`, if its reader is being killed.

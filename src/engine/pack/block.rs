@@ -33,7 +33,7 @@ impl ChecksummedChunk {
 
     /// Fails unless the chunk still has the `id` that it had when it was read.
     pub(crate) fn expect_id(self, id: &ChunkId) -> Result<Self, CompressError> {
-        if self.id == *id { Ok(self) } else { Err(CompressError::Altered) }
+        if self.id == *id { Ok(self) } else { Err(CompressError::RoundTripMismatch) }
     }
 }
 
@@ -63,7 +63,7 @@ impl BlockCompressor {
     ) -> Result<Vec<(ChunkId, u32)>, CompressError> {
         let start = out.len();
         self.compressor.compress(plain, out)?;
-        self.verify(&out[start..], plain, chunks).ok_or(CompressError::Altered)
+        self.verify(&out[start..], plain, chunks).ok_or(CompressError::RoundTripMismatch)
     }
 
     /// Like [`Self::compress`], but does not copy an incompressible block. The scratch buffer may be overwritten.
@@ -77,9 +77,9 @@ impl BlockCompressor {
         let (rows, parts) = if self.compressor.try_compress(plain, buffer)? {
             (self.verify(buffer, plain, chunks), vec![&buffer[..]])
         } else {
-            (rows_of(plain, chunks), raw::parts(plain, buffer))
+            (verified_rows(plain, chunks), raw::frame_parts(plain, buffer))
         };
-        Ok(BlockFrame { parts, rows: rows.ok_or(CompressError::Altered)? })
+        Ok(BlockFrame { parts, rows: rows.ok_or(CompressError::RoundTripMismatch)? })
     }
 
     fn verify(
@@ -88,7 +88,7 @@ impl BlockCompressor {
         buffer: &mut [u8],
         chunks: &[ChecksummedChunk],
     ) -> Option<Vec<(ChunkId, u32)>> {
-        rows_of(self.decompressor.decompress_to_slice(frame, buffer).ok()?, chunks)
+        verified_rows(self.decompressor.decompress_to_slice(frame, buffer).ok()?, chunks)
     }
 }
 
@@ -101,17 +101,17 @@ pub(crate) struct BlockFrame<'a> {
 }
 
 impl BlockFrame<'_> {
-    pub(crate) fn bytes(&self) -> usize {
+    pub(crate) fn byte_len(&self) -> usize {
         self.parts.iter().map(|part| part.len()).sum()
     }
 }
 
 /// `None` unless `block` consists of `chunks`.
-fn rows_of(mut block: &[u8], chunks: &[ChecksummedChunk]) -> Option<Vec<(ChunkId, u32)>> {
+fn verified_rows(mut block: &[u8], chunks: &[ChecksummedChunk]) -> Option<Vec<(ChunkId, u32)>> {
     let mut rows = Vec::with_capacity(chunks.len());
     for chunk in chunks {
-        let found = ChecksummedChunk::of(block.split_off(..chunk.len as usize)?, |_| chunk.id);
-        rows.push((found.checksum == chunk.checksum).then_some((found.id, found.len))?);
+        let actual = ChecksummedChunk::of(block.split_off(..chunk.len as usize)?, |_| chunk.id);
+        rows.push((actual.checksum == chunk.checksum).then_some((actual.id, actual.len))?);
     }
     block.is_empty().then_some(rows)
 }
@@ -134,7 +134,10 @@ mod tests {
         let mut is_refused = |harm: &dyn Fn(&mut [u8], &mut ChecksummedChunk)| {
             let (mut plain, mut chunks) = block();
             harm(&mut plain, &mut chunks[2]);
-            matches!(compressor.compress(&mut plain, &chunks, &mut Vec::new()), Err(CompressError::Altered))
+            matches!(
+                compressor.compress(&mut plain, &chunks, &mut Vec::new()),
+                Err(CompressError::RoundTripMismatch)
+            )
         };
         assert!(!is_refused(&|_, _| ()));
         assert!((0..block().0.len()).all(|at| is_refused(&|plain, _| plain[at] ^= 1 << (at % 8))));
@@ -154,7 +157,10 @@ mod tests {
         for at in (0..plain.len()).step_by(9_999) {
             plain[at] ^= 1;
             assert!(
-                matches!(compressor.frame(&mut plain, &chunks, &mut buffer), Err(CompressError::Altered)),
+                matches!(
+                    compressor.frame(&mut plain, &chunks, &mut buffer),
+                    Err(CompressError::RoundTripMismatch)
+                ),
                 "{at}"
             );
             plain[at] ^= 1;

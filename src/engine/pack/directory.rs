@@ -17,9 +17,9 @@ const FRAME_HEADER_BYTES: usize = 8;
 /// Size of the directory's header, which precedes the block rows.
 const HEADER_BYTES: usize = 16;
 /// Size of a block row.
-const BLOCK_BYTES: usize = 12;
+const BLOCK_ROW_BYTES: usize = 12;
 /// Size of a chunk row.
-const CHUNK_BYTES: usize = 36;
+const CHUNK_ROW_BYTES: usize = 36;
 /// Size of the trailer at the end of a pack's plaintext.
 pub const TRAILER_BYTES: usize = 24;
 
@@ -50,21 +50,21 @@ pub struct PackDirectory {
 
 impl PackDirectory {
     /// The length of a directory's frame, including its header.
-    pub(crate) fn encoded_len(blocks: usize, chunks: usize) -> usize {
-        FRAME_HEADER_BYTES + HEADER_BYTES + blocks * BLOCK_BYTES + chunks * CHUNK_BYTES
+    pub(crate) fn encoded_len(block_count: usize, chunk_count: usize) -> usize {
+        FRAME_HEADER_BYTES + HEADER_BYTES + block_count * BLOCK_ROW_BYTES + chunk_count * CHUNK_ROW_BYTES
     }
 
     /// Appends the directory as a skippable frame; returns its length in bytes, including the header.
     pub fn encode(&self, out: &mut Vec<u8>) -> u32 {
         let start = out.len();
-        let chunks: usize = self.blocks.iter().map(|block| block.chunks.len()).sum();
-        let content = Self::encoded_len(self.blocks.len(), chunks) - FRAME_HEADER_BYTES;
+        let chunk_count: usize = self.blocks.iter().map(|block| block.chunks.len()).sum();
+        let content_len = Self::encoded_len(self.blocks.len(), chunk_count) - FRAME_HEADER_BYTES;
         out.extend_from_slice(&DIRECTORY_MAGIC.to_le_bytes());
-        out.extend_from_slice(&(content as u32).to_le_bytes());
+        out.extend_from_slice(&(content_len as u32).to_le_bytes());
         out.extend_from_slice(MAGIC);
         out.extend_from_slice(&[VERSION, self.kind.number(), 0, 0]);
         out.extend_from_slice(&(self.blocks.len() as u32).to_le_bytes());
-        out.extend_from_slice(&(chunks as u32).to_le_bytes());
+        out.extend_from_slice(&(chunk_count as u32).to_le_bytes());
         for block in &self.blocks {
             for number in [block.frame_len, block.raw_len, block.chunks.len() as u32] {
                 out.extend_from_slice(&number.to_le_bytes());
@@ -81,25 +81,25 @@ impl PackDirectory {
     pub fn decode(frame: &[u8], frames_bytes: u64) -> Result<Self, DirectoryError> {
         let mut rest = frame;
         let magic = take_u32(&mut rest)?;
-        let content = take_u32(&mut rest)? as usize;
-        if magic != DIRECTORY_MAGIC || content != rest.len() || content < HEADER_BYTES {
+        let content_len = take_u32(&mut rest)? as usize;
+        if magic != DIRECTORY_MAGIC || content_len != rest.len() || content_len < HEADER_BYTES {
             return Err(DirectoryError("it is not a directory frame"));
         }
-        let (mark, after) = rest.split_at(8);
+        let (header, after) = rest.split_at(8);
         rest = after;
-        if &mark[..4] != MAGIC || mark[4] != VERSION {
+        if &header[..4] != MAGIC || header[4] != VERSION {
             return Err(DirectoryError("its magic number or version is unknown"));
         }
-        let kind = ChunkKind::from_number(mark[5]).ok_or(DirectoryError("its kind is unknown"))?;
+        let kind = ChunkKind::from_number(header[5]).ok_or(DirectoryError("its kind is unknown"))?;
         let block_count = take_u32(&mut rest)? as usize;
         let chunk_count = take_u32(&mut rest)? as usize;
         if block_count > limits::PACK_MAX_BLOCKS || chunk_count > limits::PACK_MAX_CHUNKS {
             return Err(DirectoryError("it lists more entries than a pack may contain"));
         }
-        if rest.len() != block_count * BLOCK_BYTES + chunk_count * CHUNK_BYTES {
+        if rest.len() != block_count * BLOCK_ROW_BYTES + chunk_count * CHUNK_ROW_BYTES {
             return Err(DirectoryError("its length does not match its row counts"));
         }
-        let (mut block_rows, mut chunk_rows) = rest.split_at(block_count * BLOCK_BYTES);
+        let (mut block_rows, mut chunk_rows) = rest.split_at(block_count * BLOCK_ROW_BYTES);
         let mut blocks = Vec::with_capacity(block_count);
         let mut offset = 0u64;
         for _ in 0..block_count {
@@ -120,7 +120,7 @@ fn decode_block(offset: u64, blocks: &mut &[u8], chunks: &mut &[u8]) -> Result<P
     if raw_len as usize > limits::BLOCK_MAX_BYTES {
         return Err(DirectoryError("a block exceeds the size limit"));
     }
-    if chunks.len() / CHUNK_BYTES < count {
+    if chunks.len() / CHUNK_ROW_BYTES < count {
         return Err(DirectoryError("a block lists more chunks than there are"));
     }
     let mut list = Vec::with_capacity(count);
@@ -215,7 +215,7 @@ mod tests {
         for len in 0..frame.len() {
             assert!(PackDirectory::decode(&frame[..len], 20).is_err());
         }
-        for at in 0..8 + HEADER_BYTES + 2 * BLOCK_BYTES {
+        for at in 0..8 + HEADER_BYTES + 2 * BLOCK_ROW_BYTES {
             for bit in 0..8 {
                 let mut damaged = frame.clone();
                 damaged[at] ^= 1 << bit;

@@ -32,7 +32,7 @@ impl PackGrouping {
     }
 
     /// Encodes this grouping in the random `name`.
-    pub(crate) fn mark(self, mut name: PackName) -> PackName {
+    pub(crate) fn encode_in_name(self, mut name: PackName) -> PackName {
         name.0[16 - self.suffix().len()..].copy_from_slice(self.suffix());
         name
     }

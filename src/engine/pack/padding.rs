@@ -20,8 +20,8 @@ pub fn padded_len(len: u64) -> u64 {
 
 /// The zeros that [`pad_after`] puts between `len` bytes and a trailer.
 pub(crate) fn padding_bytes(len: u64, trailer_bytes: usize) -> u64 {
-    let least = len + (SKIPPABLE_HEADER_BYTES + trailer_bytes) as u64;
-    padded_len(least) - least
+    let min_len = len + (SKIPPABLE_HEADER_BYTES + trailer_bytes) as u64;
+    padded_len(min_len) - min_len
 }
 
 /// Appends a skippable frame that ends in `trailer` and brings `plain` to a Padmé length.

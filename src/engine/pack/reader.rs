@@ -51,7 +51,8 @@ impl PackReader {
         if sealed_len > limits::PACK_MAX_BYTES {
             return Err(PackError::Length(sealed_len));
         }
-        let prefix = fetch(0..sealed_len.min(sealed::SEALED_HEADER_MAX as u64)).map_err(PackError::Fetch)?;
+        let prefix =
+            fetch(0..sealed_len.min(sealed::SEALED_HEADER_MAX_BYTES as u64)).map_err(PackError::Fetch)?;
         let header = sealed::open_header(identities, &prefix).map_err(PackError::Crypto)?;
         let plain_len = header.plaintext_len(sealed_len).map_err(PackError::Crypto)?;
         Ok(Self { header, sealed_len, plain_len })
@@ -87,21 +88,21 @@ impl PackReader {
         plain: Range<u64>,
         fetch: &mut impl FnMut(Range<u64>) -> Result<bytes::Bytes, E>,
     ) -> Result<Vec<u8>, PackError<E>> {
-        let pieces = fetch(self.sealed_range(plain.clone())?).map_err(PackError::Fetch)?;
-        self.open_range(plain, pieces, 0)
+        let ciphertext = fetch(self.sealed_range(plain.clone())?).map_err(PackError::Fetch)?;
+        self.open_range(plain, ciphertext, 0)
     }
 
     pub fn read_directory<E: std::error::Error>(
         &self,
         fetch: &mut impl FnMut(Range<u64>) -> Result<bytes::Bytes, E>,
     ) -> Result<PackDirectory, PackError<E>> {
-        let Some(at) = self.plain_len.checked_sub(TRAILER_BYTES as u64) else {
+        let Some(trailer_offset) = self.plain_len.checked_sub(TRAILER_BYTES as u64) else {
             return Err(PackError::Length(self.sealed_len));
         };
-        let bytes = self.read_range(at..self.plain_len, fetch)?;
+        let bytes = self.read_range(trailer_offset..self.plain_len, fetch)?;
         let bytes: &[u8; TRAILER_BYTES] =
             bytes.as_slice().try_into().map_err(|_| PackError::Length(self.sealed_len))?;
-        let trailer = PackTrailer::decode(bytes, at).map_err(PackError::Directory)?;
+        let trailer = PackTrailer::decode(bytes, trailer_offset).map_err(PackError::Directory)?;
         let start = trailer.directory_offset;
         let frame = self.read_range(start..start + u64::from(trailer.directory_len), fetch)?;
         PackDirectory::decode(&frame, start).map_err(PackError::Directory)
@@ -128,13 +129,14 @@ impl PackReader {
         decompressor: &mut Decompressor,
         fetch: &mut impl FnMut(Range<u64>) -> Result<bytes::Bytes, E>,
     ) -> Result<Vec<u8>, PackError<E>> {
-        let pieces = fetch(self.sealed_range(frame.clone())?).map_err(PackError::Fetch)?;
-        let frame = self.header.open_damaged(frame, self.sealed_len, &pieces).map_err(PackError::Crypto)?;
+        let ciphertext = fetch(self.sealed_range(frame.clone())?).map_err(PackError::Fetch)?;
+        let frame =
+            self.header.open_damaged(frame, self.sealed_len, &ciphertext).map_err(PackError::Crypto)?;
         decompressor.decompress_damaged(&frame, raw_len as usize).map_err(PackError::Block)
     }
 
     /// Reads a whole pack; returns its directory if the callback confirms that every chunk matches its id.
-    pub fn read_whole<E: std::error::Error>(
+    pub fn verify_all_chunks<E: std::error::Error>(
         &self,
         fetch: &mut impl FnMut(Range<u64>) -> Result<bytes::Bytes, E>,
         matches_id: impl Fn(ChunkKind, &ChunkId, &[u8]) -> bool,

@@ -15,7 +15,7 @@ use crate::pack::padding::{pad_after, padding_bytes};
 use crate::pack::reader::is_meta_name;
 
 /// A pack that is nearly full ends early if its padding would be at most this fraction of it.
-const PADDING_PARTS: u64 = 256;
+const PADDING_DIVISOR: u64 = 256;
 
 /// What is in a pack so far, without the frames themselves.
 #[derive(Debug)]
@@ -46,7 +46,7 @@ impl PackLayout {
         let directory_bytes = PackDirectory::encoded_len(self.directory.blocks.len(), self.chunk_count);
         let bytes = self.frame_bytes + directory_bytes;
         let needs_little_padding =
-            || padding_bytes(bytes as u64, TRAILER_BYTES) <= bytes as u64 / PADDING_PARTS;
+            || padding_bytes(bytes as u64, TRAILER_BYTES) <= bytes as u64 / PADDING_DIVISOR;
         let chunks_max = MemoryBudget::current().backup_segment_chunks();
         bytes >= target_bytes
             || self.chunk_count >= chunks_max
@@ -72,7 +72,7 @@ impl PackLayout {
 #[derive(Debug)]
 pub struct PackWriter {
     plain: Vec<u8>,
-    contents: PackLayout,
+    layout: PackLayout,
 }
 
 /// An encrypted pack with its name, ready to be stored.
@@ -87,7 +87,7 @@ pub struct SealedPack {
 
 impl PackWriter {
     pub fn create(kind: ChunkKind) -> Self {
-        Self { plain: Vec::new(), contents: PackLayout::new(kind) }
+        Self { plain: Vec::new(), layout: PackLayout::new(kind) }
     }
 
     /// Adds a block: its zstd frame, its length before compression, and its chunks in order.
@@ -99,17 +99,17 @@ impl PackWriter {
             self.plain = buffer_pool::take(capacity_for(MemoryBudget::current().pack_bytes()));
         }
         self.plain.extend_from_slice(frame);
-        self.contents.push(frame.len(), chunks);
+        self.layout.push(frame.len(), chunks);
     }
 
     /// See [`PackLayout::is_full`].
     pub(crate) fn is_full(&self, target_bytes: usize) -> bool {
-        self.contents.is_full(target_bytes)
+        self.layout.is_full(target_bytes)
     }
 
     /// Adds the directory and padding, and encrypts the pack for `recipient`.
     pub fn finish(mut self, recipient: &Recipient) -> Result<SealedPack, CryptoError> {
-        let directory = self.contents.finish(&mut self.plain);
+        let directory = self.layout.finish(&mut self.plain);
         let body = buffer_pool::into_bytes(sealed::seal_in_place(recipient, self.plain)?);
         Ok(SealedPack { name: new_name(directory.kind), body, directory })
     }

@@ -9,11 +9,11 @@ use bytes::Bytes;
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::limits;
 use crate::remake::sink::ChunkSink;
-use crate::repo::tree::{LOST_CONTENTS, TreeEntry};
+use crate::repo::tree::{LOST_CONTENTS_PREFIX, TreeEntry};
 use crate::text::format;
 
 /// Bytes to buffer before chunking.
-const CUT_BYTES: usize = 4 << 20;
+const CHUNKING_BUFFER_BYTES: usize = 4 << 20;
 
 /// A file that is being transferred.
 pub(crate) struct FileTransfer {
@@ -25,7 +25,7 @@ pub(crate) struct FileTransfer {
     /// Bytes of contents so far, including lost ones.
     position: u64,
     /// Offset and length of each lost part of the contents.
-    lost: Vec<(u64, u64)>,
+    lost_ranges: Vec<(u64, u64)>,
 }
 
 /// Why no part of a file can be kept.
@@ -33,7 +33,14 @@ pub(crate) struct UnusableFile(pub String);
 
 impl FileTransfer {
     pub(crate) fn new(entry: TreeEntry, is_rechunked: bool) -> Self {
-        Self { entry, is_rechunked, ids: Vec::new(), buffer: Vec::new(), position: 0, lost: Vec::new() }
+        Self {
+            entry,
+            is_rechunked,
+            ids: Vec::new(),
+            buffer: Vec::new(),
+            position: 0,
+            lost_ranges: Vec::new(),
+        }
     }
 
     pub(crate) fn name(&self) -> &[u8] {
@@ -42,7 +49,7 @@ impl FileTransfer {
 
     /// True if any part could not be read from the source.
     pub(crate) fn is_incomplete(&self) -> bool {
-        !self.lost.is_empty()
+        !self.lost_ranges.is_empty()
     }
 
     /// Adds the next chunk.
@@ -53,7 +60,7 @@ impl FileTransfer {
             return;
         }
         self.buffer.extend_from_slice(&chunk);
-        if self.buffer.len() >= CUT_BYTES {
+        if self.buffer.len() >= CHUNKING_BUFFER_BYTES {
             self.ids.extend(sink.cut(ChunkKind::Data, &mut self.buffer, false));
         }
     }
@@ -66,7 +73,7 @@ impl FileTransfer {
 
     /// Records that the next `len` bytes are lost.
     pub(crate) fn push_lost(&mut self, len: u32) {
-        self.lost.push((self.position, u64::from(len)));
+        self.lost_ranges.push((self.position, u64::from(len)));
         self.position += u64::from(len);
     }
 
@@ -81,18 +88,18 @@ impl FileTransfer {
             )));
         }
         self.entry.chunks = sink.list(self.ids);
-        if self.lost.is_empty() {
+        if self.lost_ranges.is_empty() {
             return Ok(self.entry);
         }
-        let bytes = self.lost.iter().map(|(_, len)| len).sum();
-        self.entry.holes = with_lost(self.entry.size, &self.entry.holes, &self.lost);
+        let bytes = self.lost_ranges.iter().map(|(_, len)| len).sum();
+        self.entry.holes = merge_lost_ranges(self.entry.size, &self.entry.holes, &self.lost_ranges);
         if self.entry.holes.len() > limits::HOLES_MAX {
             return Err(UnusableFile("too many parts of it are lost".into()));
         }
-        let new = format!("{LOST_CONTENTS} {} of lost data", format::size(bytes));
+        let new_fault = format!("{LOST_CONTENTS_PREFIX} {} of lost data", format::size(bytes));
         self.entry.fault = Some(match self.entry.fault {
-            Some(old) => format!("{old}; {new}"),
-            None => new,
+            Some(old) => format!("{old}; {new_fault}"),
+            None => new_fault,
         });
         Ok(self.entry)
     }
@@ -100,23 +107,23 @@ impl FileTransfer {
 
 /// Merges the `lost` ranges into the `holes` of a file of `size` bytes. Offsets in `lost`, like chunk
 /// offsets, count only data and skip holes.
-fn with_lost(size: u64, holes: &[(u64, u64)], lost: &[(u64, u64)]) -> Vec<(u64, u64)> {
-    let mut all = holes.to_vec();
+fn merge_lost_ranges(size: u64, holes: &[(u64, u64)], lost: &[(u64, u64)]) -> Vec<(u64, u64)> {
+    let mut ranges = holes.to_vec();
     // For each stretch of data between two holes: its start in the file and in the contents.
-    let (mut start, mut in_contents) = (0u64, 0u64);
+    let (mut start, mut content_offset) = (0u64, 0u64);
     for (hole, len) in holes.iter().copied().chain([(size, 0)]) {
-        let end = in_contents + (hole - start);
+        let end = content_offset + (hole - start);
         for (from, bytes) in lost {
-            let (from, to) = ((*from).max(in_contents), (from + bytes).min(end));
+            let (from, to) = ((*from).max(content_offset), (from + bytes).min(end));
             if from < to {
-                all.push((start + (from - in_contents), to - from));
+                ranges.push((start + (from - content_offset), to - from));
             }
         }
-        (start, in_contents) = (hole + len, end);
+        (start, content_offset) = (hole + len, end);
     }
-    all.sort_unstable();
-    let mut merged: Vec<(u64, u64)> = Vec::with_capacity(all.len());
-    for (start, len) in all {
+    ranges.sort_unstable();
+    let mut merged: Vec<(u64, u64)> = Vec::with_capacity(ranges.len());
+    for (start, len) in ranges {
         match merged.last_mut() {
             Some((before, length)) if *before + *length == start => *length += len,
             _ => merged.push((start, len)),
@@ -127,15 +134,15 @@ fn with_lost(size: u64, holes: &[(u64, u64)], lost: &[(u64, u64)]) -> Vec<(u64, 
 
 #[cfg(test)]
 mod tests {
-    use super::with_lost;
+    use super::merge_lost_ranges;
 
     #[test]
     fn lost_parts_become_holes_at_their_places_in_the_file() {
-        assert_eq!(with_lost(10, &[], &[(2, 3)]), [(2, 3)]);
-        assert_eq!(with_lost(10, &[], &[(2, 3), (5, 5)]), [(2, 8)]);
+        assert_eq!(merge_lost_ranges(10, &[], &[(2, 3)]), [(2, 3)]);
+        assert_eq!(merge_lost_ranges(10, &[], &[(2, 3), (5, 5)]), [(2, 8)]);
         // The contents are bytes 0..2 and 6..10 of the file.
-        assert_eq!(with_lost(10, &[(2, 4)], &[(0, 1), (3, 2)]), [(0, 1), (2, 4), (7, 2)]);
-        assert_eq!(with_lost(10, &[(2, 4)], &[(1, 2)]), [(1, 6)], "across a hole");
-        assert_eq!(with_lost(10, &[(0, 4), (8, 2)], &[(0, 4)]), [(0, 10)]);
+        assert_eq!(merge_lost_ranges(10, &[(2, 4)], &[(0, 1), (3, 2)]), [(0, 1), (2, 4), (7, 2)]);
+        assert_eq!(merge_lost_ranges(10, &[(2, 4)], &[(1, 2)]), [(1, 6)], "across a hole");
+        assert_eq!(merge_lost_ranges(10, &[(0, 4), (8, 2)], &[(0, 4)]), [(0, 10)]);
     }
 }

@@ -67,8 +67,13 @@ pub enum CopyResult {
 /// Identifies a backup by what `rewrite`, `repair` and `copy` never change: host, job, sources and times.
 type BackupIdentity = (String, Option<String>, Vec<String>, [Timestamp; 2]);
 
-fn backup_of(one: &Snapshot) -> BackupIdentity {
-    (one.host.clone(), one.job.clone(), one.sources.clone(), [one.time, one.finished])
+fn backup_identity(snapshot: &Snapshot) -> BackupIdentity {
+    (
+        snapshot.host.clone(),
+        snapshot.job.clone(),
+        snapshot.sources.clone(),
+        [snapshot.time, snapshot.finished],
+    )
 }
 
 /// A snapshot in the target repository.
@@ -81,7 +86,7 @@ struct ExistingCopy {
 impl ExistingCopy {
     /// True if this copy of `original` lacks data that could not be read. False for a rewritten copy, because
     /// copying again would bring back what was deliberately removed.
-    fn lacks_data_of(&self, original: &Snapshot) -> bool {
+    fn is_missing_data_of(&self, original: &Snapshot) -> bool {
         let ExistingCopy { snapshot, is_forgotten } = self;
         !is_forgotten
             && snapshot.origin.is_some()
@@ -97,7 +102,7 @@ impl ExistingCopy {
 
 /// Copies snapshots of one repository into another.
 pub struct SnapshotCopier<'a> {
-    reading: &'a BrowseContext<'a>,
+    source_context: &'a BrowseContext<'a>,
     context: &'a RemakeContext<'a>,
     /// All snapshots of the source.
     snapshots: &'a [Snapshot],
@@ -110,27 +115,29 @@ pub struct SnapshotCopier<'a> {
     /// Protected snapshots of both repositories.
     protected: Protections,
     /// The target's snapshots whose protection record still exists.
-    recorded: Protections,
+    target_protections: Protections,
     reuse: Reuse<'static>,
 }
 
 impl<'a> SnapshotCopier<'a> {
     /// Compares `snapshots` with those in `target`. Pass all visible snapshots of the source.
     pub fn new(
-        reading: &'a BrowseContext<'a>,
+        source_context: &'a BrowseContext<'a>,
         snapshots: &'a [Snapshot],
         target: Repository,
         context: &'a RemakeContext<'a>,
     ) -> Result<Self, RemakeError> {
         let (client, keyring) = (target.client(), target.keyring());
         let visibility = Visibility::read(client, keyring)?;
-        let source = reading.repository.repository();
-        let wanted: HashSet<SnapshotOrigin> = snapshots.iter().map(|one| one.original(source.id())).collect();
+        let source = source_context.repository.repository();
+        let source_origins: HashSet<SnapshotOrigin> =
+            snapshots.iter().map(|one| one.original(source.id())).collect();
         let listed = listing::list_all(client, keyring)?;
         let mut stored: Vec<Snapshot> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
         stored.retain(|one| !visibility.is_void(&one.id, one.epoch));
-        let is_wanted = |one: &&Snapshot| one.origin.is_some_and(|origin| wanted.contains(&origin));
-        let is_trusted = |one: &&Snapshot| one.signer.as_ref().is_some_and(|by| by.role >= Role::Maintainer);
+        let is_wanted = |one: &&Snapshot| one.origin.is_some_and(|origin| source_origins.contains(&origin));
+        let is_trusted =
+            |one: &&Snapshot| one.signer.as_ref().is_some_and(|signer| signer.role >= Role::Maintainer);
         let trusted: HashSet<SnapshotId> =
             stored.iter().filter(is_wanted).filter(is_trusted).map(|one| one.id).collect();
         let origins: HashSet<SnapshotOrigin> =
@@ -140,7 +147,7 @@ impl<'a> SnapshotCopier<'a> {
             if is_trusted(&one)
                 || origins.contains(&SnapshotOrigin { repository: target.id(), snapshot: one.id })
             {
-                let best = versions.entry(backup_of(one)).or_insert((one.faults, one.id));
+                let best = versions.entry(backup_identity(one)).or_insert((one.faults, one.id));
                 *best = (one.faults, one.id).min(*best);
             }
         }
@@ -149,8 +156,10 @@ impl<'a> SnapshotCopier<'a> {
         for snapshot in stored {
             let is_forgotten = visibility.decisions.is_forgotten(&snapshot.id);
             let origin = snapshot.origin.filter(|_| trusted.contains(&snapshot.id));
-            let own = SnapshotOrigin { repository: target.id(), snapshot: snapshot.id };
-            for name in [Some(own), origin].into_iter().flatten().filter(|name| wanted.contains(name)) {
+            let own_origin = SnapshotOrigin { repository: target.id(), snapshot: snapshot.id };
+            for name in
+                [Some(own_origin), origin].into_iter().flatten().filter(|name| source_origins.contains(name))
+            {
                 let copy = ExistingCopy { snapshot: snapshot.clone(), is_forgotten };
                 let (better, worse) = match copies.remove(&name) {
                     Some(known) if known.rank() < copy.rank() => (known, Some(copy)),
@@ -158,7 +167,7 @@ impl<'a> SnapshotCopier<'a> {
                 };
                 // An interrupted run may have left both copies; the worse one is to be forgotten.
                 superseded.extend(
-                    worse.filter(|one| one.lacks_data_of(&better.snapshot)).map(|one| one.snapshot.id),
+                    worse.filter(|one| one.is_missing_data_of(&better.snapshot)).map(|one| one.snapshot.id),
                 );
                 copies.insert(name, better);
             }
@@ -167,10 +176,10 @@ impl<'a> SnapshotCopier<'a> {
         let reuse = if shares_ids { Reuse::Chunks } else { Reuse::Nothing };
         let mut protected = protections::in_force(&target, &visibility, context.clock.now());
         protected.extend(protections::read(source, context.clock.now())?);
-        let recorded = visibility.decisions.protected(context.clock.now());
+        let target_protections = visibility.decisions.protected(context.clock.now());
         let target = RemakeTarget::new(target, context);
         Ok(Self {
-            reading,
+            source_context,
             context,
             snapshots,
             target,
@@ -178,7 +187,7 @@ impl<'a> SnapshotCopier<'a> {
             versions,
             superseded,
             protected,
-            recorded,
+            target_protections,
             reuse,
         })
     }
@@ -194,7 +203,7 @@ impl<'a> SnapshotCopier<'a> {
             None => self
                 .earlier_version(snapshot)
                 .map_or(CopyResult::Planned, |copy| CopyResult::Earlier { copy }),
-            Some(copy) if copy.lacks_data_of(snapshot) => CopyResult::Planned,
+            Some(copy) if copy.is_missing_data_of(snapshot) => CopyResult::Planned,
             Some(ExistingCopy { snapshot, is_forgotten: true }) => {
                 CopyResult::Forgotten { copy: snapshot.id }
             }
@@ -209,14 +218,14 @@ impl<'a> SnapshotCopier<'a> {
     }
 
     /// True if the target lacks `snapshot` but has a later snapshot of the same job and host.
-    pub fn has_later(&self, snapshot: &Snapshot) -> bool {
+    pub fn has_later_snapshot(&self, snapshot: &Snapshot) -> bool {
         if self.copy_of(snapshot).is_some() {
             return false;
         }
-        let own = series(snapshot);
+        let own_series = series(snapshot);
         // Compare sequence numbers too: a wrong clock may have dated an earlier snapshot in the future.
         let is_later = |one: &&Snapshot| {
-            one.time >= snapshot.time && one.sequence >= snapshot.sequence && series(one) == own
+            one.time >= snapshot.time && one.sequence >= snapshot.sequence && series(one) == own_series
         };
         self.snapshots
             .iter()
@@ -227,21 +236,22 @@ impl<'a> SnapshotCopier<'a> {
     /// The target's copy of `snapshot` from before it was rewritten. A second copy would displace it under the target's
     /// retention policy, so a mistaken `rewrite` would lose the files in both repositories.
     fn earlier_version(&self, snapshot: &Snapshot) -> Option<SnapshotId> {
-        let (faults, id) = self.versions.get(&backup_of(snapshot))?;
+        let (faults, id) = self.versions.get(&backup_identity(snapshot))?;
         let is_derived = snapshot.replaces.is_some() || snapshot.origin.is_some();
         (is_derived && *faults <= snapshot.faults).then_some(*id)
     }
 
     fn copy_of(&self, snapshot: &Snapshot) -> Option<&ExistingCopy> {
-        self.copies.get(&snapshot.original(self.reading.repository.repository().id()))
+        self.copies.get(&snapshot.original(self.source_context.repository.repository().id()))
     }
 
     /// The unmodified copy of the same job and host that is nearest in time.
-    fn reference(&self, snapshot: &Snapshot) -> Option<(CopyReference, SnapshotId)> {
-        let own = series(snapshot);
-        let mut near: Vec<&Snapshot> = self.snapshots.iter().filter(|one| series(one) == own).collect();
-        near.sort_by_key(|one| one.time.seconds.abs_diff(snapshot.time.seconds));
-        near.into_iter().find_map(|one| {
+    fn find_reference(&self, snapshot: &Snapshot) -> Option<(CopyReference, SnapshotId)> {
+        let own_series = series(snapshot);
+        let mut candidates: Vec<&Snapshot> =
+            self.snapshots.iter().filter(|one| series(one) == own_series).collect();
+        candidates.sort_by_key(|one| one.time.seconds.abs_diff(snapshot.time.seconds));
+        candidates.into_iter().find_map(|one| {
             let ExistingCopy { snapshot: copy, is_forgotten } = self.copy_of(one)?;
             let is_exact = !is_forgotten && copy.replaces.is_none() && copy.faults == one.faults;
             let reference = CopyReference { source: one.root.decode()?, copy: copy.root.decode()? };
@@ -255,26 +265,26 @@ impl<'a> SnapshotCopier<'a> {
             CopyResult::Planned => {}
             result => return Ok(result),
         }
-        let source = self.reading.repository.repository();
+        let source = self.source_context.repository.repository();
         let origin = snapshot.original(source.id());
         let is_untrusted = !is_known(source.client(), source.keyring(), snapshot);
-        let (reference, parent) = self.reference(snapshot).unzip();
-        let (reading, context, reuse) = (self.reading, self.context, self.reuse);
+        let (reference, parent) = self.find_reference(snapshot).unzip();
+        let (reading, context, reuse) = (self.source_context, self.context, self.reuse);
         let mut lost = LostEntries::default();
-        let before = self.copy_of(snapshot).map(|copy| (copy.snapshot.id, copy.snapshot.faults));
+        let existing_copy = self.copy_of(snapshot).map(|copy| (copy.snapshot.id, copy.snapshot.faults));
         let tags = self.copy_of(snapshot).map_or(&snapshot.tags, |copy| &copy.snapshot.tags).clone();
         let dating = self.target.dating(source, snapshot)?;
         let is_pruned = || {
             Visibility::read_gc_state(source.client(), source.keyring())
                 .is_ok_and(|now| now.is_void(&snapshot.id, snapshot.epoch))
         };
-        let made = self.target.commit(&snapshot.host, |session| {
+        let committed = self.target.commit(&snapshot.host, |session| {
             let reference = reference.as_ref().filter(|_| session.has_all_packs);
-            let walk = CopyWalker { reading, session, reuse };
-            let (root, losses) = transfer(&walk, context, snapshot, reference)?;
+            let walker = CopyWalker { source_context: reading, session, reuse };
+            let (root, losses) = transfer(&walker, context, snapshot, reference)?;
             let faults = snapshot.faults + losses.count;
             lost = losses;
-            if before.is_some_and(|(_, known)| known <= faults) || lost.count > 0 && is_pruned() {
+            if existing_copy.is_some_and(|(_, known)| known <= faults) || lost.count > 0 && is_pruned() {
                 return Ok(None);
             }
             Ok(Some(Snapshot {
@@ -290,7 +300,7 @@ impl<'a> SnapshotCopier<'a> {
                 ..snapshot.clone()
             }))
         });
-        let copy = match (made, before) {
+        let copy = match (committed, existing_copy) {
             (Err(error), None) if error.affects_one_snapshot() && is_pruned() => {
                 return Ok(CopyResult::Pruned);
             }
@@ -302,7 +312,7 @@ impl<'a> SnapshotCopier<'a> {
             (Ok(None), None) => return Ok(CopyResult::Pruned),
             (Ok(Some(copy)), _) => copy,
         };
-        self.superseded.extend(before.map(|(copy, _)| copy));
+        self.superseded.extend(existing_copy.map(|(copy, _)| copy));
         let result = CopyResult::Copied { copy: copy.id, stored_bytes: copy.statistics.stored_bytes, lost };
         self.copies.insert(origin, ExistingCopy { snapshot: copy, is_forgotten: false });
         Ok(result)
@@ -310,17 +320,19 @@ impl<'a> SnapshotCopier<'a> {
 
     /// Protects the complete copy of `snapshot` if the original is protected and the copy is not.
     pub fn protect(&self, snapshot: &Snapshot) -> Result<(), RemakeError> {
-        let copy = self.copy_of(snapshot).filter(|copy| !copy.is_forgotten && !copy.lacks_data_of(snapshot));
+        let copy =
+            self.copy_of(snapshot).filter(|copy| !copy.is_forgotten && !copy.is_missing_data_of(snapshot));
         let copy = copy.map(|copy| copy.snapshot.id).or_else(|| self.earlier_version(snapshot));
-        let bare = copy.filter(|id| !self.recorded.contains_key(id));
-        bare.zip(self.protected.get(&snapshot.id))
+        let unprotected = copy.filter(|id| !self.target_protections.contains_key(id));
+        unprotected
+            .zip(self.protected.get(&snapshot.id))
             .map_or(Ok(()), |(id, until)| self.target.protect(id, *until))
     }
 
     /// Whether `target` has every copy's root tree: the only way to notice packs lost along with their index.
     pub fn has_roots(&self, target: &IndexedRepository) -> bool {
-        let shown = self.copies.values().filter(|copy| !copy.is_forgotten);
-        let mut ids = shown.filter_map(|copy| copy.snapshot.root.decode()).flat_map(|root| root.ids);
+        let visible = self.copies.values().filter(|copy| !copy.is_forgotten);
+        let mut ids = visible.filter_map(|copy| copy.snapshot.root.decode()).flat_map(|root| root.ids);
         ids.all(|id| target.locate(ChunkKind::Meta, &id).is_ok())
     }
 
@@ -329,9 +341,10 @@ impl<'a> SnapshotCopier<'a> {
         if self.copy_of(snapshot).is_some_and(|copy| copy.snapshot.replaces.is_some()) {
             return Ok(());
         }
-        let (reading, context, reuse) = (self.reading, self.context, self.reuse);
+        let (reading, context, reuse) = (self.source_context, self.context, self.reuse);
         let stored = self.target.commit(&snapshot.host, |session| {
-            transfer(&CopyWalker { reading, session, reuse }, context, snapshot, None).map(|_| None)
+            transfer(&CopyWalker { source_context: reading, session, reuse }, context, snapshot, None)
+                .map(|_| None)
         });
         stored.map(drop).or_else(|error| if error.affects_one_snapshot() { Ok(()) } else { Err(error) })
     }
@@ -345,22 +358,22 @@ impl<'a> SnapshotCopier<'a> {
 
 /// Copies the trees and contents of `snapshot`; returns its new root, and the losses.
 pub(super) fn transfer(
-    walk: &CopyWalker<'_>,
+    walker: &CopyWalker<'_>,
     context: &RemakeContext<'_>,
     snapshot: &Snapshot,
     reference: Option<&CopyReference>,
 ) -> Result<(ChunkList, LostEntries), RemakeError> {
     let root = root_of(snapshot)?;
-    let reading = walk.reading;
-    with_sink(walk.session, context.threads, |sink| {
-        let is_rechunked = matches!(walk.reuse, Reuse::Nothing);
-        let mut rebuild = TreeRebuilder::new(reading.repository, sink, context.monitor, is_rechunked);
+    let reading = walker.source_context;
+    with_sink(walker.session, context.threads, |sink| {
+        let is_rechunked = matches!(walker.reuse, Reuse::Nothing);
+        let mut rebuilder = TreeRebuilder::new(reading.repository, sink, context.monitor, is_rechunked);
         let mut failure = None;
-        let read = stream::run(
+        let result = stream::run(
             reading,
-            |feeder| walk.run(feeder, &root, reference),
+            |feeder| walker.run(feeder, &root, reference),
             |output| {
-                rebuild.apply(output).map_err(|error| {
+                rebuilder.apply(output).map_err(|error| {
                     failure = Some(error);
                     BrowseError::Interrupted
                 })
@@ -368,9 +381,9 @@ pub(super) fn transfer(
         );
         match failure {
             Some(error) => Err(error),
-            None => read.map_err(RemakeError::from),
+            None => result.map_err(RemakeError::from),
         }?;
-        rebuild.finish().ok_or(RemakeError::Interrupted)
+        rebuilder.finish().ok_or(RemakeError::Interrupted)
     })
 }
 

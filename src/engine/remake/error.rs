@@ -41,12 +41,12 @@ pub enum RemakeError {
 impl RemakeError {
     /// True if a garbage collection has invalidated the new snapshot, which must then be created again.
     pub(crate) fn is_invalidated(&self) -> bool {
-        matches!(self, RemakeError::Write(error) if error.is_overtaken())
+        matches!(self, RemakeError::Write(error) if error.is_invalidated_by_gc())
     }
 
     /// True if only this snapshot is unreadable, and others can still be read.
     pub fn affects_one_snapshot(&self) -> bool {
-        matches!(self, RemakeError::Read(error) if error.is_partial())
+        matches!(self, RemakeError::Read(error) if error.is_localized_damage())
     }
 
     pub fn kind(&self) -> ErrorKind {

@@ -28,7 +28,7 @@ pub struct RemakeContext<'a> {
 }
 
 impl<'a> RemakeContext<'a> {
-    pub fn of(reading: &BrowseContext<'a>, clock: &'a dyn Clock) -> Self {
-        Self { monitor: reading.monitor, clock, threads: reading.threads }
+    pub fn of(source_context: &BrowseContext<'a>, clock: &'a dyn Clock) -> Self {
+        Self { monitor: source_context.monitor, clock, threads: source_context.threads }
     }
 }

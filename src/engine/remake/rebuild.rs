@@ -14,10 +14,12 @@ use crate::remake::source::CopyEvent;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::attachment;
 use crate::repo::tree::lookup::show;
-use crate::repo::tree::{ChunkList, LOST_DIRECTORY, OmittedEntries, TreeEntry, TreeError, encode_entry};
+use crate::repo::tree::{
+    ChunkList, LOST_DIRECTORY_PREFIX, OmittedEntries, TreeEntry, TreeError, encode_entry,
+};
 
 /// Maximum losses listed by name; the rest are only counted.
-const NAMED_MAX: usize = 1000;
+const LISTED_MAX: usize = 1000;
 
 /// Data of the snapshot that the copy lacks.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
@@ -27,7 +29,7 @@ pub struct LostEntry {
     pub why: String,
 }
 
-/// The first `NAMED_MAX` losses and the total count.
+/// The first `LISTED_MAX` losses and the total count.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct LostEntries {
     pub named: Vec<LostEntry>,
@@ -43,7 +45,7 @@ impl LostEntries {
         if loss.path.split('/').nth(1) == Some(attachment::DIRECTORY) {
             self.attached.push(loss.clone());
         }
-        if self.named.len() < NAMED_MAX {
+        if self.named.len() < LISTED_MAX {
             self.named.push(loss);
         }
     }
@@ -60,7 +62,7 @@ impl LostEntries {
 /// A directory that is being rebuilt.
 struct RebuildFrame {
     entry: Option<TreeEntry>,
-    left_out: OmittedEntries,
+    omitted: OmittedEntries,
     lines: Vec<u8>,
     path_len: usize,
 }
@@ -127,25 +129,25 @@ impl<'b, 's> TreeRebuilder<'b, 's> {
                     self.path.push(b'/');
                     self.path.extend_from_slice(&entry.name);
                 }
-                self.dirs.push(RebuildFrame { entry, left_out, lines: Vec::new(), path_len });
+                self.dirs.push(RebuildFrame { entry, omitted: left_out, lines: Vec::new(), path_len });
             }
             CopyEvent::Ready(entry) => self.add(&entry)?,
             CopyEvent::File(entry) => self.file = Some(FileTransfer::new(entry, self.is_rechunked)),
-            CopyEvent::Known(id, len) => {
+            CopyEvent::KnownChunk(id, len) => {
                 if let Some(file) = &mut self.file {
                     file.push_known(id, len);
                 }
             }
             CopyEvent::EndFile(unlisted) => self.end_file(unlisted)?,
             CopyEvent::Unreadable(mut entry) => {
-                entry.chunks = self.store(OmittedEntries::everything(), Vec::new())?;
-                entry.fault = Some(LOST_DIRECTORY.into());
-                self.record_loss(&entry.name, LOST_DIRECTORY.into());
+                entry.chunks = self.store_tree(OmittedEntries::everything(), Vec::new())?;
+                entry.fault = Some(LOST_DIRECTORY_PREFIX.into());
+                self.record_loss(&entry.name, LOST_DIRECTORY_PREFIX.into());
                 self.add(&entry)?;
             }
             CopyEvent::Leave => {
                 let Some(dir) = self.dirs.pop() else { return Ok(()) };
-                let chunks = self.store(dir.left_out, dir.lines)?;
+                let chunks = self.store_tree(dir.omitted, dir.lines)?;
                 self.path.truncate(dir.path_len);
                 match dir.entry {
                     Some(entry) => self.add(&TreeEntry { chunks, ..entry })?,
@@ -156,18 +158,18 @@ impl<'b, 's> TreeRebuilder<'b, 's> {
         Ok(())
     }
 
-    fn end_file(&mut self, unlisted: Option<String>) -> Result<(), RemakeError> {
+    fn end_file(&mut self, listing_error: Option<String>) -> Result<(), RemakeError> {
         let Some(file) = self.file.take() else { return Ok(()) };
         self.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
         let name = file.name().to_vec();
-        let has_lost = file.is_incomplete();
-        let finished = match unlisted {
+        let is_incomplete = file.is_incomplete();
+        let finished = match listing_error {
             None => file.finish(self.sink),
             Some(why) => Err(UnusableFile(why)),
         };
         match finished {
             Ok(entry) => {
-                if let Some(fault) = entry.fault.as_ref().filter(|_| has_lost) {
+                if let Some(fault) = entry.fault.as_ref().filter(|_| is_incomplete) {
                     self.record_loss(&name, fault.clone());
                 }
                 self.add(&entry)
@@ -175,7 +177,7 @@ impl<'b, 's> TreeRebuilder<'b, 's> {
             Err(UnusableFile(why)) => {
                 self.record_loss(&name, why);
                 if let Some(dir) = self.dirs.last_mut() {
-                    dir.left_out.unread.push(name);
+                    dir.omitted.unreadable.push(name);
                     if let Some(entry) = &mut dir.entry {
                         entry.fault.get_or_insert_with(|| "some of its entries are lost".into());
                     }
@@ -188,36 +190,36 @@ impl<'b, 's> TreeRebuilder<'b, 's> {
     /// Adds an entry to the current directory.
     fn add(&mut self, entry: &TreeEntry) -> Result<(), RemakeError> {
         let Some(dir) = self.dirs.last_mut() else { return Ok(()) };
-        encode_entry(entry, &mut dir.lines).map_err(|error| self.unencodable(error))
+        encode_entry(entry, &mut dir.lines).map_err(|error| self.encode_error(error))
     }
 
     /// Stores the tree of a directory.
-    fn store(&mut self, mut left_out: OmittedEntries, lines: Vec<u8>) -> Result<ChunkList, RemakeError> {
+    fn store_tree(&mut self, mut omitted: OmittedEntries, lines: Vec<u8>) -> Result<ChunkList, RemakeError> {
         let mut tree = Vec::new();
-        left_out.encode(&mut tree).map_err(|error| self.unencodable(error))?;
+        omitted.encode(&mut tree).map_err(|error| self.encode_error(error))?;
         tree.extend_from_slice(&lines);
-        Ok(self.sink.tree(tree))
+        Ok(self.sink.store_tree(tree))
     }
 
-    fn unencodable(&self, source: TreeError) -> RemakeError {
+    fn encode_error(&self, source: TreeError) -> RemakeError {
         BackupError::Tree { path: show(&self.path), source }.into()
     }
 
-    fn record_loss(&mut self, name: &[u8], why: String) {
+    fn record_loss(&mut self, name: &[u8], reason: String) {
         let path = show(&[&self.path, &b"/"[..], name].concat());
-        self.losses.add(LostEntry { path, why });
+        self.losses.add(LostEntry { path, why: reason });
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{LostEntries, LostEntry, NAMED_MAX};
+    use super::{LISTED_MAX, LostEntries, LostEntry};
 
     #[test]
     fn a_loss_at_above_or_below_an_attachment_is_found_after_any_number_of_others() {
         for (end, is_hit) in [("", true), ("/db/main", true), ("/db/main/dump", true), ("/db/main2", false)] {
             let mut losses = LostEntries::default();
-            (0..NAMED_MAX).for_each(|_| losses.add(LostEntry { path: "/.a".into(), why: String::new() }));
+            (0..LISTED_MAX).for_each(|_| losses.add(LostEntry { path: "/.a".into(), why: String::new() }));
             losses.add(LostEntry { path: format!("/.lifeboat{end}"), why: String::new() });
             assert_eq!(losses.of_attachment("/.lifeboat/db/main").is_some(), is_hit, "{end}");
         }

@@ -24,14 +24,14 @@ use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry, encode_entry};
 
 /// Maximum paths listed per snapshot; the rest are only counted.
-const NAMED_MAX: usize = 1000;
+const LISTED_MAX: usize = 1000;
 
 #[derive(Clone, Debug, Default)]
 pub struct RewriteOptions {
     /// Patterns, with the same syntax as for a backup.
     pub exclude: Vec<String>,
-    pub tag: Vec<String>,
-    pub untag: Vec<String>,
+    pub add_tags: Vec<String>,
+    pub remove_tags: Vec<String>,
 }
 
 /// The paths that were removed from a snapshot, with everything below them.
@@ -48,7 +48,7 @@ pub struct RemovedPaths {
 impl RemovedPaths {
     fn add(&mut self, path: &[u8]) {
         self.count += 1;
-        if self.paths.len() < NAMED_MAX {
+        if self.paths.len() < LISTED_MAX {
             self.paths.push(show(path));
         }
     }
@@ -57,19 +57,19 @@ impl RemovedPaths {
         self.count += other.count;
         self.files += other.files;
         self.bytes += other.bytes;
-        let room = NAMED_MAX.saturating_sub(self.paths.len());
+        let room = LISTED_MAX.saturating_sub(self.paths.len());
         self.paths.extend(other.paths.iter().take(room).cloned());
     }
 }
 
 /// Subtracts the `removed` files from a snapshot's statistics.
-fn reduced(mut counts: SnapshotStats, removed: &RemovedPaths) -> SnapshotStats {
+fn subtract_removed(mut counts: SnapshotStats, removed: &RemovedPaths) -> SnapshotStats {
     counts.total_bytes = counts.total_bytes.saturating_sub(removed.bytes);
     let mut files = removed.files;
     for count in [&mut counts.files_unmodified, &mut counts.files_changed, &mut counts.files_new] {
-        let less = files.min(*count);
-        *count -= less;
-        files -= less;
+        let subtracted = files.min(*count);
+        *count -= subtracted;
+        files -= subtracted;
     }
     counts
 }
@@ -83,7 +83,7 @@ fn link_key(entry: &TreeEntry) -> Option<[u8; 16]> {
 #[derive(Clone, Debug)]
 pub struct RewriteResult {
     /// The new snapshot; `None` if nothing changes, or for a preview.
-    pub new: Option<SnapshotId>,
+    pub new_snapshot: Option<SnapshotId>,
     pub removed: RemovedPaths,
     pub tags: Vec<String>,
 }
@@ -98,7 +98,7 @@ struct ChangedTree {
 }
 
 pub struct Rewriter<'a> {
-    reading: &'a BrowseContext<'a>,
+    source_context: &'a BrowseContext<'a>,
     context: &'a RemakeContext<'a>,
     snapshots: &'a [Snapshot],
     target: RemakeTarget<'a>,
@@ -106,7 +106,7 @@ pub struct Rewriter<'a> {
     filter: Filter,
     rules: DirFilter,
     /// Results for processed directories, keyed by path and chunks. Snapshots share most directories.
-    seen: HashMap<[u8; 16], Option<Box<ChangedTree>>>,
+    tree_cache: HashMap<[u8; 16], Option<Box<ChangedTree>>>,
     replaced: Vec<SnapshotId>,
     /// The [`link_key`] of every removed file that has one.
     removed_links: HashSet<[u8; 16]>,
@@ -115,7 +115,7 @@ pub struct Rewriter<'a> {
 impl<'a> Rewriter<'a> {
     /// Prepares to apply `changes`. `snapshots` must list every visible snapshot.
     pub fn new(
-        reading: &'a BrowseContext<'a>,
+        source_context: &'a BrowseContext<'a>,
         snapshots: &'a [Snapshot],
         changes: RewriteOptions,
         context: &'a RemakeContext<'a>,
@@ -123,25 +123,25 @@ impl<'a> Rewriter<'a> {
         let options =
             FilterOptions { exclude: changes.exclude.clone(), ignore_files: false, ..Default::default() };
         let filter = Filter::new(options)?;
-        let (rules, seen, replaced) = (filter.for_snapshot(), HashMap::new(), Vec::new());
-        let target = RemakeTarget::new(reading.repository.repository().clone(), context);
+        let (rules, tree_cache, replaced) = (filter.for_snapshot(), HashMap::new(), Vec::new());
+        let target = RemakeTarget::new(source_context.repository.repository().clone(), context);
         let removed_links = HashSet::new();
         Ok(Self {
-            reading,
+            source_context,
             context,
             snapshots,
             target,
             changes,
             filter,
             rules,
-            seen,
+            tree_cache,
             replaced,
             removed_links,
         })
     }
 
     /// Patterns that have not matched anything so far.
-    pub fn unmatched(&self) -> Vec<String> {
+    pub fn unmatched_patterns(&self) -> Vec<String> {
         self.filter.unmatched()
     }
 
@@ -152,16 +152,16 @@ impl<'a> Rewriter<'a> {
             return Ok(found);
         }
         // The rewrite itself has reported unreadable trees.
-        let mut open: Vec<_> = snapshots.iter().flat_map(root_of).map(|root| (Vec::new(), root)).collect();
-        while let Some((dir, list)) = open.pop() {
-            self.reading.check_interrupt()?;
-            for entry in self.reading.repository.read_tree(&list).unwrap_or_default() {
+        let mut pending: Vec<_> = snapshots.iter().flat_map(root_of).map(|root| (Vec::new(), root)).collect();
+        while let Some((dir, list)) = pending.pop() {
+            self.source_context.check_interrupt()?;
+            for entry in self.source_context.repository.read_tree(&list).unwrap_or_default() {
                 let path = [&dir[..], b"/", &entry.name].concat();
                 if self.rules.evaluate_path(&path, Some(entry.kind)).is_some() {
                     continue;
                 }
                 if entry.kind == EntryKind::Dir && seen.insert(entry.chunks.key(&path)) {
-                    open.push((path, entry.chunks));
+                    pending.push((path, entry.chunks));
                 } else if link_key(&entry).is_some_and(|key| self.removed_links.contains(&key)) {
                     found.insert(show(&path));
                 }
@@ -173,12 +173,12 @@ impl<'a> Rewriter<'a> {
     /// Applies the changes to `old`, but writes nothing.
     pub fn preview(&mut self, old: &Snapshot) -> Result<RewriteResult, RemakeError> {
         let (_, removed) = self.filter_tree(old, &mut |_| ChunkList::default())?;
-        Ok(RewriteResult { new: None, removed, tags: self.tags_of(old) })
+        Ok(RewriteResult { new_snapshot: None, removed, tags: self.tags_of(old) })
     }
 
     /// Stores the new snapshot, unless nothing changes. [`Rewriter::finish`] forgets the old one.
     pub fn rewrite(&mut self, old: &Snapshot) -> Result<RewriteResult, RemakeError> {
-        let repository = self.reading.repository.repository();
+        let repository = self.source_context.repository.repository();
         let is_untrusted = !is_known(repository.client(), repository.keyring(), old);
         let tags = self.tags_of(old);
         let mut removed = RemovedPaths::default();
@@ -186,15 +186,15 @@ impl<'a> Rewriter<'a> {
         let dating = self.target.dating(repository, old)?;
         let mut target =
             std::mem::replace(&mut self.target, RemakeTarget::new(repository.clone(), self.context));
-        let made = target.commit(&old.host, |session| {
+        let committed = target.commit(&old.host, |session| {
             // Chunks that a failed attempt stored may have been deleted.
             if std::mem::replace(&mut is_retry, true) {
-                self.seen.clear();
+                self.tree_cache.clear();
             }
-            let (root, taken) = with_sink(session, self.context.threads, |sink| {
-                self.filter_tree(old, &mut |tree| sink.tree(tree))
+            let (root, removed_paths) = with_sink(session, self.context.threads, |sink| {
+                self.filter_tree(old, &mut |tree| sink.store_tree(tree))
             })?;
-            removed = taken;
+            removed = removed_paths;
             if removed.count == 0 && tags == old.tags {
                 return Ok(None);
             }
@@ -204,7 +204,7 @@ impl<'a> Rewriter<'a> {
                 sources: self.sources_of(old)?,
                 attachments: self.attachments_of(old),
                 tags: tags.clone(),
-                statistics: reduced(old.statistics, &removed),
+                statistics: subtract_removed(old.statistics, &removed),
                 origin,
                 replaces,
                 is_untrusted,
@@ -219,14 +219,14 @@ impl<'a> Rewriter<'a> {
             Ok(Some(new).filter(|_| existing.is_none()))
         });
         self.target = target;
-        if made.is_err() {
-            self.seen.clear();
+        if committed.is_err() {
+            self.tree_cache.clear();
         }
-        let new = made?.map(|new| new.id).or(existing);
+        let new = committed?.map(|new| new.id).or(existing);
         if new.is_some() {
             self.replaced.push(old.id);
         }
-        Ok(RewriteResult { new, removed, tags })
+        Ok(RewriteResult { new_snapshot: new, removed, tags })
     }
 
     /// Forgets the old versions of rewritten snapshots. Call it even if the run has failed.
@@ -235,17 +235,17 @@ impl<'a> Rewriter<'a> {
     }
 
     fn tags_of(&self, old: &Snapshot) -> Vec<String> {
-        let mut tags: Vec<String> = old.tags.iter().chain(&self.changes.tag).cloned().collect();
-        tags.retain(|tag| !self.changes.untag.contains(tag));
+        let mut tags: Vec<String> = old.tags.iter().chain(&self.changes.add_tags).cloned().collect();
+        tags.retain(|tag| !self.changes.remove_tags.contains(tag));
         tags.sort();
         tags.dedup();
         tags
     }
 
     fn sources_of(&self, old: &Snapshot) -> Result<Vec<String>, RemakeError> {
-        let is_left =
+        let is_kept =
             |source: &&String| !self.is_removed(&format!("/{}", source.trim_start_matches('/')), None);
-        let sources: Vec<String> = old.sources.iter().filter(is_left).cloned().collect();
+        let sources: Vec<String> = old.sources.iter().filter(is_kept).cloned().collect();
         if sources.is_empty() && !old.sources.is_empty() {
             return Err(RemakeError::Empty { id: old.id.short() });
         }
@@ -259,9 +259,10 @@ impl<'a> Rewriter<'a> {
             return attachments;
         }
         attachments.retain(|one| !self.is_removed(&one.path, None));
-        for one in &mut attachments {
-            let path = one.path.clone();
-            one.files
+        for attachment in &mut attachments {
+            let path = attachment.path.clone();
+            attachment
+                .files
                 .retain(|file| !self.is_removed(&format!("{path}/{}", file.path), Some(EntryKind::File)));
         }
         attachments
@@ -269,15 +270,15 @@ impl<'a> Rewriter<'a> {
 
     /// True if the entry at `path`, or a directory above it, is removed.
     fn is_removed(&self, path: &str, kind: Option<EntryKind>) -> bool {
-        let mut above = path.match_indices('/').skip(1).map(|(at, _)| &path[..at]);
-        above.any(|dir| self.rules.evaluate_path(dir.as_bytes(), None).is_some())
+        let mut ancestors = path.match_indices('/').skip(1).map(|(at, _)| &path[..at]);
+        ancestors.any(|dir| self.rules.evaluate_path(dir.as_bytes(), None).is_some())
             || self.rules.evaluate_path(path.as_bytes(), kind).is_some()
     }
 
     /// True if no pattern starts with `/.lifeboat`. As in a backup, dumps are then left alone.
     fn keeps_attachments(&self) -> bool {
-        let own = format!("/{DIRECTORY}");
-        !self.changes.exclude.iter().any(|pattern| pattern.starts_with(&own))
+        let attachment_dir = format!("/{DIRECTORY}");
+        !self.changes.exclude.iter().any(|pattern| pattern.starts_with(&attachment_dir))
     }
 
     /// Removes everything that the patterns match from the trees of `old`, and returns the new root.
@@ -290,41 +291,41 @@ impl<'a> Rewriter<'a> {
         if self.changes.exclude.is_empty() {
             return Ok((root, RemovedPaths::default()));
         }
-        let spared = !old.attachments.is_empty() && self.keeps_attachments();
-        let mut stack = vec![self.open(b"", &root, None)?];
+        let keeps_attachments = !old.attachments.is_empty() && self.keeps_attachments();
+        let mut stack = vec![self.open_dir(b"", &root, None)?];
         loop {
-            self.reading.check_interrupt()?;
+            self.source_context.check_interrupt()?;
             // The stack is never empty here: closing the root returns from the function.
             let Some(dir) = stack.last_mut() else { return Err(RemakeError::Interrupted) };
             let Some(entry) = dir.entries.next() else {
-                let Some(done) = stack.pop() else { continue };
-                let (entry, path, changed) = done.close(store)?;
+                let Some(finished) = stack.pop() else { continue };
+                let (entry, path, changed) = finished.close(store)?;
                 let changed = changed.map(Box::new);
                 let Some((parent, entry)) = stack.last_mut().zip(entry) else {
                     let changed = changed.map(|changed| (changed.list, changed.removed));
                     return Ok(changed.unwrap_or((root, RemovedPaths::default())));
                 };
-                self.seen.insert(entry.chunks.key(&path), changed.clone());
+                self.tree_cache.insert(entry.chunks.key(&path), changed.clone());
                 parent.keep(entry, changed.as_deref());
                 continue;
             };
             let path = [&dir.path[..], b"/", &entry.name].concat();
-            let is_spared = spared && dir.path.is_empty() && entry.name == DIRECTORY.as_bytes();
-            if !is_spared && self.rules.evaluate_path(&path, Some(entry.kind)).is_some() {
+            let is_exempt = keeps_attachments && dir.path.is_empty() && entry.name == DIRECTORY.as_bytes();
+            if !is_exempt && self.rules.evaluate_path(&path, Some(entry.kind)).is_some() {
                 let (files, bytes) = self.count_removed(&entry)?;
                 dir.remove(&path);
                 dir.removed.files += files;
                 dir.removed.bytes += bytes;
-            } else if is_spared || entry.kind != EntryKind::Dir {
+            } else if is_exempt || entry.kind != EntryKind::Dir {
                 dir.keep(entry, None);
-            } else if let Some(seen) = self.seen.get(&entry.chunks.key(&path)) {
+            } else if let Some(seen) = self.tree_cache.get(&entry.chunks.key(&path)) {
                 dir.keep(entry, seen.as_deref());
             } else {
                 if stack.len() > limits::TREE_DEPTH_MAX {
                     return Err(BrowseError::TooDeep { path: show(&path) }.into());
                 }
                 let chunks = entry.chunks.clone();
-                stack.push(self.open(&path, &chunks, Some(entry))?);
+                stack.push(self.open_dir(&path, &chunks, Some(entry))?);
             }
         }
     }
@@ -332,14 +333,15 @@ impl<'a> Rewriter<'a> {
     /// Counts the files and bytes in `entry`, skipping unreadable directories, and notes hard links.
     fn count_removed(&mut self, entry: &TreeEntry) -> Result<(u64, u64), RemakeError> {
         let (mut files, mut bytes) = (0, 0);
-        let mut open = vec![entry.clone()];
-        while let Some(entry) = open.pop() {
-            self.reading.check_interrupt()?;
+        let mut pending = vec![entry.clone()];
+        while let Some(entry) = pending.pop() {
+            self.source_context.check_interrupt()?;
             self.removed_links.extend(link_key(&entry));
             match entry.kind {
                 EntryKind::File => (files, bytes) = (files + 1, bytes + entry.size),
                 EntryKind::Dir => {
-                    open.extend(self.reading.repository.read_tree(&entry.chunks).unwrap_or_default());
+                    pending
+                        .extend(self.source_context.repository.read_tree(&entry.chunks).unwrap_or_default());
                 }
                 _ => {}
             }
@@ -347,17 +349,17 @@ impl<'a> Rewriter<'a> {
         Ok((files, bytes))
     }
 
-    fn open(
+    fn open_dir(
         &self,
         path: &[u8],
         list: &ChunkList,
         entry: Option<TreeEntry>,
     ) -> Result<RewriteFrame, RemakeError> {
-        let read = self.reading.repository.read_directory(list);
-        let (entries, left_out) = read.map_err(|source| read_error(path, source))?;
+        let read = self.source_context.repository.read_directory(list);
+        let (entries, omitted) = read.map_err(|source| read_error(path, source))?;
         let (entries, path) = (entries.into_iter(), path.to_vec());
         let (kept, removed) = Default::default();
-        Ok(RewriteFrame { path, entry, entries, left_out, kept, removed, is_changed: false })
+        Ok(RewriteFrame { path, entry, entries, omitted, kept, removed, is_changed: false })
     }
 }
 
@@ -369,7 +371,7 @@ struct RewriteFrame {
     path: Vec<u8>,
     entry: Option<TreeEntry>,
     entries: IntoIter<TreeEntry>,
-    left_out: OmittedEntries,
+    omitted: OmittedEntries,
     kept: Vec<TreeEntry>,
     removed: RemovedPaths,
     is_changed: bool,
@@ -380,7 +382,7 @@ impl RewriteFrame {
     /// restore with `--delete` does not delete the file on disk.
     fn remove(&mut self, path: &[u8]) {
         self.is_changed = true;
-        self.left_out.record_removed(path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
+        self.omitted.record_removed(path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
         self.removed.add(path);
     }
 
@@ -399,10 +401,10 @@ impl RewriteFrame {
         if !self.is_changed {
             return Ok((self.entry, self.path, None));
         }
-        let failed = |source| RemakeError::from(BackupError::Tree { path: show(&self.path), source });
+        let tree_error = |source| RemakeError::from(BackupError::Tree { path: show(&self.path), source });
         let mut tree = Vec::new();
-        self.left_out.encode(&mut tree).map_err(failed)?;
-        self.kept.iter().try_for_each(|entry| encode_entry(entry, &mut tree)).map_err(failed)?;
+        self.omitted.encode(&mut tree).map_err(tree_error)?;
+        self.kept.iter().try_for_each(|entry| encode_entry(entry, &mut tree)).map_err(tree_error)?;
         let changed = ChangedTree { list: store(tree), removed: self.removed };
         Ok((self.entry, self.path, Some(changed)))
     }
@@ -419,7 +421,7 @@ mod tests {
             path: Vec::new(),
             entry: None,
             entries: Vec::new().into_iter(),
-            left_out: OmittedEntries::default(),
+            omitted: OmittedEntries::default(),
             kept: Vec::new(),
             removed: RemovedPaths::default(),
             is_changed: false,

@@ -22,18 +22,18 @@ use crate::remake::target::RemakeTarget;
 use crate::repo::keys::author::is_known;
 use crate::repo::snapshot::{RootChunks, Snapshot};
 use crate::repo::tree::lookup::show;
-use crate::repo::tree::{ChunkList, EntryKind, LOST_DIRECTORY};
-use crate::repo::validity::decisions::{DecisionKind, Decisions, decide};
+use crate::repo::tree::{ChunkList, EntryKind, LOST_DIRECTORY_PREFIX};
+use crate::repo::validity::decisions::{DecisionKind, Decisions, write_decision};
 use crate::repo::validity::visible::{UndeleteOutcome, Visibility};
 
 pub struct Salvager<'a> {
-    reading: &'a BrowseContext<'a>,
+    source_context: &'a BrowseContext<'a>,
     context: &'a RemakeContext<'a>,
     /// All visible snapshots; for [`Salvager::better_version`], forgotten ones too.
     snapshots: &'a [Snapshot],
     target: RemakeTarget<'a>,
     /// Keys of the trees that have nothing lost below them. Snapshots share most of their trees.
-    intact: HashSet<[u8; 16]>,
+    intact_trees: HashSet<[u8; 16]>,
 }
 
 /// One step of the search for losses.
@@ -51,31 +51,31 @@ enum LossSearchStep {
 
 impl<'a> Salvager<'a> {
     pub fn new(
-        reading: &'a BrowseContext<'a>,
+        source_context: &'a BrowseContext<'a>,
         snapshots: &'a [Snapshot],
         context: &'a RemakeContext<'a>,
     ) -> Self {
-        let target = RemakeTarget::new(reading.repository.repository().clone(), context);
-        Self { reading, context, snapshots, target, intact: HashSet::new() }
+        let target = RemakeTarget::new(source_context.repository.repository().clone(), context);
+        Self { source_context, context, snapshots, target, intact_trees: HashSet::new() }
     }
 
     /// The files and directories of `snapshot` that have lost data. Writes nothing.
-    pub fn losses(&mut self, snapshot: &Snapshot) -> Result<LostEntries, RemakeError> {
+    pub fn find_losses(&mut self, snapshot: &Snapshot) -> Result<LostEntries, RemakeError> {
         let mut losses = LostEntries::default();
         let mut steps = vec![LossSearchStep::Read { path: Vec::new(), tree: root_of(snapshot)? }];
         while let Some(step) = steps.pop() {
             let (path, tree) = match step {
-                LossSearchStep::Read { tree, .. } if self.intact.contains(&tree.key(b"")) => continue,
+                LossSearchStep::Read { tree, .. } if self.intact_trees.contains(&tree.key(b"")) => continue,
                 LossSearchStep::Read { path, tree } => (path, tree),
                 LossSearchStep::Finish { key, losses_before } => {
-                    self.intact.extend((losses.count == losses_before).then_some(key));
+                    self.intact_trees.extend((losses.count == losses_before).then_some(key));
                     continue;
                 }
             };
             steps.push(LossSearchStep::Finish { key: tree.key(b""), losses_before: losses.count });
-            let entries = match self.reading.tree(&path, &tree) {
+            let entries = match self.source_context.read_tree(&path, &tree) {
                 Err(error) if is_loss(&error) && !path.is_empty() => {
-                    losses.add(LostEntry { path: show(&path), why: LOST_DIRECTORY.into() });
+                    losses.add(LostEntry { path: show(&path), why: LOST_DIRECTORY_PREFIX.into() });
                     continue;
                 }
                 entries => entries?,
@@ -84,7 +84,7 @@ impl<'a> Salvager<'a> {
                 let path = [&path[..], b"/", &entry.name].concat();
                 if entry.kind == EntryKind::Dir {
                     steps.push(LossSearchStep::Read { path, tree: entry.chunks });
-                } else if let Some(why) = self.loss_in(&path, &entry.chunks)? {
+                } else if let Some(why) = self.describe_loss(&path, &entry.chunks)? {
                     losses.add(LostEntry { path: show(&path), why: why.into() });
                 }
             }
@@ -93,17 +93,18 @@ impl<'a> Salvager<'a> {
     }
 
     /// Describes how much of a file is lost, if anything.
-    fn loss_in(&self, path: &[u8], chunks: &ChunkList) -> Result<Option<&'static str>, BrowseError> {
-        let (mut all, mut lost) = (0u64, 0u64);
-        let listed = self.reading.each_id(path, chunks, |id| {
-            let len = readable_len(self.reading.repository, &id).map_err(|error| read_error(path, error))?;
-            (all, lost) = (all + 1, lost + u64::from(len.is_none()));
+    fn describe_loss(&self, path: &[u8], chunks: &ChunkList) -> Result<Option<&'static str>, BrowseError> {
+        let (mut total, mut lost) = (0u64, 0u64);
+        let result = self.source_context.for_each_id(path, chunks, |id| {
+            let len =
+                readable_len(self.source_context.repository, &id).map_err(|error| read_error(path, error))?;
+            (total, lost) = (total + 1, lost + u64::from(len.is_none()));
             Ok(())
         });
-        match listed {
+        match result {
             Err(error) if !is_loss(&error) => Err(error),
             Ok(()) if lost == 0 => Ok(None),
-            Ok(()) if lost < all => Ok(Some("parts of it are lost")),
+            Ok(()) if lost < total => Ok(Some("parts of it are lost")),
             _ => Ok(Some("its contents are lost")),
         }
     }
@@ -111,18 +112,18 @@ impl<'a> Salvager<'a> {
     /// Stores what is left of `old`, then forgets `old`. Returns the new snapshot and its losses; `None` if
     /// everything could be read after all.
     pub fn replace(&mut self, old: &Snapshot) -> Result<Option<(SnapshotId, LostEntries)>, RemakeError> {
-        let Self { reading, context, snapshots, target, intact } = self;
+        let Self { source_context: reading, context, snapshots, target, intact_trees: intact } = self;
         let repository = reading.repository.repository();
         let is_untrusted = !is_known(repository.client(), repository.keyring(), old);
         let (origin, replaces) = old.lineage(repository.id(), true);
         let (mut lost, mut earlier, dating) = (LostEntries::default(), None, target.dating(repository, old)?);
-        let made = target.commit(&old.host, |session| {
-            let walk = CopyWalker { reading, session, reuse: Reuse::Intact(intact) };
-            let (root, losses) = transfer(&walk, context, old, None)?;
+        let committed = target.commit(&old.host, |session| {
+            let walker = CopyWalker { source_context: reading, session, reuse: Reuse::Intact(intact) };
+            let (root, losses) = transfer(&walker, context, old, None)?;
             lost = losses;
-            let away = repository.client().unreachable_replicas();
-            if !away.is_empty() {
-                return Err(RemakeError::ReplicaUnreachable { away: away.join(", ") });
+            let offline_replicas = repository.client().unreachable_replicas();
+            if !offline_replicas.is_empty() {
+                return Err(RemakeError::ReplicaUnreachable { away: offline_replicas.join(", ") });
             }
             let root = RootChunks::encode(&root);
             // An interrupted run may have stored the replacement already.
@@ -136,7 +137,7 @@ impl<'a> Salvager<'a> {
                 Snapshot { root, faults, attachments, origin, replaces, is_untrusted, dating, ..old.clone() };
             Ok(Some(new).filter(|_| lost.count > 0 && earlier.is_none()))
         })?;
-        let Some(new) = made.map(|new| new.id).or(earlier) else { return Ok(None) };
+        let Some(new) = committed.map(|new| new.id).or(earlier) else { return Ok(None) };
         target.forget(vec![old.id])?;
         Ok(Some((new, lost)))
     }
@@ -148,7 +149,7 @@ impl<'a> Salvager<'a> {
         worse: &Snapshot,
         visibility: &Visibility,
     ) -> Result<Option<(&'a Snapshot, bool)>, RemakeError> {
-        let repository = self.reading.repository.repository().id();
+        let repository = self.source_context.repository.repository().id();
         let is_identical = |one: &Snapshot| {
             let is_same = (one.trusted_origin(), one.replaces, &one.root, &one.tags)
                 == (worse.origin, worse.replaces, &worse.root, &worse.tags);
@@ -158,7 +159,7 @@ impl<'a> Salvager<'a> {
         for one in
             self.snapshots.iter().filter(|one| worse.has_lost_more_than(one, repository) || is_identical(one))
         {
-            let lost = match self.losses(one) {
+            let lost = match self.find_losses(one) {
                 Err(error) if error.kind() == ErrorKind::Damage => continue,
                 lost => lost?.count,
             };
@@ -172,10 +173,10 @@ impl<'a> Salvager<'a> {
 
     /// Undeletes `snapshot` if it is forgotten. Returns false if a running collection may still delete it.
     pub fn undelete(&self, snapshot: &Snapshot) -> Result<bool, RemakeError> {
-        let repository = self.reading.repository.repository();
+        let repository = self.source_context.repository.repository();
         let (client, keyring) = (repository.client(), repository.keyring());
         let undo = Decisions::read(client, keyring)?.undo(DecisionKind::Forget, &[snapshot.id]);
-        decide(client, keyring, undo, self.context.clock.now())?;
+        write_decision(client, keyring, undo, self.context.clock.now())?;
         Ok(Visibility::read(client, keyring)?.undelete_outcome(snapshot) == UndeleteOutcome::Restored)
     }
 

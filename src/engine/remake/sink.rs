@@ -37,7 +37,7 @@ pub(crate) fn with_sink<T>(
         for _ in 0..threads {
             let (queue, failure) = (queue.clone(), &failure);
             scope.spawn(move || {
-                if let Err(error) = store(session, &queue) {
+                if let Err(error) = store_batches(session, &queue) {
                     failure.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
                     // Keeps emptying the queue, so that senders do not block.
                     queue.iter().for_each(drop);
@@ -56,11 +56,11 @@ pub(crate) fn with_sink<T>(
     }
 }
 
-fn store(session: &RemakeSession<'_>, queue: &Receiver<ChunkBatch>) -> Result<(), BackupError> {
-    let mut writer = BlockWriter::new(session.storer)?;
+fn store_batches(session: &RemakeSession<'_>, queue: &Receiver<ChunkBatch>) -> Result<(), BackupError> {
+    let mut writer = BlockWriter::new(session.uploader)?;
     for batch in queue {
         for (kind, id, plain) in batch {
-            writer.put_as(kind, id, &plain)?;
+            writer.put_with_id(kind, id, &plain)?;
         }
     }
     writer.flush()
@@ -70,10 +70,10 @@ impl ChunkSink<'_> {
     /// Stores `plain` unless the repository has it; returns its id.
     pub(crate) fn put(&mut self, kind: ChunkKind, plain: Bytes) -> ChunkId {
         let id = self.session.indexed.id_of(kind, &plain);
-        if !self.session.storer.has(&id) {
+        if !self.session.uploader.has(&id) {
             self.batch_bytes += plain.len();
             self.batch.push((kind, id, plain));
-            if self.batch_bytes >= self.session.storer.block_bytes() {
+            if self.batch_bytes >= self.session.uploader.block_bytes() {
                 self.send_batch();
             }
         }
@@ -86,11 +86,11 @@ impl ChunkSink<'_> {
         let _ = self.batches.send(std::mem::take(&mut self.batch));
     }
 
-    /// Stores the complete chunks at the start of `data` and drains them. If `ended`, stores the remainder
+    /// Stores the complete chunks at the start of `data` and drains them. If `is_last`, stores the remainder
     /// too.
-    pub(crate) fn cut(&mut self, kind: ChunkKind, data: &mut Vec<u8>, ended: bool) -> Vec<ChunkId> {
+    pub(crate) fn cut(&mut self, kind: ChunkKind, data: &mut Vec<u8>, is_last: bool) -> Vec<ChunkId> {
         let (mut ids, mut start) = (Vec::new(), 0);
-        while let Some(len) = self.session.storer.chunker().first_len(&data[start..], ended) {
+        while let Some(len) = self.session.uploader.chunker().first_chunk_len(&data[start..], is_last) {
             ids.push(self.put(kind, Bytes::copy_from_slice(&data[start..start + len])));
             start += len;
         }
@@ -107,7 +107,7 @@ impl ChunkSink<'_> {
         ChunkList { ids: self.cut(ChunkKind::Meta, &mut bytes, true), indirect: true }
     }
 
-    pub(crate) fn tree(&mut self, mut tree: Vec<u8>) -> ChunkList {
+    pub(crate) fn store_tree(&mut self, mut tree: Vec<u8>) -> ChunkList {
         let ids = self.cut(ChunkKind::Meta, &mut tree, true);
         self.list(ids)
     }

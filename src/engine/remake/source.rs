@@ -25,7 +25,7 @@ pub(crate) enum CopyEvent {
     Ready(TreeEntry),
     File(TreeEntry),
     /// A chunk of the current file that the target already has under the same id.
-    Known(ChunkId, u32),
+    KnownChunk(ChunkId, u32),
     /// The current file ends. Holds the reason if its chunks could not be listed.
     EndFile(Option<String>),
     /// An unreadable directory.
@@ -42,7 +42,7 @@ pub(crate) struct CopyReference {
 }
 
 pub(crate) struct CopyWalker<'w> {
-    pub reading: &'w BrowseContext<'w>,
+    pub source_context: &'w BrowseContext<'w>,
     pub session: &'w RemakeSession<'w>,
     pub reuse: Reuse<'w>,
 }
@@ -62,18 +62,21 @@ pub(crate) enum Reuse<'w> {
 struct CopyFrame {
     entries: IntoIter<TreeEntry>,
     /// This directory's entries in the reference snapshot and in its copy.
-    known: (Vec<TreeEntry>, Vec<TreeEntry>),
+    reference_entries: (Vec<TreeEntry>, Vec<TreeEntry>),
     path_len: usize,
 }
 
 impl CopyFrame {
     /// The chunks of the corresponding entry in the reference, and those in its copy.
-    fn known(&self, entry: &TreeEntry) -> Option<CopyReference> {
+    fn reference_for(&self, entry: &TreeEntry) -> Option<CopyReference> {
         let chunks = |entries: &[TreeEntry]| {
             let at = entries.binary_search_by(|one| one.name.cmp(&entry.name)).ok()?;
             Some(&entries[at]).filter(|one| one.kind == entry.kind).map(|one| one.chunks.clone())
         };
-        Some(CopyReference { source: chunks(&self.known.0)?, copy: chunks(&self.known.1)? })
+        Some(CopyReference {
+            source: chunks(&self.reference_entries.0)?,
+            copy: chunks(&self.reference_entries.1)?,
+        })
     }
 }
 
@@ -86,45 +89,47 @@ impl CopyWalker<'_> {
         reference: Option<&CopyReference>,
     ) -> Result<(), BrowseError> {
         let mut path = Vec::new();
-        let (frame, left_out) = self.open(b"/", root, reference, 0)?;
+        let (frame, omitted) = self.open_dir(b"/", root, reference, 0)?;
         let mut frames = vec![frame];
-        feeder.mark(CopyEvent::Enter(None, left_out));
+        feeder.push_mark(CopyEvent::Enter(None, omitted));
         while let Some(frame) = frames.last_mut() {
-            self.reading.check_interrupt()?;
+            self.source_context.check_interrupt()?;
             path.truncate(frame.path_len);
             let Some(mut entry) = frame.entries.next() else {
                 frames.pop();
-                if !feeder.mark(CopyEvent::Leave) {
+                if !feeder.push_mark(CopyEvent::Leave) {
                     break;
                 }
                 continue;
             };
             path.push(b'/');
             path.extend_from_slice(&entry.name);
-            let known = frame.known(&entry);
-            if let Some(known) = known.as_ref().filter(|known| known.source == entry.chunks) {
-                entry.chunks = known.copy.clone();
-                feeder.mark(CopyEvent::Ready(entry));
+            let entry_reference = frame.reference_for(&entry);
+            if let Some(entry_reference) =
+                entry_reference.as_ref().filter(|known| known.source == entry.chunks)
+            {
+                entry.chunks = entry_reference.copy.clone();
+                feeder.push_mark(CopyEvent::Ready(entry));
             } else if entry.kind == EntryKind::Dir && self.is_intact(&entry.chunks) {
-                feeder.mark(CopyEvent::Ready(entry));
+                feeder.push_mark(CopyEvent::Ready(entry));
             } else if entry.kind == EntryKind::Dir {
                 if frames.len() > limits::TREE_DEPTH_MAX {
                     return Err(BrowseError::TooDeep { path: show(&path) });
                 }
-                match self.open(&path, &entry.chunks, known.as_ref(), path.len()) {
+                match self.open_dir(&path, &entry.chunks, entry_reference.as_ref(), path.len()) {
                     Ok((frame, left_out)) => {
                         frames.push(frame);
-                        feeder.mark(CopyEvent::Enter(Some(entry), left_out));
+                        feeder.push_mark(CopyEvent::Enter(Some(entry), left_out));
                     }
-                    Err(error) if error.is_partial() => {
-                        feeder.mark(CopyEvent::Unreadable(entry));
+                    Err(error) if error.is_localized_damage() => {
+                        feeder.push_mark(CopyEvent::Unreadable(entry));
                     }
                     Err(error) => return Err(error),
                 }
             } else if entry.chunks.ids.is_empty() {
-                feeder.mark(CopyEvent::Ready(entry));
+                feeder.push_mark(CopyEvent::Ready(entry));
             } else {
-                self.file(feeder, entry, &path)?;
+                self.feed_file(feeder, entry, &path)?;
             }
         }
         Ok(())
@@ -135,69 +140,75 @@ impl CopyWalker<'_> {
     }
 
     /// Reads the directory with the tree `list`.
-    fn open(
+    fn open_dir(
         &self,
         path: &[u8],
         list: &ChunkList,
         reference: Option<&CopyReference>,
         path_len: usize,
     ) -> Result<(CopyFrame, OmittedEntries), BrowseError> {
-        let read = self.reading.repository.read_directory(list);
-        let (entries, left_out) = read.map_err(|source| read_error(path, source))?;
-        let known = reference.and_then(|reference| {
-            let source = self.reading.repository.read_tree(&reference.source).ok()?;
+        let read = self.source_context.repository.read_directory(list);
+        let (entries, omitted) = read.map_err(|source| read_error(path, source))?;
+        let reference_entries = reference.and_then(|reference| {
+            let source = self.source_context.repository.read_tree(&reference.source).ok()?;
             Some((source, self.session.indexed.read_tree(&reference.copy).ok()?))
         });
         // An unreadable reference only costs time: everything is read instead.
-        Ok((CopyFrame { entries: entries.into_iter(), known: known.unwrap_or_default(), path_len }, left_out))
+        Ok((
+            CopyFrame {
+                entries: entries.into_iter(),
+                reference_entries: reference_entries.unwrap_or_default(),
+                path_len,
+            },
+            omitted,
+        ))
     }
 
-    fn file(
+    fn feed_file(
         &self,
         feeder: &mut ChunkFeeder<'_, CopyEvent>,
         entry: TreeEntry,
         path: &[u8],
     ) -> Result<(), BrowseError> {
         let list = entry.chunks.clone();
-        feeder.mark(CopyEvent::File(entry));
-        let listed = self.reading.each_id(path, &list, |id| {
-            let known = match self.reuse {
+        feeder.push_mark(CopyEvent::File(entry));
+        let result = self.source_context.for_each_id(path, &list, |id| {
+            let known_len = match self.reuse {
                 Reuse::Nothing => None,
                 Reuse::Chunks => self.known_len(&id),
-                Reuse::Intact(_) => {
-                    readable_len(self.reading.repository, &id).map_err(|error| read_error(path, error))?
-                }
+                Reuse::Intact(_) => readable_len(self.source_context.repository, &id)
+                    .map_err(|error| read_error(path, error))?,
             };
-            let is_sent = match known {
-                Some(len) => feeder.mark(CopyEvent::Known(id, len)),
-                None => feeder.chunk(id),
+            let is_sent = match known_len {
+                Some(len) => feeder.push_mark(CopyEvent::KnownChunk(id, len)),
+                None => feeder.push_chunk(id),
             };
             if is_sent { Ok(()) } else { Err(BrowseError::Interrupted) }
         });
-        match listed {
-            Err(error) if !error.is_partial() => return Err(error),
-            listed => feeder.mark(CopyEvent::EndFile(listed.err().map(|error| error.to_string()))),
+        match result {
+            Err(error) if !error.is_localized_damage() => return Err(error),
+            listed => feeder.push_mark(CopyEvent::EndFile(listed.err().map(|error| error.to_string()))),
         };
         Ok(())
     }
 
     /// The length of chunk `id`, if the target has it or is about to.
     fn known_len(&self, id: &ChunkId) -> Option<u32> {
-        if !self.session.storer.has(id) {
+        if !self.session.uploader.has(id) {
             return None;
         }
-        let in_source = self.reading.repository.index().len_of(id);
-        in_source.or_else(|| self.session.indexed.index().len_of(id))
+        let source_len = self.source_context.repository.index().len_of(id);
+        source_len.or_else(|| self.session.indexed.index().len_of(id))
     }
 }
 
 /// The length of a chunk of contents; `None` if it is lost.
 pub(crate) fn readable_len(repository: &IndexedRepository, id: &ChunkId) -> Result<Option<u32>, ReadError> {
-    let len = repository.locate(ChunkKind::Data, id).and_then(|place| {
-        if repository.index().is_suspect(&place.pack) {
+    let len = repository.locate(ChunkKind::Data, id).and_then(|location| {
+        if repository.index().is_suspect(&location.pack) {
             repository.read_chunk(ChunkKind::Data, id)?;
         }
-        Ok(place.len)
+        Ok(location.len)
     });
     match len {
         Err(error) if error.kind() == ErrorKind::Damage => Ok(None),

@@ -19,12 +19,12 @@ use crate::repo::snapshot::choose::SnapshotList;
 use crate::repo::snapshot::dates::{DateClaims, DateEvidence};
 use crate::repo::snapshot::session::{WriteSession, retry_until_valid};
 use crate::repo::status::protections;
-use crate::repo::validity::decisions::{Decisions, decide};
+use crate::repo::validity::decisions::{Decisions, write_decision};
 
 pub(crate) struct RemakeTarget<'a> {
     repository: Repository,
     context: &'a RemakeContext<'a>,
-    opened: Option<EpochIndex>,
+    cached_index: Option<EpochIndex>,
     /// The evidence for the dates of the originals.
     dates: Option<DateEvidence>,
 }
@@ -34,22 +34,22 @@ struct EpochIndex {
     epoch: u64,
     indexed: IndexedRepository,
     /// Packs that are missing or damaged.
-    gone: Vec<PackName>,
+    missing_packs: Vec<PackName>,
 }
 
 /// The index and the writer for a new snapshot.
 pub(crate) struct RemakeSession<'t> {
     pub indexed: &'t IndexedRepository,
-    pub storer: &'t PackUploader<'t>,
+    pub uploader: &'t PackUploader<'t>,
     /// True if no pack is missing, so that everything that snapshots refer to exists.
     pub has_all_packs: bool,
-    /// As long as this stays the same, whatever `storer` had for an earlier snapshot is still there.
+    /// As long as this stays the same, whatever `uploader` had for an earlier snapshot is still there.
     pub epoch: u64,
 }
 
 impl<'a> RemakeTarget<'a> {
     pub(crate) fn new(repository: Repository, context: &'a RemakeContext<'a>) -> Self {
-        Self { repository, context, opened: None, dates: None }
+        Self { repository, context, cached_index: None, dates: None }
     }
 
     /// The `dating` of a snapshot made from `original` in `source`. Its new record will have a new date.
@@ -69,18 +69,18 @@ impl<'a> RemakeTarget<'a> {
         Ok(dates.dating_for_derived(original))
     }
 
-    /// Commits the snapshot that `make` returns, if there is one, and returns it as it was stored. Its
+    /// Commits the snapshot that `build` returns, if there is one, and returns it as it was stored. Its
     /// session determines its id, number and counts.
     pub(crate) fn commit(
         &mut self,
         host: &str,
-        mut make: impl FnMut(&RemakeSession<'_>) -> Result<Option<Snapshot>, RemakeError>,
+        mut build: impl FnMut(&RemakeSession<'_>) -> Result<Option<Snapshot>, RemakeError>,
     ) -> Result<Option<Snapshot>, RemakeError> {
         let attempt = |is_restart| {
             if is_restart {
-                self.opened = None;
+                self.cached_index = None;
             }
-            self.try_commit(host, &mut make)
+            self.try_commit(host, &mut build)
         };
         retry_until_valid(attempt, RemakeError::is_invalidated)
     }
@@ -88,19 +88,19 @@ impl<'a> RemakeTarget<'a> {
     fn try_commit(
         &mut self,
         host: &str,
-        make: &mut impl FnMut(&RemakeSession<'_>) -> Result<Option<Snapshot>, RemakeError>,
+        build: &mut impl FnMut(&RemakeSession<'_>) -> Result<Option<Snapshot>, RemakeError>,
     ) -> Result<Option<Snapshot>, RemakeError> {
-        let (session, opened) = self.begin(host)?;
-        let made = self.write(&session, &opened, make);
-        self.opened = Some(opened);
+        let (session, index) = self.begin(host)?;
+        let built = self.write(&session, &index, build);
+        self.cached_index = Some(index);
         let keyring = self.repository.keyring();
-        let held = made.and_then(|made| {
+        let locked = built.and_then(|made| {
             let Some(snapshot) = made else { return Ok(None) };
             session.publish_last(keyring, &mut SegmentRows::default())?;
             let chain = ChainLock::acquire(&self.repository, host, &session.epoch_state().epoch)?;
             Ok(Some((snapshot, chain)))
         });
-        let (mut snapshot, chain) = match held {
+        let (mut snapshot, chain) = match locked {
             Ok(Some(held)) => held,
             nothing => {
                 session.abandon();
@@ -128,7 +128,7 @@ impl<'a> RemakeTarget<'a> {
         }
         let (client, keyring) = (self.repository.client(), self.repository.keyring());
         let new = Decisions::read(client, keyring)?.forget(&snapshots);
-        decide(client, keyring, new, self.context.clock.now())?;
+        write_decision(client, keyring, new, self.context.clock.now())?;
         Ok(())
     }
 
@@ -141,50 +141,50 @@ impl<'a> RemakeTarget<'a> {
     /// delete any pack that the index relies on before then.
     fn begin(&mut self, host: &str) -> Result<(WriteSession, EpochIndex), RemakeError> {
         let now = self.context.clock.now();
-        if let Some(opened) = self.opened.take() {
+        if let Some(index) = self.cached_index.take() {
             let session =
                 WriteSession::begin(self.repository.client(), self.repository.keyring(), host, now)?;
-            if session.epoch() == opened.epoch {
-                return Ok((session, opened));
+            if session.epoch() == index.epoch {
+                return Ok((session, index));
             }
             session.abandon();
         }
         unpublished::publish(&self.repository, host, now);
-        let (session, indexed, gone) = self.repository.clone().begin_session(host, now)?;
+        let (session, indexed, missing_packs) = self.repository.clone().begin_session(host, now)?;
         let epoch = session.epoch();
-        Ok((session, EpochIndex { epoch, indexed, gone }))
+        Ok((session, EpochIndex { epoch, indexed, missing_packs }))
     }
 
     fn write(
         &self,
         session: &WriteSession,
-        opened: &EpochIndex,
-        make: &mut impl FnMut(&RemakeSession<'_>) -> Result<Option<Snapshot>, RemakeError>,
+        index: &EpochIndex,
+        build: &mut impl FnMut(&RemakeSession<'_>) -> Result<Option<Snapshot>, RemakeError>,
     ) -> Result<Option<Snapshot>, RemakeError> {
         let chunker = self.repository.chunker().map_err(BackupError::from)?;
-        let storer = PackUploader::new(&opened.indexed, session, self.context.clock, chunker, 0);
-        let has_all_packs = opened.gone.is_empty();
-        let made = make(&RemakeSession {
-            indexed: &opened.indexed,
-            storer: &storer,
+        let uploader = PackUploader::new(&index.indexed, session, self.context.clock, chunker, 0);
+        let has_all_packs = index.missing_packs.is_empty();
+        let built = build(&RemakeSession {
+            indexed: &index.indexed,
+            uploader: &uploader,
             has_all_packs,
-            epoch: opened.epoch,
+            epoch: index.epoch,
         });
         // Published even after a failure, so that the next run need not store the same chunks again.
-        let finished = match &made {
+        let finished = match &built {
             Err(RemakeError::Write(BackupError::Pack { .. } | BackupError::Session(_))) => Ok(()),
-            _ => storer.finish(),
+            _ => uploader.finish(),
         };
-        if made.is_err() || finished.is_err() {
-            storer.salvage();
+        if built.is_err() || finished.is_err() {
+            uploader.salvage();
         }
-        let made = made?;
+        let built = built?;
         finished?;
-        let Some(mut snapshot) = made else { return Ok(None) };
-        let counts = &storer.counts;
+        let Some(mut snapshot) = built else { return Ok(None) };
+        let counts = &uploader.counts;
         snapshot.statistics.new_bytes = counts.new_bytes.load(Ordering::Relaxed);
         snapshot.statistics.stored_bytes = counts.stored_bytes.load(Ordering::Relaxed);
-        snapshot.statistics.packs = counts.packs.load(Ordering::Relaxed);
+        snapshot.statistics.packs = counts.pack_count.load(Ordering::Relaxed);
         snapshot.statistics.new_chunks = counts.new_chunks.load(Ordering::Relaxed);
         Ok(Some(snapshot))
     }

@@ -86,13 +86,13 @@ pub struct PublicParams {
 impl PublicParams {
     /// The first difference between config and key slot. Only the config may have later generations.
     pub(crate) fn first_mismatch(&self, slot: &PublicParams) -> Option<&'static str> {
-        let known = self.generations.get(..slot.generations.len());
+        let shared_generations = self.generations.get(..slot.generations.len());
         match () {
             () if self.id != slot.id => Some("repository id"),
             () if self.signer != slot.signer => Some("root key"),
             () if self.commitment != slot.commitment => Some("dedup commitment"),
             () if self.chunker != slot.chunker => Some("chunker"),
-            () if known != Some(&slot.generations) => Some("recipients"),
+            () if shared_generations != Some(&slot.generations) => Some("recipients"),
             () => None,
         }
     }
@@ -144,9 +144,9 @@ struct ConfigJson {
 }
 
 /// The capability that says whether racing creates have one winner.
-const EXCLUSIVE_CREATE: &str = "exclusive_create";
+const EXCLUSIVE_CREATE_CAPABILITY: &str = "exclusive_create";
 /// The capability that says how objects are locked.
-const LOCK: &str = "lock";
+const LOCK_CAPABILITY: &str = "lock";
 
 #[derive(Deserialize)]
 struct LockCapability {
@@ -181,14 +181,14 @@ impl Config {
 
     /// Reads and verifies the object's bytes; `location` is for messages.
     pub(crate) fn decode(bytes: &[u8], location: &str) -> Result<Self, ConfigError> {
-        let damaged = |what: &'static str| ConfigError::Damaged { location: location.into(), what };
+        let damaged = |reason: &'static str| ConfigError::Damaged { location: location.into(), reason };
         let end = bytes.iter().position(|byte| *byte == b'\n').ok_or_else(|| damaged("it is truncated"))?;
         let (line, rest) = bytes.split_at(end + 1);
         // Checked first, because a later format may change everything that follows.
-        let FormatVersionOnly { format } =
-            serde_json::from_slice(line).map_err(|_| damaged("its first line is not JSON with a `format` field"))?;
+        let FormatVersionOnly { format } = serde_json::from_slice(line)
+            .map_err(|_| damaged("its first line is not JSON with a `format` field"))?;
         if format > FORMAT_VERSION {
-            return Err(ConfigError::Newer { location: location.into(), format });
+            return Err(ConfigError::NewerFormat { location: location.into(), format });
         }
         let body: ConfigJson = serde_json::from_slice(line)
             .map_err(|source| ConfigError::Syntax { location: location.into(), source })?;
@@ -210,29 +210,33 @@ impl Config {
     /// Whether `init` found that exactly one of several racing creates wins in this store. If not, only one
     /// host at a time may write numbered records; packs, segments and snapshots are always safe.
     pub fn has_exclusive_create(&self) -> bool {
-        self.capabilities.get(EXCLUSIVE_CREATE).and_then(serde_json::Value::as_bool).unwrap_or(false)
+        self.capabilities
+            .get(EXCLUSIVE_CREATE_CAPABILITY)
+            .and_then(serde_json::Value::as_bool)
+            .unwrap_or(false)
     }
 
     /// True if the first release created the repository: see `legacy`. Every later `init` records this
     /// capability.
     pub(crate) fn is_legacy(&self) -> bool {
-        !self.capabilities.contains_key(EXCLUSIVE_CREATE)
+        !self.capabilities.contains_key(EXCLUSIVE_CREATE_CAPABILITY)
     }
 
     /// Records whether exactly one of several racing creates wins.
     pub(crate) fn set_exclusive_create(&mut self, is_exclusive: bool) {
-        self.capabilities.insert(EXCLUSIVE_CREATE.into(), is_exclusive.into());
+        self.capabilities.insert(EXCLUSIVE_CREATE_CAPABILITY.into(), is_exclusive.into());
     }
 
     /// The Object Lock policy, if any, that every host must apply to objects needed for a restore.
     pub fn lock_policy(&self) -> Option<LockPolicy> {
-        let lock: LockCapability = serde_json::from_value(self.capabilities.get(LOCK)?.clone()).ok()?;
+        let lock: LockCapability =
+            serde_json::from_value(self.capabilities.get(LOCK_CAPABILITY)?.clone()).ok()?;
         LockPolicy::new(LockMode::parse(&lock.mode)?, Duration::from_secs(lock.seconds)).ok()
     }
 
     pub(crate) fn set_lock_policy(&mut self, policy: LockPolicy) {
         let lock = serde_json::json!({ "mode": policy.mode.as_str(), "seconds": policy.duration.as_secs() });
-        self.capabilities.insert(LOCK.into(), lock);
+        self.capabilities.insert(LOCK_CAPABILITY.into(), lock);
     }
 
     /// Reads and verifies the config and any rotated keys, and applies the lock policy to `client`.
@@ -252,7 +256,7 @@ impl Config {
             // A newer format may also be damage, because the version number has not been verified.
             matches!(
                 error,
-                ConfigError::Damaged { .. } | ConfigError::Syntax { .. } | ConfigError::Newer { .. }
+                ConfigError::Damaged { .. } | ConfigError::Syntax { .. } | ConfigError::NewerFormat { .. }
             )
         };
         let read =
@@ -265,8 +269,8 @@ impl Config {
             Ok(Ok(_)) => false,
             Err(error) => is_damage(error),
         };
-        let site = is_lost.then(|| detect_contents(client, &**client.store())).transpose()?;
-        let read = match site {
+        let contents = is_lost.then(|| detect_contents(client, &**client.store())).transpose()?;
+        let read = match contents {
             Some(StoreContents::Repository(_)) => {
                 let spare = spare::read(client, &config_key(), limits::CONFIG_MAX_BYTES);
                 spare
@@ -290,27 +294,27 @@ impl Config {
                 Ok(config)
             }
             Err(error) if error.is_not_found() => {
-                Err(Self::missing_config_error(client, site.unwrap_or(StoreContents::Empty)))
+                Err(Self::missing_config_error(client, contents.unwrap_or(StoreContents::Empty)))
             }
             Err(source) => Err(ConfigError::from(source)),
         }
     }
 
-    /// Why `site` has no config to load: there never was one, it was deleted or lost, or it is not ours.
-    pub(crate) fn missing_config_error(client: &Client, site: StoreContents) -> ConfigError {
+    /// Why `contents` has no config to load: there never was one, it was deleted or lost, or it is not ours.
+    pub(crate) fn missing_config_error(client: &Client, contents: StoreContents) -> ConfigError {
         let location = client.location();
-        match (site, client.deleted_at(&config_key())) {
+        match (contents, client.deleted_at(&config_key())) {
             (StoreContents::Foreign(program), _) => ConfigError::Foreign { location, program },
             (StoreContents::Occupied, _) => ConfigError::Occupied { location },
             (_, Some(time)) => ConfigError::Deleted { location, time: format::rfc3339(time) },
-            (StoreContents::MissingConfig { folder, objects }, None) => {
-                ConfigError::Missing { location, folder, objects }
+            (StoreContents::MissingConfig { prefix: folder, object_count: objects }, None) => {
+                ConfigError::Missing { location, prefix: folder, object_count: objects }
             }
-            (StoreContents::InterruptedInit { objects }, None) => {
-                ConfigError::Missing { location, folder: KEYS_PREFIX, objects }
+            (StoreContents::InterruptedInit { object_count: objects }, None) => {
+                ConfigError::Missing { location, prefix: KEYS_PREFIX, object_count: objects }
             }
             (StoreContents::Repository(_), None) => {
-                ConfigError::Damaged { location, what: "it cannot be read" }
+                ConfigError::Damaged { location, reason: "it cannot be read" }
             }
             (StoreContents::Empty, None) => ConfigError::NoRepository { location },
         }
@@ -326,7 +330,7 @@ impl Config {
     }
 
     /// The current generation, for everything encrypted from now on.
-    pub(crate) fn current(&self) -> &KeyGeneration {
+    pub(crate) fn current_generation(&self) -> &KeyGeneration {
         // Never empty: decoding checks `is_valid`, and `Keyring::create` makes the first generation.
         self.public.generations.last().expect("a config has a generation")
     }
@@ -373,7 +377,7 @@ mod tests {
         let chunker = ChunkerSpec { algorithm: "mincdc".into(), parameters };
         let created = Timestamp { seconds: 1_700_000_000, nanos: 5 };
         let (config, keyring) = Keyring::create(chunker, "owner", created);
-        let root = keyring.root("the test").unwrap().clone();
+        let root = keyring.root_key("the test").unwrap().clone();
         (config, root)
     }
 
@@ -389,7 +393,9 @@ mod tests {
                 flipped[at] ^= 1 << bit;
                 let error = Config::decode(&flipped, "here").expect_err("a flipped bit");
                 // The damage may also raise the format's version.
-                assert!(error.kind() == ErrorKind::Damage || matches!(error, ConfigError::Newer { .. }));
+                assert!(
+                    error.kind() == ErrorKind::Damage || matches!(error, ConfigError::NewerFormat { .. })
+                );
             }
             assert_eq!(Config::decode(&bytes[..at], "here").unwrap_err().kind(), ErrorKind::Damage, "{at}");
         }

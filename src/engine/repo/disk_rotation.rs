@@ -44,7 +44,7 @@ pub struct DiskKeyCache {
 }
 
 /// The config and the objects below `keys/` that `client` has.
-fn names(client: &Client) -> Result<BTreeSet<String>, StoreError> {
+fn list_key_objects(client: &Client) -> Result<BTreeSet<String>, StoreError> {
     let listed = client.list(KEYS_PREFIX)?;
     let all = spare::logical_keys(listed.iter().map(|meta| meta.key.as_str())).into_iter();
     let known = all.filter(|name| slots::slot_name(name).is_some() || companions::is_companion(name));
@@ -64,12 +64,12 @@ fn read_verified(client: &Client, config: &Config, name: &str) -> Option<Vec<u8>
 }
 
 impl DiskKeyCache {
-    pub fn load(known: &LocationPin) -> Self {
-        read_json(&known.file(FILE), FILE_MAX_BYTES).unwrap_or_default()
+    pub fn load(pin: &LocationPin) -> Self {
+        read_json(&pin.file(FILE), FILE_MAX_BYTES).unwrap_or_default()
     }
 
-    pub fn save(&self, known: &LocationPin) -> SysResult<()> {
-        if Self::load(known) == *self { Ok(()) } else { write_json(&known.file(FILE), self) }
+    pub fn save(&self, pin: &LocationPin) -> SysResult<()> {
+        if Self::load(pin) == *self { Ok(()) } else { write_json(&pin.file(FILE), self) }
     }
 
     /// The config of the disk from which the keys were first taken.
@@ -90,7 +90,7 @@ impl DiskKeyCache {
         if !self.belongs_to(config) {
             *self = Self::default();
         }
-        let names = names(client)?;
+        let names = list_key_objects(client)?;
         self.objects.retain(|name, _| names.contains(name) && generations::number_of(name).is_none());
         for name in names {
             if !self.objects.contains_key(&name)
@@ -104,7 +104,7 @@ impl DiskKeyCache {
 
     /// Gives the disk at `client` the keys that it has missed, and removes those that were removed.
     pub fn sync_to_disk(&self, client: &Client, config: &Config) -> Result<(), OpenError> {
-        let held = names(client).map_err(OpenError::Store)?;
+        let disk_objects = list_key_objects(client).map_err(OpenError::Store)?;
         let differs = |(name, body): (&String, &Vec<u8>)| {
             generations::number_of(name).is_some()
                 && read_verified(client, config, name).is_some_and(|own| own != *body)
@@ -117,10 +117,12 @@ impl DiskKeyCache {
                 why: why.into(),
             }));
         }
-        let is_behind = |name: &String| generations::number_of(name).is_some() && !held.contains(name);
-        let has_newer = self.objects.keys().any(is_behind);
-        let is_wanted =
-            |name: &str| !held.contains(name) && (has_newer || !is_outdated(name, config.current()));
+        let is_missing_generation =
+            |name: &String| generations::number_of(name).is_some() && !disk_objects.contains(name);
+        let has_newer = self.objects.keys().any(is_missing_generation);
+        let is_wanted = |name: &str| {
+            !disk_objects.contains(name) && (has_newer || !is_outdated(name, config.current_generation()))
+        };
         self.write(client, is_wanted).map_err(OpenError::Store)?;
         Ok(removal::delete_all_leftovers(client).map(drop)?)
     }
@@ -158,7 +160,7 @@ impl DiskKeyCache {
     ) -> Result<(), OpenError> {
         let (mut config, root) = (
             labelled(config, label),
-            keyring.root("adding a disk").map_err(|error| OpenError::Slot(error.into()))?,
+            keyring.root_key("adding a disk").map_err(|error| OpenError::Slot(error.into()))?,
         );
         self.write(client, |_| true).map_err(OpenError::Store)?;
         // The first release's slots work only with a config that lacks this capability.
@@ -185,7 +187,7 @@ pub fn relabel(
     (config, keyring): (&Config, &Keyring),
     label: &DiskLabel,
 ) -> Result<(), OpenError> {
-    let root = keyring.root("adding a disk").map_err(|error| OpenError::Slot(error.into()))?;
+    let root = keyring.root_key("adding a disk").map_err(|error| OpenError::Slot(error.into()))?;
     spare::replace(client, &config_key(), labelled(config, label).encode(root).into())
         .map_err(OpenError::Store)
 }

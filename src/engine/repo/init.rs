@@ -30,7 +30,7 @@ use crate::store::kind::ObjectKind;
 /// Fails without writing a config if any part of a repository already exists. An interrupted attempt leaves
 /// slots that match no config, and can be repeated.
 pub fn create(
-    model: Option<&Keyring>,
+    chunking_source: Option<&Keyring>,
     client: &Client,
     recipients: &[SlotRecipient],
     label: &str,
@@ -43,14 +43,14 @@ pub fn create(
         algorithm: params.algorithm,
         parameters: [("min_bytes".into(), params.min_bytes), ("max_bytes".into(), params.max_bytes)].into(),
     };
-    let (mut config, keyring) = match model {
+    let (mut config, keyring) = match chunking_source {
         Some(model) => model.create_with_same_chunking(label, now),
         None => Keyring::create(chunker, label, now),
     };
-    let new = NewSlot { role: Role::Restorer, label, host: ANY_HOST, group: None, created: now };
+    let new_slot = NewSlot { role: Role::Restorer, label, host: ANY_HOST, group: None, created: now };
     let mut slots = Vec::new();
     for recipient in recipients {
-        slots.push(create_slot(client, &keyring, recipient, &new, prompts)?);
+        slots.push(create_slot(client, &keyring, recipient, &new_slot, prompts)?);
     }
     if let Some(slot) = slots.first() {
         let key = slot_key(&slot.to_string())?;
@@ -59,7 +59,7 @@ pub fn create(
     if let Some(policy) = client.weakest_lock_policy() {
         config.set_lock_policy(policy);
     }
-    let root = keyring.root("creating a repository").map_err(|error| OpenError::Slot(error.into()))?;
+    let root = keyring.root_key("creating a repository").map_err(|error| OpenError::Slot(error.into()))?;
     config.create(client, root)?;
     Ok((config, keyring))
 }
@@ -67,15 +67,15 @@ pub fn create(
 /// Recreates a lost config from the keys of `repository`. Needs a restorer's key.
 pub(crate) fn rebuild_config(repository: &Repository) -> Result<(), OpenError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let root = keyring.root("writing the config").map_err(|error| OpenError::Slot(error.into()))?;
+    let root = keyring.root_key("writing the config").map_err(|error| OpenError::Slot(error.into()))?;
     let mut config = repository.config().clone();
     // Later generations have an object of their own.
     config.public.generations.truncate(1);
     let slots = list_slots(client)?;
     // Slots without a certificate are of the first release, whose repositories are recognised by the absence of this
     // capability.
-    let is_early = |slot: &SlotInfo| matches!(legacy::certificate(client, &config, &slot.name), Ok(None));
-    if let Some(slot) = slots.first().filter(|_| !slots.iter().any(is_early)) {
+    let is_legacy = |slot: &SlotInfo| matches!(legacy::certificate(client, &config, &slot.name), Ok(None));
+    if let Some(slot) = slots.first().filter(|_| !slots.iter().any(is_legacy)) {
         config.set_exclusive_create(probe_store(client, &slot_key(&slot.name)?).map_err(OpenError::Store)?);
     }
     if let Some(policy) = client.weakest_lock_policy() {
@@ -86,9 +86,9 @@ pub(crate) fn rebuild_config(repository: &Repository) -> Result<(), OpenError> {
 
 /// Refuses a location that has or had a repository, of any program: a new config would make it unreadable.
 pub fn ensure_unused(client: &Client) -> Result<(), ConfigError> {
-    let site = detect_contents(client, &**client.store())?;
+    let contents = detect_contents(client, &**client.store())?;
     let has_config = || client.stat(&config_key()).is_ok();
-    match (site, Config::missing_config_error(client, site)) {
+    match (contents, Config::missing_config_error(client, contents)) {
         (_, deleted @ ConfigError::Deleted { .. }) => Err(deleted),
         (StoreContents::Empty | StoreContents::InterruptedInit { .. }, _) => Ok(()),
         (StoreContents::Repository(_), _) => Err(ConfigError::Exists { location: client.location() }),

@@ -13,8 +13,8 @@ pub(crate) const QUARANTINE_PREFIX: &str = ObjectKind::Aside.prefix();
 
 /// Sanitises a host name for use in an object key: invalid characters become `_`.
 pub fn host_for_key(name: &str) -> String {
-    let clean = |c: char| if c.is_ascii_alphanumeric() || ".-_".contains(c) { c } else { '_' };
-    let text: String = name.chars().take(limits::HOST_NAME_MAX_BYTES).map(clean).collect();
+    let sanitise = |c: char| if c.is_ascii_alphanumeric() || ".-_".contains(c) { c } else { '_' };
+    let text: String = name.chars().take(limits::HOST_NAME_MAX_BYTES).map(sanitise).collect();
     match text.trim_start_matches('.') {
         "" => "unnamed".to_owned(),
         text => text.to_owned(),

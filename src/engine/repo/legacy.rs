@@ -34,7 +34,7 @@ const BARRIER_KEY: &str = "gc/state";
 const BARRIER_LIST: &str = "gc/a-newer-lifeboat-has-pruned-this-repository--upgrade-this-host";
 
 /// True for the barrier, and for objects that legacy writers left on stores without conditional writes.
-pub(crate) fn is_known(key: &str) -> bool {
+pub(crate) fn is_legacy_object(key: &str) -> bool {
     key == BARRIER_KEY || ObjectKind::of(key) == ObjectKind::EarlyClaim
 }
 
@@ -89,7 +89,7 @@ pub(crate) fn certify_own_slot(client: &Client, keyring: &Keyring, config: &Conf
 pub struct SigningKeys {
     pub known: HashSet<PublicKey>,
     /// Legacy slots whose key cannot be determined.
-    pub unknown: Vec<String>,
+    pub unknown_slots: Vec<String>,
 }
 
 /// Finds the signing keys of `slots`. The key of a legacy slot is taken from the snapshots that it signed, which
@@ -111,28 +111,28 @@ pub fn signing_keys<E: From<SlotError>>(
     for slot in slots {
         match key_of(slot)? {
             Some(key) => keys.known.extend([key]),
-            None => keys.unknown.push(slot.clone()),
+            None => keys.unknown_slots.push(slot.clone()),
         }
     }
-    if keys.unknown.is_empty() {
+    if keys.unknown_slots.is_empty() {
         return Ok(keys);
     }
-    let (mut staying, mut ambiguous_names) = (HashSet::new(), Vec::new());
+    let (mut retained_keys, mut ambiguous_names) = (HashSet::new(), Vec::new());
     for slot in list_slots(client)?.into_iter().filter(|slot| !slots.contains(&slot.name)) {
         match key_of(&slot.name)? {
-            Some(key) => staying.extend([key]),
+            Some(key) => retained_keys.extend([key]),
             None => ambiguous_names.extend(slot.parts.map(|name| (name.role, name.label))),
         }
     }
     let signers = snapshots()?.into_iter().filter_map(|listed| listed.snapshot.ok()?.signer);
     let signers: Vec<Certificate> =
-        signers.filter(|one| one.recipient.is_none() && !staying.contains(&one.public_key)).collect();
-    keys.unknown.retain(|slot| {
+        signers.filter(|one| one.recipient.is_none() && !retained_keys.contains(&one.public_key)).collect();
+    keys.unknown_slots.retain(|slot| {
         let name = SlotName::parse(slot).map(|name| (name.role, name.label));
         let Some((role, label)) = name.filter(|name| !ambiguous_names.contains(name)) else { return true };
-        let own = signers.iter().filter(|one| one.role == role && one.label == label);
-        keys.known.extend(own.clone().map(|one| one.public_key));
-        own.count() == 0
+        let matching_signers = signers.iter().filter(|one| one.role == role && one.label == label);
+        keys.known.extend(matching_signers.clone().map(|one| one.public_key));
+        matching_signers.count() == 0
     });
     Ok(keys)
 }

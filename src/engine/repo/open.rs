@@ -45,7 +45,7 @@ pub struct LocalPaths {
     /// For data that should last: fingerprints, files caches, chain heads, journals, locks.
     pub state: PathBuf,
     /// Notified if either directory cannot be used, which only costs time.
-    pub listener: SharedMonitor,
+    pub monitor: SharedMonitor,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -99,12 +99,12 @@ impl Repository {
     ) -> Result<Self, OpenError> {
         // Checked first, so that the identities are not even tried on a substituted repository.
         check_fingerprint(&client, &config, pinned, &paths)?;
-        let known = LocationPin::of(&paths.state, &client.location());
-        let hint = known.likely_slot(role);
+        let pin = LocationPin::of(&paths.state, &client.location());
+        let hint = pin.likely_slot(role);
         let keyring =
             open_any(&client, &config, identities, &SlotPreference { role, slot: hint.as_deref() })?;
         if keyring.role() >= role {
-            known.remember_slot(role, keyring.origin());
+            pin.remember_slot(role, keyring.origin());
         }
         Self::from_parts(client, config, keyring, pinned, paths)
     }
@@ -118,8 +118,8 @@ impl Repository {
         paths: LocalPaths,
     ) -> Result<Self, OpenError> {
         if !check_fingerprint(&client, &config, pinned, &paths)? {
-            let pinned = LocationPin::of(&paths.state, &client.location()).pin(&config.fingerprint());
-            pinned.unwrap_or_else(|error| warn_state_unusable(&paths, &error));
+            let pin_result = LocationPin::of(&paths.state, &client.location()).pin(&config.fingerprint());
+            pin_result.unwrap_or_else(|error| warn_state_unusable(&paths, &error));
         } else {
             migrate_legacy_history(&history_dir(&paths.state, &config, &client.location()));
         }
@@ -188,13 +188,13 @@ impl Repository {
     }
 
     /// Receives non-fatal local problems.
-    pub fn listener(&self) -> &SharedMonitor {
-        &self.paths.listener
+    pub fn monitor(&self) -> &SharedMonitor {
+        &self.paths.monitor
     }
 
     pub(crate) fn cache_dir(&self) -> PathBuf {
-        let place = LocationPin::of(&self.paths.state, &self.client.location());
-        self.paths.cache.join(format!("{}-{}{}", self.id(), place.short_hash(), self.config.disk().suffix()))
+        let pin = LocationPin::of(&self.paths.state, &self.client.location());
+        self.paths.cache.join(format!("{}-{}{}", self.id(), pin.short_hash(), self.config.disk().suffix()))
     }
 
     /// Where this machine records the latest repository state it has seen, to detect rollbacks.
@@ -204,21 +204,24 @@ impl Repository {
 
     /// The [`Self::history_dir`] of each other disk that has been at this address.
     pub(crate) fn other_history_dirs(&self) -> Vec<PathBuf> {
-        let start =
+        let prefix =
             format!("history-{}", LocationPin::of(&self.paths.state, &self.client.location()).short_hash());
         let entries = std::fs::read_dir(self.state_dir()).into_iter().flatten().flatten();
-        let here = entries.filter(|entry| entry.file_name().as_encoded_bytes().starts_with(start.as_bytes()));
-        here.map(|entry| entry.path()).filter(|dir| *dir != self.history_dir()).collect()
+        let matching =
+            entries.filter(|entry| entry.file_name().as_encoded_bytes().starts_with(prefix.as_bytes()));
+        matching.map(|entry| entry.path()).filter(|dir| *dir != self.history_dir()).collect()
     }
 
     /// Fails if this machine has seen newer keys at this address: an attacker with the old ones could read new data.
     pub fn check_generation(&self) -> Result<(), PinError> {
-        let known = LocationPin::of(&self.paths.state, &self.client.location());
-        let found = self.config.public.generations.len() as u32;
+        let pin = LocationPin::of(&self.paths.state, &self.client.location());
+        let generation_count = self.config.public.generations.len() as u32;
         // The keys may have been rotated since the config was read.
-        known.check_generation(self.id(), found).or_else(|error| match generations::newest(&self.client) {
-            Ok(Some(newest)) => known.check_generation(self.id(), newest),
-            _ => Err(error),
+        pin.check_generation(self.id(), generation_count).or_else(|error| {
+            match generations::newest(&self.client) {
+                Ok(Some(newest)) => pin.check_generation(self.id(), newest),
+                _ => Err(error),
+            }
         })
     }
 
@@ -236,16 +239,16 @@ impl Repository {
         self.paths.state.join(self.id().to_string())
     }
 
-    /// Fails if the repository was rolled back to before epoch `known`, which this machine has seen.
-    pub(crate) fn check_rollback(&self, known: u64, found: &Epoch) -> Result<(), EpochError> {
+    /// Fails if the repository was rolled back to before epoch `highest_seen`, which this machine has seen.
+    pub(crate) fn check_rollback(&self, highest_seen: u64, current: &Epoch) -> Result<(), EpochError> {
         // An undecided record is invisible while its replica is offline, which must not look like a rollback.
-        if found.number >= known && epoch_store::is_undecided(&self.client, found) {
+        if current.number >= highest_seen && epoch_store::is_undecided(&self.client, current) {
             return Ok(());
         }
-        match epoch_store::check_rollback(&self.history_dir(), known, found) {
+        match epoch_store::check_rollback(&self.history_dir(), highest_seen, current) {
             // Only warn: without the local file everything works except rollback detection.
             Err(EpochError::Local(error)) => {
-                self.paths.listener.warn(&format!("{error}: {}", error.source));
+                self.paths.monitor.warn(&format!("{error}: {}", error.source));
                 Ok(())
             }
             checked => checked,
@@ -271,10 +274,10 @@ impl Repository {
 
     pub(super) fn packs_in(
         &self,
-        folder: &str,
+        prefix: &str,
         needs_quorum: bool,
     ) -> Result<HashMap<PackName, u64>, StoreError> {
-        let listed = if needs_quorum { self.client.list_stored(folder) } else { self.client.list(folder) }?;
+        let listed = if needs_quorum { self.client.list_stored(prefix) } else { self.client.list(prefix) }?;
         Ok(listed.iter().filter_map(|meta| Some((pack_name(meta.key.as_str())?, meta.size))).collect())
     }
 }
@@ -282,10 +285,10 @@ impl Repository {
 /// Like [`Repository::history_dir`]. History is kept per location and disk, because an older copy of the repository
 /// elsewhere has the same id and must not be mistaken for a rollback attack.
 pub fn history_dir(state: &Path, config: &Config, location: &str) -> PathBuf {
-    let place = LocationPin::of(state, location);
+    let pin = LocationPin::of(state, location);
     state.join(config.public.id.to_string()).join(format!(
         "history-{}{}",
-        place.short_hash(),
+        pin.short_hash(),
         config.disk().suffix()
     ))
 }
@@ -293,15 +296,15 @@ pub fn history_dir(state: &Path, config: &Config, location: &str) -> PathBuf {
 /// The first release kept the hosts' newest snapshots one directory higher, for all locations alike. They are moved to
 /// the first already pinned location that is opened.
 fn migrate_legacy_history(history: &Path) {
-    let (early, present) = (history.with_file_name("chain"), history.join("chain"));
-    if early.is_dir() && !present.exists() && create_private_dir(history).is_ok() {
+    let (legacy_path, current_path) = (history.with_file_name("chain"), history.join("chain"));
+    if legacy_path.is_dir() && !current_path.exists() && create_private_dir(history).is_ok() {
         // Otherwise the chains continue from the store, as after the loss of the state directory.
-        let _ = std::fs::rename(early, present);
+        let _ = std::fs::rename(legacy_path, current_path);
     }
 }
 
 fn warn_state_unusable(paths: &LocalPaths, error: &PinError) {
-    paths.listener.unusable(LocalDir::State, &chain(error));
+    paths.monitor.report_unusable_dir(LocalDir::State, &chain(error));
 }
 
 /// Checks the fingerprint against `pinned`, or failing that against this machine's pin. Returns false if
@@ -312,15 +315,15 @@ pub fn check_fingerprint(
     pinned: Option<&str>,
     paths: &LocalPaths,
 ) -> Result<bool, OpenError> {
-    let found = config.fingerprint();
+    let fingerprint = config.fingerprint();
     match pinned {
         Some(pinned) => {
-            found.check_pinned(pinned, "the configuration")?;
+            fingerprint.check_pinned(pinned, "the configuration")?;
             Ok(true)
         }
-        None => match LocationPin::of(&paths.state, &client.location()).check(&found) {
+        None => match LocationPin::of(&paths.state, &client.location()).check(&fingerprint) {
             // Safe to continue: an attacker with write access to the repository cannot cause a local error.
-            Err(error @ PinError::Local { .. }) => {
+            Err(error @ PinError::LocalState { .. }) => {
                 warn_state_unusable(paths, &error);
                 Ok(true)
             }

@@ -102,7 +102,7 @@ pub struct IndexedRepository {
     meta_key: Secret32,
     headers: HeaderCache<PackReader>,
     blocks: Mutex<BlockCache>,
-    ahead: ReadAhead,
+    read_ahead: ReadAhead,
     /// The last pack that was damaged in one replica and intact in another.
     repaired_pack: Mutex<Option<(PackName, Bytes)>>,
     reconstructions: ReconstructionCache,
@@ -111,9 +111,9 @@ pub struct IndexedRepository {
     /// Held while replicas are compared or a pack is reconstructed, so that other threads wait and reuse the result.
     repair_lock: Mutex<()>,
     /// True after searching all packs for chunks that are not in the index.
-    searched: Mutex<bool>,
+    has_searched_packs: Mutex<bool>,
     /// `None` if the index is fully loaded.
-    partial: Mutex<Option<partial::PartialIndex>>,
+    partial_index: Mutex<Option<partial::PartialIndex>>,
     /// `None` if a backup has listed all packs, or this is not a backup.
     presence: Option<RwLock<presence::PackPresence>>,
 }
@@ -125,24 +125,24 @@ impl IndexedRepository {
         let (data_key, meta_key) = (key(ChunkKind::Data), key(ChunkKind::Meta));
         let (headers, blocks) = (HeaderCache::new(), Mutex::default());
         let (repaired_pack, repair_lock, salvaged) = (Mutex::default(), Mutex::default(), Mutex::default());
-        let (ahead, searched) = (ReadAhead::default(), Mutex::default());
+        let (read_ahead, has_searched_packs) = (ReadAhead::default(), Mutex::default());
         Self {
             repository,
             index,
             damage,
             damaged_blocks: Mutex::default(),
-            partial: Mutex::default(),
+            partial_index: Mutex::default(),
             presence: None,
             reconstructions: ReconstructionCache::default(),
             data_key,
             meta_key,
             headers,
             blocks,
-            ahead,
+            read_ahead,
             repaired_pack,
             salvaged,
             repair_lock,
-            searched,
+            has_searched_packs,
         }
     }
 
@@ -165,17 +165,17 @@ impl IndexedRepository {
 
     /// The updated damage record, or `None` if this run found no new damage.
     pub fn updated_damage(&self, now: Timestamp) -> Option<KnownDamage> {
-        let mut known = self.damage.clone();
+        let mut damage = self.damage.clone();
         self.repository
             .client()
             .repair_tracker()
-            .repaired()
+            .repaired_keys()
             .iter()
-            .for_each(|key| known.mended.record_damaged(key.as_str(), now));
+            .for_each(|key| damage.mended.record_damaged(key.as_str(), now));
         for (pack, offset) in &*self.damaged_blocks.lock().unwrap_or_else(PoisonError::into_inner) {
-            known.packs.entry(*pack).or_default().blocks.insert(*offset);
+            damage.packs.entry(*pack).or_default().blocks.insert(*offset);
         }
-        (known != self.damage).then_some(known)
+        (damage != self.damage).then_some(damage)
     }
 
     pub(crate) fn identities(&self, kind: ChunkKind) -> Result<&[Identity], KeyError> {
@@ -187,26 +187,26 @@ impl IndexedRepository {
 
     /// The location of a chunk. Searches unindexed packs before reporting the chunk as missing.
     pub fn locate(&self, kind: ChunkKind, id: &ChunkId) -> Result<ChunkLocation, ReadError> {
-        if let Some(place) = self.find_in_partial_index(kind, id)? {
-            return Ok(place);
+        if let Some(location) = self.find_in_partial_index(kind, id)? {
+            return Ok(location);
         }
         self.complete_index()?;
-        if let Some(place) = self.find(kind, id)? {
-            return Ok(place);
+        if let Some(location) = self.find(kind, id)? {
+            return Ok(location);
         }
-        self.search()?;
+        self.index_unindexed_packs()?;
         self.find(kind, id)?.ok_or(ReadError::Missing { id: *id })
     }
 
     /// The best location of a chunk, verified first if segments disagree about its length.
     fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<ChunkLocation>, ReadError> {
-        let Some(found) = self.index.find(kind, id)? else { return Ok(None) };
-        if !found.is_disputed {
-            return Ok(Some(found.location));
+        let Some(best) = self.index.find(kind, id)? else { return Ok(None) };
+        if !best.is_disputed {
+            return Ok(Some(best.location));
         }
-        let places = self.index.locations(id)?.into_iter().filter(|place| place.kind == kind);
-        let valid = places.into_iter().find(|place| self.read_at(id, place).is_ok());
-        Ok(Some(valid.unwrap_or(found.location)))
+        let locations = self.index.locations(id)?.into_iter().filter(|location| location.kind == kind);
+        let valid = locations.into_iter().find(|location| self.read_at(id, location).is_ok());
+        Ok(Some(valid.unwrap_or(best.location)))
     }
 
     pub fn id_of(&self, kind: ChunkKind, plain: &[u8]) -> ChunkId {
@@ -246,15 +246,15 @@ impl IndexedRepository {
 
     /// Runs `read` with a larger header cache, for reads that revisit many packs.
     pub(crate) fn with_large_header_cache(&self, read: impl FnOnce()) {
-        self.headers.enlarged(read);
+        self.headers.with_max_capacity(read);
     }
 
     /// The verified plaintext of one chunk, from any of its locations.
     pub(crate) fn read_chunk(&self, kind: ChunkKind, id: &ChunkId) -> Result<Bytes, ReadError> {
-        let place = self.locate(kind, id)?;
-        match self.read_at(id, &place) {
+        let location = self.locate(kind, id)?;
+        match self.read_at(id, &location) {
             Err(error) if error.kind() == ErrorKind::Damage => {
-                self.read_elsewhere(kind, id, &place).ok_or(error)
+                self.read_elsewhere(kind, id, &location).ok_or(error)
             }
             read => read,
         }
@@ -263,24 +263,24 @@ impl IndexedRepository {
     /// Reads and verifies the copy of a chunk at `location`, without trying other packs.
     pub(crate) fn read_at(&self, id: &ChunkId, location: &ChunkLocation) -> Result<Bytes, ReadError> {
         let start = location.offset as usize;
-        let of = |block: Bytes| Some(block.slice(start..start + location.len as usize));
-        let valid = |chunk: &Bytes| self.verify(location.kind, id, chunk);
-        if let Some(chunk) = self.salvaged(location).and_then(of).filter(&valid) {
+        let slice_chunk = |block: Bytes| Some(block.slice(start..start + location.len as usize));
+        let is_valid = |chunk: &Bytes| self.verify(location.kind, id, chunk);
+        if let Some(chunk) = self.cached_salvaged_block(location).and_then(slice_chunk).filter(&is_valid) {
             return Ok(chunk);
         }
-        let error = match self.read_block(location).map(of) {
-            Ok(Some(chunk)) if valid(&chunk) => return Ok(chunk),
+        let error = match self.read_block(location).map(slice_chunk) {
+            Ok(Some(chunk)) if is_valid(&chunk) => return Ok(chunk),
             Ok(_) => ReadError::Mismatch { id: *id, pack: location.pack },
             Err(error) if error.kind() == ErrorKind::Damage => error,
             Err(error) => return Err(error),
         };
         // Another replica or the sidecar may give a better copy of the pack.
         let key = (location.pack, location.block_offset);
-        let copied = self.read_better_copy(&pack_row(location), |reader, fetch| {
-            let block = Bytes::from(block_of(reader, location, &mut |range| fetch(range)).ok()?);
-            of(block.clone()).filter(&valid).map(|chunk| (block, chunk))
+        let from_better_copy = self.read_better_copy(&pack_row(location), |reader, fetch| {
+            let block = Bytes::from(fetch_block(reader, location, &mut |range| fetch(range)).ok()?);
+            slice_chunk(block.clone()).filter(&is_valid).map(|chunk| (block, chunk))
         });
-        match copied {
+        match from_better_copy {
             Some((block, chunk)) => {
                 self.cache_block(key, &block);
                 Ok(chunk)
@@ -289,10 +289,10 @@ impl IndexedRepository {
                 if self.is_at_location(id, location) {
                     self.record_damage(location.pack, location.block_offset);
                 }
-                let intact = |block: Bytes| of(block).filter(&valid);
+                let intact_chunk = |block: Bytes| slice_chunk(block).filter(&is_valid);
                 self.salvage(location)
-                    .and_then(intact)
-                    .or_else(|| self.salvage_copies(location, intact))
+                    .and_then(intact_chunk)
+                    .or_else(|| self.salvage_copies(location, intact_chunk))
                     .ok_or(error)
             }
         }
@@ -323,7 +323,7 @@ impl IndexedRepository {
         });
         match read {
             Err(error) if error.kind() == ErrorKind::Damage => {
-                self.plain_from_copies(&row, plain, &|_| true).ok_or(error)
+                self.read_plain_from_copies(&row, plain, &|_| true).ok_or(error)
             }
             Ok(read) => {
                 if was_damaged {
@@ -346,16 +346,16 @@ impl IndexedRepository {
             .map_err(|error| self.evict_on_error(pack, error))
     }
 
-    /// Reads the range from each copy, until `is_right` accepts one.
-    pub(crate) fn plain_from_copies(
+    /// Reads the range from each copy, until `is_valid` accepts one.
+    pub(crate) fn read_plain_from_copies(
         &self,
         pack: &PackRow,
         plain: Range<u64>,
-        is_right: &dyn Fn(&[u8]) -> bool,
+        is_valid: &dyn Fn(&[u8]) -> bool,
     ) -> Option<Vec<u8>> {
         self.read_better_copy(pack, |reader, fetch| {
             let read = reader.read_range(plain.clone(), &mut |range| fetch(range)).ok();
-            read.filter(|bytes| is_right(bytes))
+            read.filter(|bytes| is_valid(bytes))
         })
     }
 
@@ -399,38 +399,39 @@ impl IndexedRepository {
         self.blocks.lock().unwrap_or_else(PoisonError::into_inner).insert(key, block.clone());
     }
 
-    /// Calls `take` with each id of `list` in order; an indirect list is read one chunk at a time.
-    pub(crate) fn each_id<E>(
+    /// Calls `visit` with each id of `list` in order; an indirect list is read one chunk at a time.
+    pub(crate) fn for_each_id<E>(
         &self,
         list: &ChunkList,
-        fail: impl Fn(ReadError) -> E,
-        mut take: impl FnMut(ChunkId) -> Result<(), E>,
+        map_error: impl Fn(ReadError) -> E,
+        mut visit: impl FnMut(ChunkId) -> Result<(), E>,
     ) -> Result<(), E> {
-        self.id_parts(list).try_for_each(|ids| ids.map_err(&fail)?.into_iter().try_for_each(&mut take))
+        self.id_batches(list)
+            .try_for_each(|ids| ids.map_err(&map_error)?.into_iter().try_for_each(&mut visit))
     }
 
     /// The ids of `list` in batches, one batch for each chunk of an indirect list.
-    pub(crate) fn id_parts<'s>(
+    pub(crate) fn id_batches<'s>(
         &'s self,
         list: &'s ChunkList,
     ) -> impl Iterator<Item = Result<Vec<ChunkId>, ReadError>> {
-        let mut rest: Vec<u8> = Vec::new();
+        let mut pending_bytes: Vec<u8> = Vec::new();
         (0..if list.indirect { list.ids.len() } else { 1 }).map(move |at| {
             if !list.indirect {
                 return Ok(list.ids.clone());
             }
-            rest.extend_from_slice(&self.read_chunk(ChunkKind::Meta, &list.ids[at])?);
-            let ids: Vec<ChunkId> = rest.as_chunks::<32>().0.iter().map(|id| ChunkId(*id)).collect();
-            rest.drain(..ids.len() * 32);
-            let is_cut = at + 1 == list.ids.len() && !rest.is_empty();
-            if is_cut { Err(ReadError::Limit("a chunk list is truncated")) } else { Ok(ids) }
+            pending_bytes.extend_from_slice(&self.read_chunk(ChunkKind::Meta, &list.ids[at])?);
+            let ids: Vec<ChunkId> = pending_bytes.as_chunks::<32>().0.iter().map(|id| ChunkId(*id)).collect();
+            pending_bytes.drain(..ids.len() * 32);
+            let is_truncated = at + 1 == list.ids.len() && !pending_bytes.is_empty();
+            if is_truncated { Err(ReadError::Limit("a chunk list is truncated")) } else { Ok(ids) }
         })
     }
 
     /// The ids in `list`; an indirect list is read and expanded.
-    pub(crate) fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, ReadError> {
+    pub(crate) fn resolve_chunk_list(&self, list: &ChunkList) -> Result<Vec<ChunkId>, ReadError> {
         let mut ids = Vec::new();
-        for part in self.id_parts(list) {
+        for part in self.id_batches(list) {
             ids.extend(part?);
         }
         Ok(ids)
@@ -438,7 +439,7 @@ impl IndexedRepository {
 
     pub fn read_tree_bytes(&self, list: &ChunkList) -> Result<Vec<u8>, ReadError> {
         let mut bytes = Vec::new();
-        for id in self.resolve(list)? {
+        for id in self.resolve_chunk_list(list)? {
             bytes.extend_from_slice(&self.read_chunk(ChunkKind::Meta, &id)?);
             if bytes.len() as u64 > limits::TREE_MAX_BYTES {
                 return Err(ReadError::Limit("a directory exceeds the size limit"));
@@ -463,7 +464,7 @@ pub(crate) fn pack_row(location: &ChunkLocation) -> PackRow {
 }
 
 /// The block at `location`, read by `fetch`.
-fn block_of(
+fn fetch_block(
     reader: &PackReader,
     location: &ChunkLocation,
     fetch: &mut impl FnMut(Range<u64>) -> Result<Bytes, StoreError>,

@@ -77,26 +77,26 @@ impl ReloadingRepository {
 
     /// Loads the index again if the store has new segments.
     pub(crate) fn reload(&self) -> Result<(), ReadFailure> {
-        let mut known = lock(&self.segments);
+        let mut known_segments = lock(&self.segments);
         let listed = self.repository.client().list(ObjectKind::Segment.prefix()).map_err(ReadError::List)?;
         let listed: HashSet<_> = listed.iter().filter_map(|meta| segment_name(meta.key.as_str())).collect();
         if listed.is_empty()
             && self.repository.client().list(ObjectKind::Slot.prefix()).map_err(ReadError::List)?.is_empty()
         {
             // The index may have marked packs as missing in the meantime, so reload it when the disk is back.
-            known.clear();
+            known_segments.clear();
             return Err(ReadFailure::new(
                 ErrorKind::NoRepository,
                 "the repository is missing; is its disk mounted?",
             ));
         }
-        if !listed.is_subset(&known) {
+        if !listed.is_subset(&known_segments) {
             let newest = self.current().repository().with_newest_keys();
             let loaded = newest.and_then(|repository| repository.load_for_reading(OpenPurpose::Other));
             let loaded = loaded.map_err(|error| ReadFailure::new(error.kind(), chain(&error)))?;
             *lock(&self.current) = Arc::new(loaded);
             self.generation.fetch_add(1, Ordering::Release);
-            *known = listed;
+            *known_segments = listed;
         }
         Ok(())
     }
@@ -107,11 +107,11 @@ impl ReloadingRepository {
         mut read: impl FnMut(&IndexedRepository) -> Result<T, ReadFailure>,
     ) -> Result<T, ReadFailure> {
         for _ in 0..RELOADS_MAX {
-            let used = self.current();
-            match read(&used) {
+            let indexed = self.current();
+            match read(&indexed) {
                 Err(failure) if failure.kind == ErrorKind::Damage => {
                     self.reload()?;
-                    if Arc::ptr_eq(&used, &self.current()) {
+                    if Arc::ptr_eq(&indexed, &self.current()) {
                         return Err(failure);
                     }
                 }

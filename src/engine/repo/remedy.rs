@@ -76,8 +76,8 @@ pub struct RemedyCommand {
 impl RemedyCommand {
     /// The command for a shell, for the repository `repo` if one is given.
     fn command_line(&self, repo: Option<&str>) -> String {
-        let choice = repo.into_iter().flat_map(|repo| ["--repo", repo]);
-        self.command.iter().map(String::as_str).chain(choice).map(shell).collect::<Vec<_>>().join(" ")
+        let repo_args = repo.into_iter().flat_map(|repo| ["--repo", repo]);
+        self.command.iter().map(String::as_str).chain(repo_args).map(shell).collect::<Vec<_>>().join(" ")
     }
 
     /// The command to show where there is no room for an explanation. A command that needs a decision must not be run
@@ -136,11 +136,11 @@ impl Remedy {
         Remedy::Forget { snapshots: vec![snapshot] }
     }
 
-    /// The one remedy of `all` to apply first. Remedies that differ only in their objects are merged.
-    pub fn first(all: impl IntoIterator<Item = Remedy>) -> Self {
-        let mut all: Vec<Remedy> = all.into_iter().collect();
-        all.sort();
-        all.dedup();
+    /// The one remedy of `remedies` to apply first. Remedies that differ only in their objects are merged.
+    pub fn most_urgent(remedies: impl IntoIterator<Item = Remedy>) -> Self {
+        let mut remedies: Vec<Remedy> = remedies.into_iter().collect();
+        remedies.sort();
+        remedies.dedup();
         let join = |mut first: Remedy, next: Remedy| {
             match (&mut first, next) {
                 (Remedy::Forget { snapshots }, Remedy::Forget { snapshots: more }) => snapshots.extend(more),
@@ -149,7 +149,7 @@ impl Remedy {
             }
             first
         };
-        all.into_iter().take(NAMED_MAX).reduce(join).unwrap_or(Remedy::None)
+        remedies.into_iter().take(NAMED_MAX).reduce(join).unwrap_or(Remedy::None)
     }
 
     /// True if the remedy discards data or grants trust, so that scripts must not apply it automatically.
@@ -164,7 +164,9 @@ impl Remedy {
     pub fn advice(&self, repo: Option<&str>) -> String {
         let command = format!("`{}`", RemedyCommand::from(self.clone()).command_line(repo));
         match self {
-            Remedy::Sync { replica: None } => format!("run {command}, which copies missing objects to the replicas"),
+            Remedy::Sync { replica: None } => {
+                format!("run {command}, which copies missing objects to the replicas")
+            }
             Remedy::Sync { replica: Some(name) } => format!(
                 "reconnect replica {name}, which may have the missing objects, and run {command}; if it is \
                  permanently lost, remove it from the configuration"
@@ -173,7 +175,9 @@ impl Remedy {
                 format!("restore `epochs/` from another copy, or run {command}; read its help first")
             }
             Remedy::Repair => {
-                format!("run {command}, which makes every repair that loses no data, and lists any further steps")
+                format!(
+                    "run {command}, which makes every repair that loses no data, and lists any further steps"
+                )
             }
             Remedy::ReadData => format!("run {command}"),
             Remedy::Backup => {
@@ -191,7 +195,9 @@ impl Remedy {
                 RemedyCommand::from(Remedy::accept(format!("{}{slot}.age", ObjectKind::Slot.prefix())))
                     .command_line(repo)
             ),
-            Remedy::AddKey => format!("with the exported key as --identity, {command} creates a new key slot"),
+            Remedy::AddKey => {
+                format!("with the exported key as --identity, {command} creates a new key slot")
+            }
             Remedy::ReplaceKey { .. } => format!(
                 "restore the object from another copy, or give its owner a new slot with `lifeboat key \
                  add`, and run {command}"
@@ -229,14 +235,14 @@ mod tests {
         let mut left = vec![Remedy::None, Remedy::accept("a"), forget, Remedy::GiveUpData, Remedy::Backup];
         left.push(Remedy::Repair);
         while let Some(mildest) = left.last().cloned() {
-            assert_eq!(Remedy::first(left.clone()), mildest);
+            assert_eq!(Remedy::most_urgent(left.clone()), mildest);
             left.pop();
         }
     }
 
     #[test]
     fn like_remedies_become_one_command_that_a_shell_takes() {
-        let one = Remedy::first(["b c", "a", "a"].map(Remedy::accept));
+        let one = Remedy::most_urgent(["b c", "a", "a"].map(Remedy::accept));
         assert!(one.needs_decision());
         assert_eq!(RemedyCommand::from(one.clone()).safe_command_line(None), "lifeboat repair");
         let line = RemedyCommand::from(one).command_line(Some("my disk"));

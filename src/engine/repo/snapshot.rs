@@ -48,8 +48,8 @@ use crate::sys::exact_path::parse_escaped;
 use crate::sys::parallel;
 
 /// Minimum number of concurrent snapshot reads: each costs a round trip to the store.
-const READERS: usize = 16;
-const BATCH_RECORDS: usize = 4096;
+const READ_CONCURRENCY_MIN: usize = 16;
+const RECORDS_PER_BATCH: usize = 4096;
 pub const SCHEMA: &str = "lifeboat.snapshot/1";
 const SIGN_CONTEXT: &str = "snapshot";
 
@@ -387,21 +387,23 @@ pub enum SnapshotError {
     #[error("snapshot {id} is damaged: {what}")]
     Damaged { id: String, what: String },
     /// The key is from before a rotation and does not open the record, which may well be intact.
-    #[error("snapshot {id} cannot be checked: {what}")]
-    Unchecked { id: String, what: String },
+    #[error("snapshot {id} cannot be checked: {reason}")]
+    KeyTooOld { id: String, reason: String },
     #[error("there is no snapshot {spec}; `lifeboat snapshots` lists them")]
     NotFound { spec: String },
-    #[error("there is no snapshot {spec}: {there}")]
-    NoneFits { spec: String, there: String },
+    #[error("there is no snapshot {spec}: {available}")]
+    NoMatch { spec: String, available: String },
     /// All snapshots are newer than the requested time.
     #[error("{spec}: no snapshot is that old; the oldest is {oldest}")]
     TooOld { spec: String, oldest: String },
     /// This machine's files would be overwritten from another host's snapshot.
-    #[error("{spec} is a snapshot of {host}, but this host is {own}; to use it anyway, specify {full}")]
-    Foreign { spec: String, host: String, own: String, full: String },
+    #[error(
+        "{spec} is a snapshot of {host}, but this host is {local_host}; to use it anyway, specify {full_spec}"
+    )]
+    OtherHost { spec: String, host: String, local_host: String, full_spec: String },
     /// The time in a snapshot name is invalid.
     #[error("there is no snapshot {spec}: {why}")]
-    Time { spec: String, why: String },
+    InvalidTime { spec: String, why: String },
     #[error("{spec:?} matches {count} snapshots; specify more digits of the id")]
     Ambiguous { spec: String, count: usize },
     #[error("the snapshot cannot be written")]
@@ -417,7 +419,9 @@ impl SnapshotError {
     /// Why one snapshot cannot be read, for a message that already names the snapshot.
     fn reason(&self) -> String {
         match self {
-            SnapshotError::Damaged { what, .. } | SnapshotError::Unchecked { what, .. } => what.clone(),
+            SnapshotError::Damaged { what, .. } | SnapshotError::KeyTooOld { reason: what, .. } => {
+                what.clone()
+            }
             SnapshotError::Store(error) => match error.source() {
                 Some(source) => format!("{error}: {source}"),
                 None => error.to_string(),
@@ -432,12 +436,12 @@ impl SnapshotError {
             SnapshotError::Key(error) => error.kind(),
             SnapshotError::Decisions(error) => error.kind(),
             SnapshotError::Damaged { .. } => ErrorKind::Damage,
-            SnapshotError::Unchecked { .. } => ErrorKind::Key,
+            SnapshotError::KeyTooOld { .. } => ErrorKind::Key,
             SnapshotError::NotFound { .. }
-            | SnapshotError::NoneFits { .. }
+            | SnapshotError::NoMatch { .. }
             | SnapshotError::TooOld { .. }
-            | SnapshotError::Foreign { .. }
-            | SnapshotError::Time { .. }
+            | SnapshotError::OtherHost { .. }
+            | SnapshotError::InvalidTime { .. }
             | SnapshotError::Ambiguous { .. } => ErrorKind::Usage,
             _ => ErrorKind::Failed,
         }
@@ -474,11 +478,11 @@ pub fn parse_key(key: &str) -> Option<(&str, SnapshotId)> {
 /// Picks the snapshots out of `metas`. If an id appears under several hosts, keeps only the host whose hash
 /// the id contains. Older ids are fully random and belong to no host.
 fn retain_snapshot_objects(metas: &mut Vec<ObjectMeta>) {
-    let named = || metas.iter().filter_map(|meta| parse_key(meta.key.as_str()));
+    let parsed_keys = || metas.iter().filter_map(|meta| parse_key(meta.key.as_str()));
     let mut disputed: HashSet<SnapshotId> =
-        named().filter(|(host, id)| !id_belongs_to(host, id)).map(|(_, id)| id).collect();
+        parsed_keys().filter(|(host, id)| !id_belongs_to(host, id)).map(|(_, id)| id).collect();
     if !disputed.is_empty() {
-        disputed = named()
+        disputed = parsed_keys()
             .filter(|(host, id)| disputed.contains(id) && id_belongs_to(host, id))
             .map(|(_, id)| id)
             .collect();
@@ -490,13 +494,13 @@ fn retain_snapshot_objects(metas: &mut Vec<ObjectMeta>) {
 }
 
 /// The key, host and id of each snapshot among `metas`.
-pub(super) fn objects(mut metas: Vec<ObjectMeta>) -> Vec<(ObjectKey, String, SnapshotId)> {
+pub(super) fn parse_objects(mut metas: Vec<ObjectMeta>) -> Vec<(ObjectKey, String, SnapshotId)> {
     retain_snapshot_objects(&mut metas);
-    let named = |meta: ObjectMeta| {
+    let parse = |meta: ObjectMeta| {
         let (host, id) = parse_key(meta.key.as_str()).map(|(host, id)| (host.to_owned(), id))?;
         Some((meta.key, host, id))
     };
-    metas.into_iter().filter_map(named).collect()
+    metas.into_iter().filter_map(parse).collect()
 }
 
 /// The object of `snapshot`: signed, compressed, padded, and encrypted for the meta recipient.
@@ -511,13 +515,13 @@ pub fn decode(
     id: &SnapshotId,
     object: &[u8],
 ) -> Result<Snapshot, SnapshotError> {
-    let damaged = |what: String| SnapshotError::Damaged { id: id.to_string(), what };
+    let damaged = |reason: String| SnapshotError::Damaged { id: id.to_string(), what: reason };
     let identities = keyring.meta_identities("reading snapshots")?;
     let (mut snapshot, certificate): (Snapshot, _) =
         record::unseal(keyring, SIGN_CONTEXT, object, identities, limits::SNAPSHOT_MAX_BYTES).map_err(
             |error| match (error, keyring.require_newest_keys()) {
                 (RecordError::Crypto(CryptoError::NoMatchingKey), Err(outdated)) => {
-                    SnapshotError::Unchecked { id: id.to_string(), what: outdated.to_string() }
+                    SnapshotError::KeyTooOld { id: id.to_string(), reason: outdated.to_string() }
                 }
                 (error, _) => damaged(error.to_string()),
             },
@@ -526,8 +530,8 @@ pub fn decode(
         return Err(damaged(format!("its schema is {:?}", snapshot.schema)));
     }
     // A case-insensitive share lists a folder with the case in which it was created.
-    let is_in_place = host_for_key(&snapshot.host).eq_ignore_ascii_case(host);
-    if snapshot.id != *id || !is_in_place || !certificate.allows_host(&snapshot.host) {
+    let host_matches_key = host_for_key(&snapshot.host).eq_ignore_ascii_case(host);
+    if snapshot.id != *id || !host_matches_key || !certificate.allows_host(&snapshot.host) {
         return Err(damaged("it is stored under another name, or was signed by another host".into()));
     }
     if snapshot.root.decode().is_none() {
@@ -573,17 +577,19 @@ pub(super) fn read_listed(
     earlier: Vec<StoredSnapshot>,
 ) -> Result<Vec<StoredSnapshot>, SnapshotError> {
     // Records are large and many, so they stay in one vector.
-    let (mut listed, mut objects) = (earlier, objects(metas));
+    let (mut listed, mut objects) = (earlier, parse_objects(metas));
     let mut unread: HashMap<(SnapshotId, String), ObjectKey> =
         objects.drain(..).map(|(key, host, id)| ((id, host), key)).collect();
     listed.retain(|entry| entry.snapshot.is_ok() && unread.remove(&(entry.id, entry.host.clone())).is_some());
     objects.extend(unread.into_iter().map(|((id, host), key)| (key, host, id)));
     objects.sort_unstable();
     listed.reserve_exact(objects.len());
-    for batch in objects.chunks(BATCH_RECORDS) {
-        let read = parallel::map(client.concurrency(batch.len()).max(READERS), batch, |(key, host, id)| {
-            read_object(client, keyring, key, host, id)
-        });
+    for batch in objects.chunks(RECORDS_PER_BATCH) {
+        let read = parallel::map(
+            client.concurrency(batch.len()).max(READ_CONCURRENCY_MIN),
+            batch,
+            |(key, host, id)| read_object(client, keyring, key, host, id),
+        );
         for ((_, host, id), (hash, read)) in batch.iter().zip(read) {
             let snapshot = match read {
                 Err(SnapshotError::Store(StoreError::NotFound { .. })) => continue,

@@ -81,7 +81,7 @@ fn a_snapshot_never_replaces_another_object() {
     let record = record(&session);
     let key = snapshot::object_key("web1", &session.id()).unwrap();
     client.create(&key, snapshot::encode(&owner, &record).unwrap().into()).unwrap();
-    assert!(matches!(session.commit(&owner, &record), Err(SessionError::Taken)));
+    assert!(matches!(session.commit(&owner, &record), Err(SessionError::IdInUse)));
 }
 
 #[test]

@@ -188,11 +188,11 @@ pub enum TreeError {
         source: serde_json::Error,
     },
     /// A value that no writer produces and no reader accepts.
-    #[error("line {line} of the tree: {what}")]
+    #[error("line {line} of the tree: {reason}")]
     Value {
         /// One-based.
         line: usize,
-        what: &'static str,
+        reason: &'static str,
     },
     #[error("an entry cannot be encoded")]
     Encode(#[source] serde_json::Error),
@@ -281,7 +281,7 @@ impl<'a> FilePeek<'a> {
 }
 
 /// Decodes the omitted entries from `start`, the first bytes of a tree.
-pub(crate) fn decode_left_out(start: &[u8]) -> Result<OmittedEntries, TreeError> {
+pub(crate) fn decode_omitted(start: &[u8]) -> Result<OmittedEntries, TreeError> {
     if !start.starts_with(left_out::LINE_PREFIX) {
         return Ok(OmittedEntries::default());
     }
@@ -289,40 +289,40 @@ pub(crate) fn decode_left_out(start: &[u8]) -> Result<OmittedEntries, TreeError>
 }
 
 /// True if `line` is in this hard link group. A file name cannot match, because its quotes are escaped.
-pub(crate) fn is_in_group(line: &[u8], (system, inode): (u64, u64)) -> bool {
-    let field = format!("\"hardlink\":[{system},{inode}]");
+pub(crate) fn is_in_link_group(line: &[u8], (fs_number, inode): (u64, u64)) -> bool {
+    let field = format!("\"hardlink\":[{fs_number},{inode}]");
     line.windows(field.len()).any(|part| part == field.as_bytes())
 }
 
-/// Decodes one line; `number` is for errors.
-pub fn decode_entry(text: &[u8], number: usize) -> Result<TreeEntry, TreeError> {
-    let fail = |what| TreeError::Value { line: number, what };
+/// Decodes one line; `line_number` is for errors.
+pub fn decode_entry(text: &[u8], line_number: usize) -> Result<TreeEntry, TreeError> {
+    let invalid = |reason| TreeError::Value { line: line_number, reason };
     let Some((b'\n', text)) = text.split_last() else {
-        return Err(fail("it does not end with a line feed"));
+        return Err(invalid("it does not end with a line feed"));
     };
     if text.len() > limits::TREE_LINE_MAX_BYTES {
-        return Err(fail("it exceeds the line length limit"));
+        return Err(invalid("it exceeds the line length limit"));
     }
     // Given bytes, the parser would validate the UTF-8 of each key and value separately.
-    let text = std::str::from_utf8(text).map_err(|_| fail("it is not UTF-8"))?;
+    let text = std::str::from_utf8(text).map_err(|_| invalid("it is not UTF-8"))?;
     let line: EntryJson<'_> =
-        serde_json::from_str(text).map_err(|source| TreeError::Syntax { line: number, source })?;
-    let name = bytes_of(line.name, line.name64).ok_or(fail("it has no name"))?;
+        serde_json::from_str(text).map_err(|source| TreeError::Syntax { line: line_number, source })?;
+    let name = bytes_of(line.name, line.name64).ok_or(invalid("it has no name"))?;
     let target = match (line.target, line.target64) {
         (None, None) => None,
-        (text, base64) => Some(bytes_of(text, base64).ok_or(fail("its link target is not valid base64"))?),
+        (text, base64) => Some(bytes_of(text, base64).ok_or(invalid("its link target is not valid base64"))?),
     };
     let xattrs = line
         .xattrs
         .into_iter()
         .map(|(name, value)| Some((parse_bytes(&name)?, BASE64.decode(value).ok()?)))
         .collect::<Option<Vec<_>>>()
-        .ok_or(fail("an extended attribute is not valid base64"))?;
+        .ok_or(invalid("an extended attribute is not valid base64"))?;
     let (ids, indirect) = match (line.chunks, line.chunk_list) {
         (Some(ids), None) => (ids, false),
         (None, Some(ids)) => (ids, true),
         (None, None) => (Vec::new(), false),
-        _ => return Err(fail("it has both chunks and a chunk list")),
+        _ => return Err(invalid("it has both chunks and a chunk list")),
     };
     let entry = TreeEntry {
         name,
@@ -345,7 +345,7 @@ pub fn decode_entry(text: &[u8], number: usize) -> Result<TreeEntry, TreeError> 
         chunks: ChunkList { ids: ids.into_iter().map(|id| id.0).collect(), indirect },
         fault: line.fault,
     };
-    check_entry(&entry).map_err(fail)?;
+    check_entry(&entry).map_err(invalid)?;
     Ok(entry)
 }
 
@@ -382,9 +382,9 @@ pub fn check_entry(entry: &TreeEntry) -> Result<(), &'static str> {
 }
 
 /// The `fault` of a directory whose tree was lost, and replaced with an empty one, begins with this.
-pub(crate) const LOST_DIRECTORY: &str = "everything in it is lost";
+pub(crate) const LOST_DIRECTORY_PREFIX: &str = "everything in it is lost";
 /// The `fault` of a file in which holes stand for lost data has a clause that begins with this.
-pub(crate) const LOST_CONTENTS: &str = "zeros replace";
+pub(crate) const LOST_CONTENTS_PREFIX: &str = "zeros replace";
 
 impl TreeEntry {
     /// True for a file that holds the contents of a block device.
@@ -393,12 +393,14 @@ impl TreeEntry {
     }
 
     pub(crate) fn has_lost_contents(&self) -> bool {
-        self.fault.as_ref().is_some_and(|fault| fault.split("; ").any(|part| part.starts_with(LOST_CONTENTS)))
+        self.fault
+            .as_ref()
+            .is_some_and(|fault| fault.split("; ").any(|part| part.starts_with(LOST_CONTENTS_PREFIX)))
     }
 
     pub(crate) fn is_lost_directory(&self) -> bool {
         self.kind == EntryKind::Dir
-            && self.fault.as_ref().is_some_and(|fault| fault.starts_with(LOST_DIRECTORY))
+            && self.fault.as_ref().is_some_and(|fault| fault.starts_with(LOST_DIRECTORY_PREFIX))
     }
 
     /// An entry with the basic metadata of `stat`.
@@ -507,31 +509,40 @@ mod tests {
         let names = vec![b"z".to_vec(), vec![0xff], b"base64:".to_vec(), b"a".to_vec()];
         let mut tree = Vec::new();
         let unread = vec![b"closed".to_vec(), b"bad".to_vec()];
-        OmittedEntries { names, unread, ..OmittedEntries::default() }.encode(&mut tree).unwrap();
+        OmittedEntries { excluded: names, unreadable: unread, ..OmittedEntries::default() }
+            .encode(&mut tree)
+            .unwrap();
         encode_entry(&entry(b"b"), &mut tree).unwrap();
         let (entries, left_out) = decode_directory(&tree).unwrap();
         assert_eq!(entries, [entry(b"b")]);
         assert!([&b"a"[..], b"z", &[0xff], b"base64:"].into_iter().all(|name| left_out.covers(name)));
         assert!(!left_out.covers(b"b") && !left_out.covers(b"new"));
-        assert!(left_out.covers(b"closed") && left_out.unread == [b"bad".to_vec(), b"closed".to_vec()]);
+        assert!(left_out.covers(b"closed") && left_out.unreadable == [b"bad".to_vec(), b"closed".to_vec()]);
         let mut tree = Vec::new();
         OmittedEntries::default().encode(&mut tree).unwrap();
         assert!(tree.is_empty(), "a directory that was taken whole has no such line");
         let names = vec![b"x".to_vec(); limits::OMITTED_NAMES_MAX + 1];
-        let mut many =
-            OmittedEntries { names, unread: vec![b"closed".to_vec()], ..OmittedEntries::default() };
+        let mut many = OmittedEntries {
+            excluded: names,
+            unreadable: vec![b"closed".to_vec()],
+            ..OmittedEntries::default()
+        };
         many.encode(&mut tree).unwrap();
         let many = decode_directory(&tree).unwrap().1;
         assert!(many.covers(b"anything"), "too many to name are all");
-        assert_eq!(many.unread, [b"closed".to_vec()], "what could not be read is named all the same");
+        assert_eq!(many.unreadable, [b"closed".to_vec()], "what could not be read is named all the same");
     }
 
     #[test]
     fn the_group_of_a_line_is_read_without_decoding_it() {
         let mut tree = Vec::new();
         encode_entry(&entry(br#""hardlink":[7,8]"#), &mut tree).unwrap();
-        assert!(is_in_group(&tree, (5, 6)));
-        assert!(!is_in_group(&tree, (7, 8)) && !is_in_group(&tree, (5, 60)) && !is_in_group(&tree, (0, 6)));
+        assert!(is_in_link_group(&tree, (5, 6)));
+        assert!(
+            !is_in_link_group(&tree, (7, 8))
+                && !is_in_link_group(&tree, (5, 60))
+                && !is_in_link_group(&tree, (0, 6))
+        );
     }
 
     #[test]

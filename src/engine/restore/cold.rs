@@ -65,10 +65,10 @@ impl ColdCounts {
 
 /// Finds which of `packs` cannot be read yet.
 pub fn find(source: &dyn RestoreSource, packs: &[PackRef]) -> Result<Vec<ColdPack>, SourceError> {
-    let warmth = source.warmth(packs)?;
-    let cold = packs.iter().zip(warmth).filter_map(|(pack, warmth)| {
-        let is_warming = matches!(warmth, ArchiveStatus::Warming(_));
-        Some(ColdPack { pack: pack.name, bytes: pack.sealed_len, class: warmth.class()?, is_warming })
+    let statuses = source.archive_status(packs)?;
+    let cold = packs.iter().zip(statuses).filter_map(|(pack, status)| {
+        let is_warming = matches!(status, ArchiveStatus::Warming(_));
+        Some(ColdPack { pack: pack.name, bytes: pack.sealed_len, class: status.class()?, is_warming })
     });
     Ok(cold.collect())
 }

@@ -28,8 +28,8 @@ use crate::text::escape;
 pub enum DeviceError {
     #[error("{} is not a block device", escape::path(.0))]
     NoDevice(PathBuf),
-    #[error("refusing to overwrite {}: {why}", escape::path(device))]
-    Refused { device: PathBuf, why: String },
+    #[error("refusing to overwrite {}: {reason}", escape::path(device))]
+    Refused { device: PathBuf, reason: String },
     #[error(transparent)]
     Protected(#[from] RestoreRefusal),
     #[error(
@@ -76,9 +76,9 @@ pub struct DeviceTarget<'a> {
 #[derive(Clone, Debug, Default)]
 pub struct DeviceDiff {
     /// The numbers of the chunks, ascending.
-    chunks: Vec<usize>,
+    chunk_indices: Vec<usize>,
     /// The ranges of the device that should be zeros.
-    zeros: Vec<Range<u64>>,
+    zero_ranges: Vec<Range<u64>>,
     pub data_bytes: u64,
     pub zero_bytes: u64,
 }
@@ -94,7 +94,7 @@ impl DeviceDiff {
 pub struct LostRanges {
     pub ranges: Vec<Range<u64>>,
     /// Why the first of them cannot be read.
-    pub why: Option<String>,
+    pub reason: Option<String>,
 }
 
 impl LostRanges {
@@ -119,25 +119,30 @@ impl<'a> DeviceTarget<'a> {
 
     /// Passes if the file's beginning cannot be read: it may be lost, or in cold storage until the writing begins.
     fn check_compatible(&self) -> Result<(), DeviceError> {
-        match self.head().and_then(|head| compatibility::incompatibility(self.entry, &head, &self.device)) {
-            Some(why) => Err(DeviceError::Refused { device: self.device.disk.path.clone().into(), why }),
+        match self
+            .read_head()
+            .and_then(|head| compatibility::incompatibility(self.entry, &head, &self.device))
+        {
+            Some(why) => {
+                Err(DeviceError::Refused { device: self.device.disk.path.clone().into(), reason: why })
+            }
             None => Ok(()),
         }
     }
 
-    fn head(&self) -> Option<[u8; compatibility::HEAD_BYTES]> {
+    fn read_head(&self) -> Option<[u8; compatibility::HEAD_BYTES]> {
         let mut head = [0; compatibility::HEAD_BYTES];
-        let wanted = self.extents.contents_of(&(0..self.entry.size.min(head.len() as u64)));
+        let content_range = self.extents.content_range_of(&(0..self.entry.size.min(head.len() as u64)));
         let mut contents = Vec::new();
-        for number in self.extents.chunks_of(&wanted) {
+        for number in self.extents.chunks_of(&content_range) {
             contents
                 .extend(self.repository.read_chunk(ChunkKind::Data, self.extents.ids().get(number)?).ok()?);
         }
         let mut rest = &contents[..];
-        for place in self.extents.file_ranges_of(wanted) {
-            let (now, later) = rest.split_at_checked((place.end - place.start) as usize)?;
-            head.get_mut(place.start as usize..place.end as usize)?.copy_from_slice(now);
-            rest = later;
+        for file_range in self.extents.file_ranges_of(content_range) {
+            let (piece, remainder) = rest.split_at_checked((file_range.end - file_range.start) as usize)?;
+            head.get_mut(file_range.start as usize..file_range.end as usize)?.copy_from_slice(piece);
+            rest = remainder;
         }
         Some(head)
     }
@@ -154,10 +159,10 @@ impl<'a> DeviceTarget<'a> {
 
 /// Why a file restore skips `entry`, which would be written to `path`: a disk image must not replace its device
 /// node, or fill the memory that backs /dev.
-pub(super) fn refusal(entry: &TreeEntry, path: impl FnOnce() -> PathBuf) -> Option<String> {
+pub(super) fn refusal_reason(entry: &TreeEntry, path: impl FnOnce() -> PathBuf) -> Option<String> {
     let path = entry.is_disk().then(path)?;
     let is_among_devices = path.starts_with("/dev") && !path.starts_with("/dev/shm");
-    let why =
+    let reason =
         "it is a saved disk: write it to a device with --to-device, or to a file elsewhere with --target";
-    (is_among_devices || is_block_device(&path)).then(|| why.to_owned())
+    (is_among_devices || is_block_device(&path)).then(|| reason.to_owned())
 }

@@ -14,11 +14,11 @@ use crate::sys::error::SysError;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DatabaseInUse {
     /// The database's path below the target, starting with `/`; empty if the target is inside the database.
-    pub below: PathBuf,
-    /// The paths that must be left alone: `below` and its companion files.
+    pub relative_path: PathBuf,
+    /// The paths that must be left alone: `relative_path` and its companion files.
     pub paths: Vec<PathBuf>,
     /// A human-readable description of the program, its process and the database.
-    pub what: String,
+    pub description: String,
     /// The action that the user must take before the file can be restored.
     pub hint: String,
 }
@@ -37,11 +37,11 @@ pub enum RestoreError {
         "there is no space left at the target; free some space and run the same command again to \
          continue"
     )]
-    Full(#[source] SysError),
+    TargetFull(#[source] SysError),
     /// The snapshot does not have a requested path.
     #[error(transparent)]
     Missing(#[from] MissingPath),
-    #[error("nothing was restored: {}", no_match(patterns, excludes))]
+    #[error("nothing was restored: {}", no_match_message(patterns, excludes))]
     NothingSelected {
         /// The patterns that matched nothing.
         patterns: Vec<String>,
@@ -50,13 +50,13 @@ pub enum RestoreError {
     },
     #[error(transparent)]
     Pattern(#[from] FilterError),
-    #[error("this machine has no {what} {name:?}; create the {what}, or pass a numeric id to --map-{what}")]
-    UnknownOwner { what: &'static str, name: String },
+    #[error("this machine has no {kind} {name:?}; create the {kind}, or pass a numeric id to --map-{kind}")]
+    UnknownOwner { kind: &'static str, name: String },
     /// The snapshot has more entries or chunks than one restore can handle.
-    #[error("the snapshot has more than {limit} {what}; restore it in parts")]
+    #[error("the snapshot has more than {limit} {kind}; restore it in parts")]
     TooLarge {
         /// The kind of item that exceeds the limit.
-        what: &'static str,
+        kind: &'static str,
         limit: u64,
     },
     /// The plan was made with other options or for another target.
@@ -71,11 +71,11 @@ pub enum RestoreError {
     #[error(
         "{}; then retry, or load a dump into a running server with `lifeboat database restore`; \
          nothing was written",
-        used.iter().map(|one| format!("{}: {}", one.what, one.hint)).collect::<Vec<_>>().join(", ")
+        databases.iter().map(|one| format!("{}: {}", one.description, one.hint)).collect::<Vec<_>>().join(", ")
     )]
     InUse {
         /// Databases whose files would be replaced or deleted.
-        used: Vec<DatabaseInUse>,
+        databases: Vec<DatabaseInUse>,
     },
     /// The user or the system interrupted the restore.
     #[error("interrupted; run the same command again to continue")]
@@ -99,7 +99,7 @@ impl RestoreError {
     }
 }
 
-fn no_match(patterns: &[String], excludes: &[String]) -> String {
+fn no_match_message(patterns: &[String], excludes: &[String]) -> String {
     let (patterns, excludes) = (patterns.join(" or "), excludes.join(" or "));
     match (patterns.is_empty(), excludes.is_empty()) {
         (true, true) => "the snapshot is empty at that path".to_owned(),

@@ -43,13 +43,13 @@ pub fn execute(
         return Err(RestoreError::PlanMismatch);
     }
     plan.require_warm()?;
-    let used = in_use::databases(plan);
-    if !used.is_empty() {
-        return Err(RestoreError::InUse { used });
+    let databases_in_use = in_use::find_databases_in_use(plan);
+    if !databases_in_use.is_empty() {
+        return Err(RestoreError::InUse { databases: databases_in_use });
     }
     let started = Instant::now();
     let run = RestoreRun::begin(source, plan, options, monitor, interrupt)?;
-    let verified = match run.steps() {
+    let verified = match run.run_steps() {
         Ok(verified) => verified,
         Err(error) => {
             run.abandon_all();
@@ -68,7 +68,7 @@ pub fn execute(
 }
 
 impl RestoreRun<'_> {
-    fn steps(&self) -> Result<Option<u64>, RestoreError> {
+    fn run_steps(&self) -> Result<Option<u64>, RestoreError> {
         let counts = self.plan.counts();
         self.monitor.event(MonitorEvent::Stage("restoring"));
         self.monitor.event(MonitorEvent::Total { files: counts.files, bytes: counts.restore_bytes });
@@ -80,21 +80,21 @@ impl RestoreRun<'_> {
         self.check_stopped()?;
         self.make_nodes();
         self.check_stopped()?;
-        let wanted = self.compare();
+        let fetch_mask = self.compare();
         self.check_stopped()?;
-        match wanted {
+        match fetch_mask {
             None => fetch::write_all(self, &self.plan.schedule)?,
             Some(wanted) => {
                 let items = &self.plan.items;
                 let is_wanted = |at: usize| wanted[at].load(Ordering::Relaxed);
-                for (number, left) in self.remaining.iter().enumerate() {
+                for (number, remaining) in self.remaining_placements.iter().enumerate() {
                     let (first, list) = items.placements_of(number as u32);
                     let count = (first..first + list.len()).filter(|at| is_wanted(*at)).count();
-                    left.store(count as u32, Ordering::Relaxed);
+                    remaining.store(count as u32, Ordering::Relaxed);
                 }
                 let (blocks, options) = (&self.plan.blocks, self.options);
-                let (gap, most) = (options.gap_bytes, options.span_max_bytes);
-                let schedule = FetchSchedule::new(blocks, items.placements(), is_wanted, gap, most);
+                let (gap, max_span_bytes) = (options.gap_bytes, options.span_max_bytes);
+                let schedule = FetchSchedule::new(blocks, items.placements(), is_wanted, gap, max_span_bytes);
                 fetch::write_all(self, &schedule)?;
             }
         }

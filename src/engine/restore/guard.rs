@@ -27,7 +27,7 @@ pub struct RestoreGuards<'a> {
     pub trust: AuthorTrust<'a>,
     /// The exclude patterns that a person wrote. One that matches nothing may be mistyped, and then does not
     /// protect its files from deletion.
-    pub typed_excludes: &'a [String],
+    pub user_excludes: &'a [String],
 }
 
 /// The local files that backups and recoveries depend on. They are recognised by device and inode, so links and bind
@@ -39,11 +39,11 @@ pub struct ProtectedPaths {
     /// The directories of other repositories. Nothing is written there.
     pub other_stores: Vec<PathBuf>,
     /// The state and cache directories. Only a restore that names them writes there.
-    pub local: Vec<PathBuf>,
+    pub local_dirs: Vec<PathBuf>,
     /// The key files in use. They are not replaced: an older key may open nothing.
-    pub keys: Vec<PathBuf>,
+    pub key_files: Vec<PathBuf>,
     /// The configuration and other key files, which a snapshot's version may replace.
-    pub settings: Vec<PathBuf>,
+    pub config_files: Vec<PathBuf>,
 }
 
 /// For tests whose targets hold nothing of Lifeboat's.
@@ -51,9 +51,9 @@ pub struct ProtectedPaths {
 pub(crate) static UNPROTECTED: ProtectedPaths = ProtectedPaths {
     stores: Vec::new(),
     other_stores: Vec::new(),
-    local: Vec::new(),
-    keys: Vec::new(),
-    settings: Vec::new(),
+    local_dirs: Vec::new(),
+    key_files: Vec::new(),
+    config_files: Vec::new(),
 };
 
 /// Why nothing is written.
@@ -62,17 +62,17 @@ pub enum RestoreRefusal {
     #[error("{} is inside the repository itself", escape::path(.0))]
     InRepository(PathBuf),
     #[error("the repository is inside {}, and --delete could delete it with all backups", escape::path(.0))]
-    AroundRepository(PathBuf),
+    ContainsRepository(PathBuf),
     #[error("{} is Lifeboat's state or cache directory, and --delete would empty it", escape::path(.0))]
     OwnDirectory(PathBuf),
     #[error("{} is the key that opens the repository", escape::path(.0))]
     Key(PathBuf),
     #[error(
         "{} is inside {}, and --delete would remove everything else in it",
-        escape::path(place),
+        escape::path(original_path),
         escape::path(target)
     )]
-    DeletesSiblings { place: PathBuf, target: PathBuf },
+    DeletesSiblings { original_path: PathBuf, target: PathBuf },
     #[error("{}; nothing was changed", describe_unmatched_excludes(.0))]
     UnmatchedExcludes(Vec<String>),
 }
@@ -82,11 +82,10 @@ impl RestoreRefusal {
     pub fn remedy(&self) -> String {
         match self {
             RestoreRefusal::InRepository(_) | RestoreRefusal::Key(_) => "restore to another location".into(),
-            RestoreRefusal::AroundRepository(_) | RestoreRefusal::OwnDirectory(_) => {
-                "restore into another directory, or omit --delete (in a plan or runbook, `delete`)"
-                    .into()
+            RestoreRefusal::ContainsRepository(_) | RestoreRefusal::OwnDirectory(_) => {
+                "restore into another directory, or omit --delete (in a plan or runbook, `delete`)".into()
             }
-            RestoreRefusal::DeletesSiblings { place, .. } => {
+            RestoreRefusal::DeletesSiblings { original_path: place, .. } => {
                 format!("use --target {} (in a plan, `to`), or omit --delete", escape::path(place))
             }
             RestoreRefusal::UnmatchedExcludes(_) => {
@@ -111,32 +110,32 @@ impl ProtectedPaths {
         options: &RestoreOptions,
     ) -> Result<(), RestoreRefusal> {
         check_siblings(options)?;
-        for place in destinations(origin, options) {
-            self.check_path(&place)?;
+        for destination in destinations(origin, options) {
+            self.check_path(&destination)?;
             if !options.delete {
                 continue;
             }
-            if self.stores.iter().any(|store| store.exists() && is_inside(store, &place)) {
-                return Err(RestoreRefusal::AroundRepository(place));
+            if self.stores.iter().any(|store| store.exists() && is_inside(store, &destination)) {
+                return Err(RestoreRefusal::ContainsRepository(destination));
             }
-            if with_bind_mounts(&self.local).iter().any(|own| is_same(own, &place)) {
-                return Err(RestoreRefusal::OwnDirectory(place));
+            if with_bind_mounts(&self.local_dirs).iter().any(|own| is_same_file(own, &destination)) {
+                return Err(RestoreRefusal::OwnDirectory(destination));
             }
         }
         Ok(())
     }
 
-    /// Refuses to write at or below `place`, which need not exist, if it is in a repository.
-    pub fn check_path(&self, place: &Path) -> Result<(), RestoreRefusal> {
-        if self.all_stores().iter().any(|store| is_inside(place, store)) {
-            return Err(RestoreRefusal::InRepository(absolute(place)));
+    /// Refuses to write at or below `path`, which need not exist, if it is in a repository.
+    pub fn check_path(&self, path: &Path) -> Result<(), RestoreRefusal> {
+        if self.all_stores().iter().any(|store| is_inside(path, store)) {
+            return Err(RestoreRefusal::InRepository(absolute(path)));
         }
         Ok(())
     }
 
-    /// The repository, if any, that would move or vanish with the contents of `place`.
-    pub fn store_inside(&self, place: &Path) -> Option<PathBuf> {
-        self.all_stores().into_iter().find(|store| store.exists() && is_inside(store, place))
+    /// The repository, if any, that would move or vanish with the contents of `path`.
+    pub fn store_inside(&self, path: &Path) -> Option<PathBuf> {
+        self.all_stores().into_iter().find(|store| store.exists() && is_inside(store, path))
     }
 
     /// The directories of all repositories, and the parts of them that are mounted elsewhere.
@@ -146,24 +145,24 @@ impl ProtectedPaths {
 
     /// Refuses to write the single file `path` if it is in a repository, or is a key in use.
     pub fn check_file(&self, path: &Path) -> Result<(), RestoreRefusal> {
-        if self.keys.iter().any(|key| is_same(key, path)) {
+        if self.key_files.iter().any(|key| is_same_file(key, path)) {
             return Err(RestoreRefusal::Key(absolute(path)));
         }
         self.check_path(path)
     }
 
     /// The directories that a running restore reads and writes for itself.
-    pub fn in_use(&self) -> Vec<PathBuf> {
-        self.stores.iter().chain(&self.local).cloned().collect()
+    pub fn dirs_in_use(&self) -> Vec<PathBuf> {
+        self.stores.iter().chain(&self.local_dirs).cloned().collect()
     }
 
     /// Everything that a restore leaves as it is, both as it was named and with links resolved.
-    pub fn left_alone(&self) -> Vec<PathBuf> {
-        let there = self.other_stores.iter().chain(&self.keys).filter(|path| path.exists());
-        let mut paths: Vec<PathBuf> = self.in_use().into_iter().chain(there.cloned()).collect();
-        let real = paths.iter().filter_map(|path| fs::canonicalize(path).ok());
-        let real: Vec<PathBuf> = real.filter(|path| !paths.contains(path)).collect();
-        paths.extend(real);
+    pub fn untouched_paths(&self) -> Vec<PathBuf> {
+        let existing = self.other_stores.iter().chain(&self.key_files).filter(|path| path.exists());
+        let mut paths: Vec<PathBuf> = self.dirs_in_use().into_iter().chain(existing.cloned()).collect();
+        let canonical = paths.iter().filter_map(|path| fs::canonicalize(path).ok());
+        let canonical: Vec<PathBuf> = canonical.filter(|path| !paths.contains(path)).collect();
+        paths.extend(canonical);
         with_bind_mounts(&paths)
     }
 }
@@ -172,21 +171,21 @@ impl ProtectedPaths {
 pub(super) fn with_bind_mounts(directories: &[PathBuf]) -> Vec<PathBuf> {
     // Without /proc, only whole directories are recognised.
     let mounts = MountTable::read().unwrap_or_default();
-    let parts = directories.iter().flat_map(|directory| mounts.outside_aliases(directory));
-    directories.iter().cloned().chain(parts).collect()
+    let aliases = directories.iter().flat_map(|directory| mounts.outside_aliases(directory));
+    directories.iter().cloned().chain(aliases).collect()
 }
 
 /// The directories or files at the target that the restore is asked to write.
 fn destinations(origin: &SnapshotToRestore, options: &RestoreOptions) -> Vec<PathBuf> {
     let (target, selection) = (absolute(&options.target), &options.selection);
-    let below = |path: &[u8]| {
+    let under_target = |path: &[u8]| {
         let path = Path::new(OsStr::from_bytes(path));
         target.join(path.strip_prefix("/").unwrap_or(path))
     };
     if !selection.paths.is_empty() {
-        selection.paths.iter().map(|path| below(path)).collect()
+        selection.paths.iter().map(|path| under_target(path)).collect()
     } else if selection.subpath.is_none() && target == Path::new("/") {
-        origin.sources.iter().map(|source| below(source.as_bytes())).collect()
+        origin.sources.iter().map(|source| under_target(source.as_bytes())).collect()
     } else {
         vec![target]
     }
@@ -196,27 +195,27 @@ fn destinations(origin: &SnapshotToRestore, options: &RestoreOptions) -> Vec<Pat
 /// the target. Usually the user forgot to append the directory's name to the target.
 fn check_siblings(options: &RestoreOptions) -> Result<(), RestoreRefusal> {
     let Some(path) = options.selection.subpath.as_deref().filter(|_| options.delete) else { return Ok(()) };
-    let place = Path::new("/").join(OsStr::from_bytes(path));
-    if place.parent().is_some_and(|above| is_inside(above, &options.target)) {
-        return Err(RestoreRefusal::DeletesSiblings { place, target: options.target.clone() });
+    let original_path = Path::new("/").join(OsStr::from_bytes(path));
+    if original_path.parent().is_some_and(|above| is_inside(above, &options.target)) {
+        return Err(RestoreRefusal::DeletesSiblings { original_path, target: options.target.clone() });
     }
     Ok(())
 }
 
 /// True if `path` is `directory` or lies below it, or will once it has been created.
 fn is_inside(path: &Path, directory: &Path) -> bool {
-    let mut real = PathBuf::new();
+    let mut resolved = PathBuf::new();
     for name in absolute(path).components() {
         if name == Component::ParentDir {
-            real.pop();
+            resolved.pop();
         } else {
-            real.push(name);
-            real = fs::canonicalize(&real).unwrap_or(real);
+            resolved.push(name);
+            resolved = fs::canonicalize(&resolved).unwrap_or(resolved);
         }
     }
-    real.ancestors().any(|above| is_same(above, directory))
+    resolved.ancestors().any(|above| is_same_file(above, directory))
 }
 
-fn is_same(one: &Path, other: &Path) -> bool {
+fn is_same_file(one: &Path, other: &Path) -> bool {
     identity(one).is_some_and(|one| identity(other) == Some(one))
 }

@@ -16,7 +16,7 @@ use crate::text::escape;
 /// Largest gap between two needed blocks that is read through to save a request, on a local store.
 const LOCAL_GAP_BYTES: u64 = 64 << 10;
 /// Maximum request size on a local store, which also bounds the encrypted data held per worker.
-const SPAN_MAX_BYTES: u64 = 2 << 20;
+const LOCAL_SPAN_MAX_BYTES: u64 = 2 << 20;
 /// Largest gap read through on a remote store: the data an 80 MB/s link carries in a 50 ms round trip.
 const REMOTE_GAP_BYTES: u64 = 4 << 20;
 /// Maximum request size on a remote store. Larger ones are no faster, and leave the writing threads idle until
@@ -123,7 +123,7 @@ pub struct RestoreOptions {
     pub verify: bool,
     pub owners: OwnerPolicy,
     /// Leave out device nodes, for targets that refuse them.
-    pub without_devices: bool,
+    pub skips_devices: bool,
     /// Restore extended attributes, which include ACLs.
     pub xattrs: bool,
     /// Turn long runs of zeros into holes, in addition to the holes that the snapshot records.
@@ -153,7 +153,7 @@ impl RestoreOptions {
             delete: false,
             verify: false,
             owners: OwnerPolicy::default(),
-            without_devices: false,
+            skips_devices: false,
             xattrs: true,
             sparse: false,
             resume: true,
@@ -161,13 +161,13 @@ impl RestoreOptions {
             workers: 0,
             fetchers: 0,
             gap_bytes: LOCAL_GAP_BYTES,
-            span_max_bytes: SPAN_MAX_BYTES,
+            span_max_bytes: LOCAL_SPAN_MAX_BYTES,
         }
     }
 
     /// Adapts these options to a remote store: a few large, concurrent requests.
     pub fn for_remote_store(self, budget: MemoryBudget) -> Self {
-        let workers = parallel::workers(self.workers).min(REMOTE_WORKERS_MAX);
+        let workers = parallel::worker_count(self.workers).min(REMOTE_WORKERS_MAX);
         let fetchers = (budget.fetch_bytes() / (REMOTE_SPAN_MAX_BYTES / 2) as usize)
             .clamp(REMOTE_FETCHERS.0, REMOTE_FETCHERS.1);
         let span_max_bytes = ((budget.fetch_bytes() / fetchers) as u64).min(REMOTE_SPAN_MAX_BYTES);

@@ -56,22 +56,22 @@ pub struct RestorePlan {
     pub(in crate::restore) blocks: Vec<BlockRef>,
     pub(in crate::restore) schedule: FetchSchedule,
     pub(in crate::restore) deletions: Vec<Deletion>,
-    pub(in crate::restore) respellings: Vec<CaseRename>,
+    pub(in crate::restore) case_renames: Vec<CaseRename>,
     /// The files for the receipt, by item number.
-    pub(in crate::restore) for_receipt: SpillVec<(u32, ReceiptHash)>,
+    pub(in crate::restore) receipt_files: SpillVec<(u32, ReceiptHash)>,
     /// Item numbers of (log, database) for each database being updated.
-    pub(in crate::restore) logs: Vec<(u32, u32)>,
+    pub(in crate::restore) database_logs: Vec<(u32, u32)>,
     /// The snapshot directory that becomes the target, if the restore creates the target. An existing target
     /// keeps its mode and owner, because it may be shared, like /tmp.
     pub(in crate::restore) root: Option<TreeEntry>,
     /// True if the restore creates the target.
-    pub(in crate::restore) makes_target: bool,
+    pub(in crate::restore) creates_target: bool,
     pub(in crate::restore) inherits_group: bool,
     pub(in crate::restore) withheld: WithheldFeatures,
-    pub(in crate::restore) journal: PathBuf,
+    pub(in crate::restore) journal_path: PathBuf,
     pub(in crate::restore) resumes: bool,
-    pub(in crate::restore) cold: Vec<ColdPack>,
-    pub(in crate::restore) unmatched: Vec<String>,
+    pub(in crate::restore) cold_packs: Vec<ColdPack>,
+    pub(in crate::restore) unmatched_includes: Vec<String>,
     pub(in crate::restore) unmatched_excludes: Vec<String>,
     pub(in crate::restore) incomplete: IncompleteEntries,
     warnings: Vec<String>,
@@ -121,7 +121,7 @@ pub struct PlanCounts {
 /// Starts prefetching the trees, unless `selection` is narrow. [`plan`] does so itself; call it to read trees earlier.
 pub fn prefetch_trees(source: &dyn RestoreSource, selection: &RestoreSelection) {
     if selection.subpath.is_none() && selection.include.is_empty() {
-        source.expect_all_trees();
+        source.prefetch_all_trees();
     }
 }
 
@@ -138,30 +138,37 @@ pub fn plan(
     guards.protected.check_restore(origin, options)?;
     monitor.event(MonitorEvent::Stage("planning"));
     prefetch_trees(source, &options.selection);
-    let journal = journal::path_of(options, &source.repository_id(), origin.snapshot);
-    let previous = if options.resume { JournalState::read(&journal) } else { None };
+    let journal_path = journal::path_of(options, &source.repository_id(), origin.snapshot);
+    let previous = if options.resume { JournalState::read(&journal_path) } else { None };
     let root = match DirHandle::open_root(&options.target) {
         Ok(root) => Some(root),
         Err(error) if error.is_not_found() => None,
         Err(error) => return Err(RestoreError::Target(error)),
     };
-    let made_before = previous.as_ref().is_some_and(|previous| previous.made_target);
-    let makes_target = root.is_none() || made_before;
-    let inherits = match &root {
+    let created_earlier = previous.as_ref().is_some_and(|previous| previous.made_target);
+    let creates_target = root.is_none() || created_earlier;
+    let is_setgid = match &root {
         Some(root) => root.stat().map_err(RestoreError::Target)?.mode12 & 0o2000 != 0,
         None => false,
     };
     let protected_inodes = ProtectedInodes::of(guards.protected);
-    let (mut found, withheld) = walk_as_trusted(guards.trust, |withheld| {
-        let (guarded, watch) = ((&protected_inodes, withheld), (monitor, interrupt));
-        let walk =
-            RestorePlanner::new(source, origin, options, guarded, previous.as_ref(), root.clone(), watch)?;
+    let (mut draft, withheld) = walk_as_trusted(guards.trust, |withheld| {
+        let (restrictions, progress) = ((&protected_inodes, withheld), (monitor, interrupt));
+        let planner = RestorePlanner::new(
+            source,
+            origin,
+            options,
+            restrictions,
+            previous.as_ref(),
+            root.clone(),
+            progress,
+        )?;
         let read = |list: &_| DirEntryQueue::prefetch(source, list);
-        TreePrefetcher::scoped(read, options.workers, source.is_remote(), |scouts| walk.run(&scouts))
+        TreePrefetcher::scoped(read, options.workers, source.is_remote(), |scouts| planner.run(&scouts))
     })?;
     source.release_trees();
-    found.unmatched_excludes.retain(|pattern| guards.typed_excludes.contains(pattern));
-    let RestoreDraft { items, packs, blocks, deletions, incomplete, warnings, root, .. } = found;
+    draft.unmatched_excludes.retain(|pattern| guards.user_excludes.contains(pattern));
+    let RestoreDraft { items, packs, blocks, deletions, incomplete, warnings, root, .. } = draft;
     let is_wanted = |at: usize| items.get(items.placements()[at].item).changes_contents();
     let schedule =
         FetchSchedule::new(&blocks, items.placements(), is_wanted, options.gap_bytes, options.span_max_bytes);
@@ -173,25 +180,25 @@ pub fn plan(
         blocks,
         schedule,
         deletions,
-        respellings: found.respellings,
-        for_receipt: found.for_receipt,
-        logs: found.logs,
-        root: root.filter(|_| makes_target),
-        makes_target,
-        inherits_group: inherits || found.inherits_group,
+        case_renames: draft.case_renames,
+        receipt_files: draft.receipt_files,
+        database_logs: draft.database_logs,
+        root: root.filter(|_| creates_target),
+        creates_target,
+        inherits_group: is_setgid || draft.inherits_group,
         withheld,
-        journal,
+        journal_path,
         resumes: previous.is_some(),
-        cold: Vec::new(),
-        unmatched: found.unmatched,
-        unmatched_excludes: found.unmatched_excludes,
+        cold_packs: Vec::new(),
+        unmatched_includes: draft.unmatched_includes,
+        unmatched_excludes: draft.unmatched_excludes,
         incomplete,
         warnings,
         counts: PlanCounts::default(),
     };
     plan.check_excludes(options)?;
-    plan.counts = plan.count();
-    plan.cold = cold::find(source, &plan.packs_read())?;
+    plan.counts = plan.compute_counts();
+    plan.cold_packs = cold::find(source, &plan.packs_read())?;
     monitor.event(MonitorEvent::Total { files: plan.counts.files, bytes: plan.counts.restore_bytes });
     Ok(plan)
 }
@@ -203,12 +210,12 @@ fn walk_as_trusted(
     walk: impl Fn(WithheldFeatures) -> Result<RestoreDraft, RestoreError>,
 ) -> Result<(RestoreDraft, WithheldFeatures), RestoreError> {
     let declined = trust.declined();
-    let found = walk(declined)?;
-    let withheld = if found.grants_privileges { trust.withheld() } else { declined };
+    let draft = walk(declined)?;
+    let withheld = if draft.grants_privileges { trust.withheld() } else { declined };
     if withheld == declined {
-        return Ok((found, withheld));
+        return Ok((draft, withheld));
     }
-    drop(found);
+    drop(draft);
     Ok((walk(withheld)?, withheld))
 }
 
@@ -228,8 +235,8 @@ impl RestorePlan {
     }
 
     /// Include patterns that match nothing in the snapshot.
-    pub fn unmatched(&self) -> &[String] {
-        &self.unmatched
+    pub fn unmatched_includes(&self) -> &[String] {
+        &self.unmatched_includes
     }
 
     /// Typed exclude patterns that match nothing, in the snapshot or at the target.
@@ -249,7 +256,7 @@ impl RestorePlan {
             .map(|spans| PackReads {
                 pack: self.packs[spans[0].pack as usize].name,
                 requests: spans.len() as u64,
-                bytes: spans.iter().map(|span| span.plain.end - span.plain.start).sum(),
+                bytes: spans.iter().map(|span| span.plain_range.end - span.plain_range.start).sum(),
             })
             .collect()
     }
@@ -274,12 +281,12 @@ impl RestorePlan {
     }
 
     fn replaced(&self) -> impl Iterator<Item = u32> + '_ {
-        let is_lost = |number: &u32| {
+        let is_replaced = |number: &u32| {
             let item = self.items.get(*number);
             let differs = item.action == EntryAction::Update && item.kind != EntryKind::Dir;
-            differs || item.replaces && item.action == EntryAction::Create
+            differs || item.replaces_other_kind && item.action == EntryAction::Create
         };
-        (0..self.items.len()).filter(is_lost)
+        (0..self.items.len()).filter(is_replaced)
     }
 
     /// Paths below the target of new entries other than directories.
@@ -291,21 +298,22 @@ impl RestorePlan {
 
     /// Refuses to delete anything if a pattern that a person wrote has matched nothing.
     fn check_excludes(&self, options: &RestoreOptions) -> Result<(), RestoreRefusal> {
-        let removes = || !self.deletions.is_empty() || self.items.list().iter().any(|item| item.replaces);
-        if options.delete && !self.unmatched_excludes.is_empty() && removes() {
+        let has_removals =
+            || !self.deletions.is_empty() || self.items.list().iter().any(|item| item.replaces_other_kind);
+        if options.delete && !self.unmatched_excludes.is_empty() && has_removals() {
             return Err(RestoreRefusal::UnmatchedExcludes(self.unmatched_excludes.clone()));
         }
         Ok(())
     }
 
-    fn count(&self) -> PlanCounts {
+    fn compute_counts(&self) -> PlanCounts {
         let mut counts = PlanCounts { delete: self.deletions.len() as u64, ..PlanCounts::default() };
         for number in 0..self.items.len() {
             let item = self.items.get(number);
             if item.is_ancestor && item.action == EntryAction::Unchanged {
                 continue;
             }
-            let is_link = self.items.extra(number).is_some_and(|extra| extra.link_to.is_some());
+            let is_link = self.items.extra(number).is_some_and(|extra| extra.hard_link_target.is_some());
             match item.kind {
                 EntryKind::File if !is_link => {
                     counts.files += 1;
@@ -318,7 +326,7 @@ impl RestorePlan {
                 EntryKind::Dir => counts.dirs += 1,
                 _ => counts.others += 1,
             }
-            let counted = match item.action {
+            let counter = match item.action {
                 EntryAction::Create => &mut counts.create,
                 EntryAction::Update => &mut counts.update,
                 EntryAction::Metadata => &mut counts.metadata,
@@ -328,27 +336,27 @@ impl RestorePlan {
                 EntryAction::Refuse => &mut counts.refuse,
                 EntryAction::Lost => &mut counts.lost,
             };
-            *counted += 1;
+            *counter += 1;
         }
         let spans = &self.schedule.spans;
         counts.fetch_bytes = self.schedule.fetch_bytes();
         counts.requests = spans.len() as u64;
-        let starts = spans.windows(2).filter(|pair| pair[0].pack != pair[1].pack).count();
-        counts.packs = starts as u64 + u64::from(!spans.is_empty());
+        let pack_changes = spans.windows(2).filter(|pair| pair[0].pack != pair[1].pack).count();
+        counts.packs = pack_changes as u64 + u64::from(!spans.is_empty());
         counts
     }
 
     /// The packs that could not be read when the plan was made or last waited for.
-    pub fn cold(&self) -> &[ColdPack] {
-        &self.cold
+    pub fn cold_packs(&self) -> &[ColdPack] {
+        &self.cold_packs
     }
 
     /// Fails if any pack is still cold. Called before anything is written.
     pub(in crate::restore) fn require_warm(&self) -> Result<(), RestoreError> {
-        if self.cold.is_empty() {
+        if self.cold_packs.is_empty() {
             return Ok(());
         }
-        Err(RestoreError::Cold { counts: ColdCounts::of(&self.cold) })
+        Err(RestoreError::Cold { counts: ColdCounts::of(&self.cold_packs) })
     }
 
     /// The distinct packs that the plan reads.

@@ -24,7 +24,7 @@ impl From<ReadError> for SourceError {
     fn from(error: ReadError) -> Self {
         Self {
             kind: error.kind(),
-            what: "the repository cannot be read".into(),
+            message: "the repository cannot be read".into(),
             source: Some(Box::new(error)),
         }
     }
@@ -34,7 +34,7 @@ impl From<ReadError> for SourceError {
 #[derive(Debug)]
 pub struct RepositorySource<'a> {
     repository: &'a IndexedRepository,
-    key: Secret32,
+    chunk_id_key: Secret32,
 }
 
 impl<'a> RepositorySource<'a> {
@@ -42,7 +42,7 @@ impl<'a> RepositorySource<'a> {
     pub fn new(repository: &'a IndexedRepository) -> Result<Self, SourceError> {
         repository.identities(ChunkKind::Data).map_err(|error| SourceError::from(ReadError::Key(error)))?;
         let keyring = repository.repository().keyring();
-        Ok(Self { repository, key: keyring.chunk_key(ChunkKind::Data).clone() })
+        Ok(Self { repository, chunk_id_key: keyring.chunk_key(ChunkKind::Data).clone() })
     }
 }
 
@@ -59,22 +59,22 @@ impl RestoreSource for RepositorySource<'_> {
         Ok(self.repository.read_tree(list)?)
     }
 
-    fn each_entry(
+    fn for_each_entry(
         &self,
         list: &ChunkList,
-        take: &mut EntryCallback<'_>,
+        visit: &mut EntryCallback<'_>,
     ) -> Result<OmittedEntries, SourceError> {
         let mut decoder = TreeDecoder::default();
-        for id in self.repository.resolve(list)? {
+        for id in self.repository.resolve_chunk_list(list)? {
             let chunk = self.repository.read_chunk(ChunkKind::Meta, &id)?;
             let entries = decoder.push(&chunk).map_err(ReadError::Tree)?;
             self.repository.fetch_directories_ahead(&entries);
-            entries.into_iter().try_for_each(&mut *take)?;
+            entries.into_iter().try_for_each(&mut *visit)?;
         }
         Ok(decoder.finish().map_err(ReadError::Tree)?)
     }
 
-    fn expect_all_trees(&self) {
+    fn prefetch_all_trees(&self) {
         self.repository.expect_all_trees();
     }
 
@@ -83,11 +83,11 @@ impl RestoreSource for RepositorySource<'_> {
     }
 
     fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, SourceError> {
-        Ok(self.repository.resolve(list)?)
+        Ok(self.repository.resolve_chunk_list(list)?)
     }
 
     fn resolve_parts<'s>(&'s self, list: &'s ChunkList) -> ChunkIdBatches<'s> {
-        Box::new(self.repository.id_parts(list).map(|ids| Ok(ids?)))
+        Box::new(self.repository.id_batches(list).map(|ids| Ok(ids?)))
     }
 
     fn locate(&self, id: &ChunkId) -> Result<ChunkLocation, SourceError> {
@@ -106,10 +106,10 @@ impl RestoreSource for RepositorySource<'_> {
         &self,
         pack: &PackRef,
         plain: Range<u64>,
-        is_right: &dyn Fn(&[u8]) -> bool,
+        is_valid: &dyn Fn(&[u8]) -> bool,
     ) -> Option<Vec<u8>> {
         let row = PackRow { name: pack.name, kind: ChunkKind::Data, sealed_len: pack.sealed_len };
-        self.repository.plain_from_copies(&row, plain, is_right)
+        self.repository.read_plain_from_copies(&row, plain, is_valid)
     }
 
     fn record_damage(&self, pack: PackName, offset: u32) {
@@ -120,16 +120,16 @@ impl RestoreSource for RepositorySource<'_> {
         self.repository.read_chunk(ChunkKind::Data, id).ok()
     }
 
-    fn reports_warmth(&self) -> bool {
-        self.repository.reports_warmth()
+    fn reports_archive_status(&self) -> bool {
+        self.repository.reports_archive_status()
     }
 
-    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<ArchiveStatus>, SourceError> {
-        self.repository.warmth(&names(packs)).map_err(|error| cold_error("queried", error))
+    fn archive_status(&self, packs: &[PackRef]) -> Result<Vec<ArchiveStatus>, SourceError> {
+        self.repository.archive_status(&names(packs)).map_err(|error| cold_error("queried", error))
     }
 
-    fn warm_up(&self, packs: &[PackRef], how: WarmUpRequest) -> Result<(), SourceError> {
-        self.repository.warm_up(&names(packs), how).map_err(|error| cold_error("warmed up", error))
+    fn warm_up(&self, packs: &[PackRef], request: WarmUpRequest) -> Result<(), SourceError> {
+        self.repository.warm_up(&names(packs), request).map_err(|error| cold_error("warmed up", error))
     }
 
     fn state_dir(&self) -> Option<PathBuf> {
@@ -137,13 +137,13 @@ impl RestoreSource for RepositorySource<'_> {
     }
 
     fn chunk_id(&self, plain: &[u8]) -> ChunkId {
-        chunk_id(&self.key, plain)
+        chunk_id(&self.chunk_id_key, plain)
     }
 
     fn chunker(&self) -> Result<Chunker, SourceError> {
         self.repository.repository().chunker().map_err(|error| SourceError {
             kind: ErrorKind::Damage,
-            what: "the repository's chunker cannot be initialised".into(),
+            message: "the repository's chunker cannot be initialised".into(),
             source: Some(Box::new(error)),
         })
     }
@@ -153,10 +153,10 @@ fn names(packs: &[PackRef]) -> Vec<PackName> {
     packs.iter().map(|pack| pack.name).collect()
 }
 
-fn cold_error(done: &str, error: StoreError) -> SourceError {
+fn cold_error(action: &str, error: StoreError) -> SourceError {
     SourceError {
         kind: error.kind(),
-        what: format!("the required packs cannot be {done}"),
+        message: format!("the required packs cannot be {action}"),
         source: Some(Box::new(error)),
     }
 }
@@ -171,6 +171,6 @@ pub fn origin_of(snapshot: &Snapshot) -> Result<SnapshotToRestore, SourceError> 
         snapshot: snapshot.id,
         root,
         sources: snapshot.sources.clone(),
-        missing: snapshot.missing.clone(),
+        missing_sources: snapshot.missing.clone(),
     })
 }

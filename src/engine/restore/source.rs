@@ -14,18 +14,18 @@ use crate::store::archive::{ArchiveStatus, WarmUpRequest};
 
 /// A part of the repository cannot be read.
 #[derive(Debug, thiserror::Error)]
-#[error("{what}")]
+#[error("{message}")]
 pub struct SourceError {
     /// The kind of failure. Damage affects individual files; any other kind aborts the restore.
     pub kind: ErrorKind,
     /// The failed operation, with the name of the object.
-    pub what: String,
+    pub message: String,
     pub source: Option<Box<dyn std::error::Error + Send + Sync>>,
 }
 
 impl SourceError {
-    pub(crate) fn damage(what: impl Into<String>) -> Self {
-        Self { kind: ErrorKind::Damage, what: what.into(), source: None }
+    pub(crate) fn damage(message: impl Into<String>) -> Self {
+        Self { kind: ErrorKind::Damage, message: message.into(), source: None }
     }
 }
 
@@ -50,14 +50,14 @@ pub trait RestoreSource: Sync {
     fn is_remote(&self) -> bool;
     /// The entries of the tree in `list`, sorted by name and checked.
     fn tree(&self, list: &ChunkList) -> Result<Vec<TreeEntry>, SourceError>;
-    /// Passes the entries of a directory to `take`, and returns the names that the backup left out.
-    fn each_entry(
+    /// Passes the entries of a directory to `visit`, and returns the names that the backup left out.
+    fn for_each_entry(
         &self,
         list: &ChunkList,
-        take: &mut EntryCallback<'_>,
+        visit: &mut EntryCallback<'_>,
     ) -> Result<OmittedEntries, SourceError>;
     /// Announces that most trees of a snapshot will be read.
-    fn expect_all_trees(&self) {}
+    fn prefetch_all_trees(&self) {}
     /// Frees what was kept for reading trees.
     fn release_trees(&self) {}
     /// The chunk ids of `list`, with any indirection resolved.
@@ -79,7 +79,7 @@ pub trait RestoreSource: Sync {
         &self,
         _pack: &PackRef,
         _plain: Range<u64>,
-        _is_right: &dyn Fn(&[u8]) -> bool,
+        _is_valid: &dyn Fn(&[u8]) -> bool,
     ) -> Option<Vec<u8>> {
         None
     }
@@ -88,13 +88,13 @@ pub trait RestoreSource: Sync {
     /// Reads one chunk from any location that has it.
     fn chunk(&self, id: &ChunkId) -> Option<Bytes>;
     /// True if the store reports which packs must be warmed up before reading.
-    fn reports_warmth(&self) -> bool {
+    fn reports_archive_status(&self) -> bool {
         false
     }
     /// Reports for each of `packs` whether it can be read now.
-    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<ArchiveStatus>, SourceError>;
+    fn archive_status(&self, packs: &[PackRef]) -> Result<Vec<ArchiveStatus>, SourceError>;
     /// Asks the store to make `packs` readable.
-    fn warm_up(&self, packs: &[PackRef], how: WarmUpRequest) -> Result<(), SourceError>;
+    fn warm_up(&self, packs: &[PackRef], request: WarmUpRequest) -> Result<(), SourceError>;
     /// The id of a data chunk with these contents.
     fn chunk_id(&self, plain: &[u8]) -> ChunkId;
     fn chunker(&self) -> Result<Chunker, SourceError>;
@@ -108,5 +108,5 @@ pub struct SnapshotToRestore {
     /// The backup's sources, as absolute paths. Nothing outside them may be deleted.
     pub sources: Vec<String>,
     /// Sources that the backup could not reach.
-    pub missing: Vec<String>,
+    pub missing_sources: Vec<String>,
 }

@@ -30,10 +30,11 @@ impl EntryFailure {
     }
 }
 
-/// The whole path of `below`, a path below `target` that is empty or starts with `/`.
-pub(super) fn at_target(target: &Path, below: &[u8]) -> Vec<u8> {
+/// The whole path of `relative_path`, a path below `target` that is empty or starts with `/`.
+pub(super) fn at_target(target: &Path, relative_path: &[u8]) -> Vec<u8> {
     let target = target.as_os_str().as_bytes();
-    [target.strip_suffix(b"/").filter(|_| !below.is_empty()).unwrap_or(target), below].concat()
+    [target.strip_suffix(b"/").filter(|_| !relative_path.is_empty()).unwrap_or(target), relative_path]
+        .concat()
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -99,7 +100,7 @@ impl RestoreSummary {
 }
 
 /// Maximum entries listed by name; the rest are only counted.
-pub(super) const NAMED_MAX: usize = 1000;
+pub(super) const LISTED_MAX: usize = 1000;
 
 /// Incomplete entries: the total count, and the first thousand by name.
 #[derive(Clone, Debug, Default)]
@@ -111,17 +112,17 @@ pub struct IncompleteEntries {
 impl IncompleteEntries {
     /// Adds the entry at `path`, which is relative to the target and empty for the target itself.
     pub(crate) fn add(&mut self, path: &[u8], why: String) {
-        self.push(shown(path), why);
+        self.push(display_path(path), why);
     }
 
     pub(super) fn push(&mut self, path: String, why: String) {
         self.count += 1;
-        if self.named.len() < NAMED_MAX {
+        if self.named.len() < LISTED_MAX {
             self.named.push(EntryFailure { path, why, damage: false });
         }
     }
 }
 
-fn shown(path: &[u8]) -> String {
+fn display_path(path: &[u8]) -> String {
     if path.is_empty() { "/".to_owned() } else { show_path(path) }
 }

@@ -9,7 +9,7 @@ const HEAD_BYTES: usize = 2048;
 const START_BYTES: usize = 64;
 const WINDOW_BYTES: usize = 256;
 /// With this many zeros, the first bytes count as a header.
-const HEADER_ZEROS: usize = 12;
+const HEADER_ZEROS_MIN: usize = 12;
 /// The signatures of compressed formats. 7-Zip is missing because its start does not show whether it has a password.
 const COMPRESSED_SIGNATURES: [&[u8]; 27] = [
     b"\xff\xd8\xff",
@@ -72,28 +72,28 @@ impl ContentSample {
     }
 
     pub(crate) fn classify(&self) -> ContentClass {
-        ContentClass::of_ends(&self.head, &self.tail)
+        ContentClass::of_head_and_tail(&self.head, &self.tail)
     }
 }
 
 impl ContentClass {
-    pub(crate) fn of_whole(contents: &[u8]) -> Self {
+    pub(crate) fn of_contents(contents: &[u8]) -> Self {
         let (head, rest) = contents.split_at(contents.len().min(HEAD_BYTES));
-        Self::of_ends(head, &rest[rest.len().saturating_sub(WINDOW_BYTES)..])
+        Self::of_head_and_tail(head, &rest[rest.len().saturating_sub(WINDOW_BYTES)..])
     }
 
     /// Text that ends in high-entropy data does not count as readable: some ransomware leaves the start unencrypted.
-    fn of_ends(head: &[u8], tail: &[u8]) -> Self {
+    fn of_head_and_tail(head: &[u8], tail: &[u8]) -> Self {
         // ASCII has too few values to look random, and is much faster to detect.
         let has_random_tail = || tail.len() == WINDOW_BYTES && !tail.is_ascii() && is_random(tail);
-        match ContentClass::of(head) {
+        match ContentClass::of_head(head) {
             ContentClass::Readable if has_random_tail() && !is_compressed(head) => ContentClass::Binary,
             class => class,
         }
     }
 
     /// `head` has the first [`HEAD_BYTES`] of a file, or all of it.
-    fn of(head: &[u8]) -> Self {
+    fn of_head(head: &[u8]) -> Self {
         if head.iter().all(|byte| *byte == 0) {
             return ContentClass::Blank;
         }
@@ -107,7 +107,7 @@ impl ContentClass {
             return ContentClass::Readable;
         }
         let zeros = start.iter().filter(|byte| **byte == 0).count();
-        let has_header = zeros >= HEADER_ZEROS && !head.starts_with(b"7z\xbc\xaf");
+        let has_header = zeros >= HEADER_ZEROS_MIN && !head.starts_with(b"7z\xbc\xaf");
         // The last character may be cut.
         if zeros == 0 && str::from_utf8(head).err().is_none_or(|error| error.error_len().is_none()) {
             ContentClass::Readable
@@ -131,7 +131,7 @@ fn is_compressed(head: &[u8]) -> bool {
         .any(|signature| head.first() == signature.first() && head.starts_with(signature))
 }
 
-fn distinct(bytes: &[u8]) -> usize {
+fn distinct_byte_count(bytes: &[u8]) -> usize {
     let mut seen = [false; 256];
     bytes.iter().filter(|byte| !std::mem::replace(&mut seen[usize::from(**byte)], true)).count()
 }
@@ -139,7 +139,7 @@ fn distinct(bytes: &[u8]) -> usize {
 /// Whether `bytes` have about as many different values as random ones would. The margin is over three standard deviations.
 fn is_random(bytes: &[u8]) -> bool {
     let expected = 256.0 * (1.0 - (255.0_f64 / 256.0).powi(bytes.len() as i32));
-    bytes.len() >= START_BYTES && distinct(bytes) as f64 >= 0.86 * expected
+    bytes.len() >= START_BYTES && distinct_byte_count(bytes) as f64 >= 0.86 * expected
 }
 
 /// Whether the file begins with random bytes in Base64, perhaps after a line such as `-----BEGIN PGP MESSAGE-----`.
@@ -147,7 +147,7 @@ fn is_armoured(head: &[u8]) -> bool {
     let Some(window) = head.get(..WINDOW_BYTES) else { return false };
     window.iter().map(|byte| u16::from(*byte <= b' ')).fold(0, u16::wrapping_add) <= 12
         && window.iter().all(|byte| byte.is_ascii_alphanumeric() || b"+/=_- \r\n".contains(byte))
-        && distinct(window) >= 56
+        && distinct_byte_count(window) >= 56
 }
 
 #[cfg(test)]
@@ -166,7 +166,7 @@ mod tests {
     fn ciphertext_is_noise_behind_any_tools_header_and_compressed_formats_are_not() {
         let text = "Grüße, 世界! ".repeat(200).into_bytes();
         for noise in (0..100).map(noise) {
-            let behind = |start: &[u8]| ContentClass::of(&[start, &noise].concat()[..HEAD_BYTES]);
+            let behind = |start: &[u8]| ContentClass::of_head(&[start, &noise].concat()[..HEAD_BYTES]);
             for start in [&b""[..], b"Salted__", b"PK\x03\x04\x14\0\x09\0", &text[..300]] {
                 assert_eq!(behind(start), ContentClass::HighEntropy, "{start:?}");
             }
@@ -174,11 +174,14 @@ mod tests {
                 assert_eq!(behind(start), ContentClass::Readable, "{start:?}");
             }
             assert_eq!(behind(&[0; 24]), ContentClass::Binary);
-            assert_eq!(ContentClass::of(&[&noise[..128], &text[..1000]].concat()), ContentClass::HighEntropy);
+            assert_eq!(
+                ContentClass::of_head(&[&noise[..128], &text[..1000]].concat()),
+                ContentClass::HighEntropy
+            );
             let armoured = base64::engine::general_purpose::URL_SAFE.encode(&noise);
-            assert_eq!(ContentClass::of(armoured.as_bytes()), ContentClass::HighEntropy);
+            assert_eq!(ContentClass::of_head(armoured.as_bytes()), ContentClass::HighEntropy);
         }
-        assert!((1..HEAD_BYTES).all(|len| ContentClass::of(&text[..len]) == ContentClass::Readable));
-        assert_eq!([&[][..], &[0; 99]].map(ContentClass::of), [ContentClass::Blank; 2]);
+        assert!((1..HEAD_BYTES).all(|len| ContentClass::of_head(&text[..len]) == ContentClass::Readable));
+        assert_eq!([&[][..], &[0; 99]].map(ContentClass::of_head), [ContentClass::Blank; 2]);
     }
 }

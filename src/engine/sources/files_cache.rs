@@ -134,7 +134,7 @@ impl StatKey {
         self.ino
     }
 
-    pub fn is(&self, kind: FileKind) -> bool {
+    pub fn is_kind(&self, kind: FileKind) -> bool {
         self.kind == kind as u8
     }
 
@@ -206,8 +206,8 @@ pub(crate) fn directory(state_dir: &Path) -> PathBuf {
 }
 
 /// The files cache of the job with this key.
-pub(crate) fn path_of(state_dir: &Path, job: &str) -> PathBuf {
-    directory(state_dir).join(format!("{job}.cat"))
+pub(crate) fn path_of(state_dir: &Path, job_key: &str) -> PathBuf {
+    directory(state_dir).join(format!("{job_key}.cat"))
 }
 
 /// Whether `path` is named like a finished files cache.
@@ -226,9 +226,9 @@ fn path_hash(path: &[u8]) -> [u8; 16] {
 pub struct FilesCache {
     map: MappedFile,
     /// Bytes of records read since the map's memory was last released.
-    resident: AtomicUsize,
+    resident_bytes: AtomicUsize,
     index: Range<usize>,
-    pub description: FilesCacheHeader,
+    pub header: FilesCacheHeader,
 }
 
 /// One directory of the previous backup.
@@ -239,7 +239,7 @@ pub struct DirRecord<'a> {
     /// The whole record, to be copied if nothing has changed.
     record: &'a [u8],
     /// The line of the tree that lists what was left out; empty if there is none.
-    pub left_out: &'a [u8],
+    pub omitted_line: &'a [u8],
     entries: &'a [u8],
 }
 
@@ -248,9 +248,9 @@ pub struct EntryRecord<'a> {
     pub name: &'a [u8],
     pub key: StatKey,
     /// The entry's line of the tree, with the line feed; empty if the next backup must read the entry again.
-    pub line: &'a [u8],
+    pub reusable_line: &'a [u8],
     /// The entry's line of the tree, even if the next backup must not copy it.
-    pub stored: &'a [u8],
+    pub stored_line: &'a [u8],
 }
 
 impl FilesCache {
@@ -258,22 +258,22 @@ impl FilesCache {
     pub(crate) fn open(path: &Path) -> Option<Self> {
         let map = MappedFile::open(path, u64::MAX).ok()?;
         let (rest, footer) = map.split_at_checked(map.len().checked_sub(FOOTER_BYTES)?)?;
-        let number = |at: usize| {
+        let read_usize = |at: usize| {
             let bytes: [u8; 8] = footer.get(at..at + 8)?.try_into().ok()?;
             usize::try_from(u64::from_le_bytes(bytes)).ok()
         };
-        let description_at = rest.len().checked_sub(number(8)?)?;
-        let index_at = description_at.checked_sub(number(0)?.checked_mul(INDEX_ROW_BYTES)?)?;
-        if !rest.starts_with(MAGIC) || index_at < MAGIC.len() {
+        let header_offset = rest.len().checked_sub(read_usize(8)?)?;
+        let index_offset = header_offset.checked_sub(read_usize(0)?.checked_mul(INDEX_ROW_BYTES)?)?;
+        if !rest.starts_with(MAGIC) || index_offset < MAGIC.len() {
             return None;
         }
         let mut hasher = blake3::Hasher::new();
-        hasher.update(&map[index_at..description_at + number(8)?]).update(&footer[..16]);
+        hasher.update(&map[index_offset..header_offset + read_usize(8)?]).update(&footer[..16]);
         if hasher.finalize().as_bytes() != &footer[16..] {
             return None;
         }
-        let description = serde_json::from_slice(&rest[description_at..]).ok()?;
-        Some(Self { index: index_at..description_at, description, map, resident: AtomicUsize::new(0) })
+        let header = serde_json::from_slice(&rest[header_offset..]).ok()?;
+        Some(Self { index: index_offset..header_offset, header, map, resident_bytes: AtomicUsize::new(0) })
     }
 
     /// The record of the directory `path`, if the previous backup had it.
@@ -284,10 +284,10 @@ impl FilesCache {
         if row[..16] != hash {
             return None;
         }
-        let at = usize::try_from(u64::from_le_bytes(row[16..].try_into().ok()?)).ok()?;
-        let header = self.map.get(at..at.checked_add(RECORD_HEADER_BYTES)?)?;
+        let offset = usize::try_from(u64::from_le_bytes(row[16..].try_into().ok()?)).ok()?;
+        let header = self.map.get(offset..offset.checked_add(RECORD_HEADER_BYTES)?)?;
         let len = u32::from_le_bytes(header[..4].try_into().ok()?) as usize;
-        let record = self.map.get(at..at.checked_add(RECORD_HEADER_BYTES + len)?)?;
+        let record = self.map.get(offset..offset.checked_add(RECORD_HEADER_BYTES + len)?)?;
         let parts = record[RECORD_HEADER_BYTES..]
             .chunks(RESIDENT_MAX_BYTES)
             .inspect(|part| self.track_resident(part.len()));
@@ -305,24 +305,24 @@ impl FilesCache {
         })
     }
 
-    /// [`EntryRecords::seek`] among the entries at `rest`, for a caller that cannot keep a borrow.
-    pub(crate) fn seek(&self, rest: &mut Range<usize>, name: &[u8]) -> Option<EntryRecord<'_>> {
-        let mut entries = EntryRecords(self.map.get(rest.clone())?);
+    /// [`EntryRecords::seek`] among the entries at `cursor`, for a caller that cannot keep a borrow.
+    pub(crate) fn seek(&self, cursor: &mut Range<usize>, name: &[u8]) -> Option<EntryRecord<'_>> {
+        let mut entries = EntryRecords(self.map.get(cursor.clone())?);
         let found = entries.seek(name);
-        self.track_resident(rest.len() - entries.0.len());
-        rest.start = rest.end - entries.0.len();
+        self.track_resident(cursor.len() - entries.0.len());
+        cursor.start = cursor.end - entries.0.len();
         found
     }
 
     fn track_resident(&self, bytes: usize) {
-        if self.resident.fetch_add(bytes, Ordering::Relaxed) >= RESIDENT_MAX_BYTES {
+        if self.resident_bytes.fetch_add(bytes, Ordering::Relaxed) >= RESIDENT_MAX_BYTES {
             self.release();
         }
     }
 
     /// Releases the memory of the records read so far; they stay valid.
     pub(crate) fn release(&self) {
-        self.resident.store(0, Ordering::Relaxed);
+        self.resident_bytes.store(0, Ordering::Relaxed);
         self.map.release();
     }
 }
@@ -337,8 +337,9 @@ impl<'a> DirRecord<'a> {
         let ids = payload.get(9..ids_end)?.as_chunks::<32>().0.iter().map(|id| ChunkId(*id)).collect();
         let entry_count = u32::from_le_bytes(payload.get(5..9)?.try_into().ok()?) as usize;
         let (len, rest) = payload[ids_end..].split_at_checked(4)?;
-        let (left_out, entries) = rest.split_at_checked(u32::from_le_bytes(len.try_into().ok()?) as usize)?;
-        Some(Self { chunks: ChunkList { ids, indirect }, entry_count, record, left_out, entries })
+        let (omitted_line, entries) =
+            rest.split_at_checked(u32::from_le_bytes(len.try_into().ok()?) as usize)?;
+        Some(Self { chunks: ChunkList { ids, indirect }, entry_count, record, omitted_line, entries })
     }
 
     /// The entries, sorted by name.
@@ -371,15 +372,15 @@ impl<'a> Iterator for EntryRecords<'a> {
     fn next(&mut self) -> Option<Self::Item> {
         let header = self.0.get(..ENTRY_HEADER_BYTES)?;
         let key = StatKey::decode(header)?;
-        let at = StatKey::BYTES;
-        let name_len = usize::from(u16::from_le_bytes([header[at], header[at + 1]]));
-        let line_len = u32::from_le_bytes(header[at + 2..at + 6].try_into().ok()?) as usize;
+        let offset = StatKey::BYTES;
+        let name_len = usize::from(u16::from_le_bytes([header[offset], header[offset + 1]]));
+        let line_len = u32::from_le_bytes(header[offset + 2..offset + 6].try_into().ok()?) as usize;
         let name = self.0.get(ENTRY_HEADER_BYTES..ENTRY_HEADER_BYTES + name_len)?;
         let end = (ENTRY_HEADER_BYTES + name_len).checked_add(line_len)?;
-        let stored = self.0.get(ENTRY_HEADER_BYTES + name_len..end)?;
-        let line = if header[at + 6] == 0 { &[] } else { stored };
+        let stored_line = self.0.get(ENTRY_HEADER_BYTES + name_len..end)?;
+        let reusable_line = if header[offset + 6] == 0 { &[] } else { stored_line };
         self.0 = &self.0[end..];
-        Some(EntryRecord { name, key, line, stored })
+        Some(EntryRecord { name, key, reusable_line, stored_line })
     }
 }
 
@@ -433,10 +434,13 @@ mod tests {
         let path = dir.path().join("catalogue");
         write(&path);
         let catalogue = FilesCache::open(&path).unwrap();
-        assert_eq!(catalogue.description.epoch, 3);
+        assert_eq!(catalogue.header.epoch, 3);
         let record = catalogue.directory(&[b'/', 42]).unwrap();
-        assert_eq!((&record.chunks.ids[..], record.left_out), (&[ChunkId([42; 32])][..], &b"left out\n"[..]));
-        let entries: Vec<_> = record.entries().map(|e| (e.name, e.key, e.line)).collect();
+        assert_eq!(
+            (&record.chunks.ids[..], record.omitted_line),
+            (&[ChunkId([42; 32])][..], &b"left out\n"[..])
+        );
+        let entries: Vec<_> = record.entries().map(|e| (e.name, e.key, e.reusable_line)).collect();
         assert_eq!(entries, [(&b"a"[..], key(1), &b"line a\n"[..]), (&[0xff][..], key(2), &b""[..])]);
         assert!(catalogue.directory(b"/nowhere").is_none());
     }

@@ -14,7 +14,8 @@ use crate::repo::snapshot::attachment::DIRECTORY;
 use crate::sources::open_dirs::{WalkDir, reopen};
 use crate::sources::root::RootNode;
 use crate::sources::scanned::{
-    ListingRequest, ListingTicket, NestedSources, SLACK_MAX, SourceDir, WalkAction, WalkDirKind, WalkEntry,
+    ListingRequest, ListingTicket, NestedSources, SourceDir, UNUSED_CAPACITY_MAX, WalkAction, WalkDirKind,
+    WalkEntry,
 };
 use crate::sources::walk::SourceWalk;
 use crate::sys::clock::SystemClock;
@@ -42,12 +43,12 @@ pub(crate) fn xattrs_and_fault(read: io::Result<xattrs::Xattrs>) -> (XattrValues
 
 impl SourceDir {
     fn open(walk: &SourceWalk<'_>, dir: DirHandle) -> SysResult<Self> {
-        let seen = SystemClock.now();
+        let stat_time = SystemClock.now();
         let stat = dir.stat()?;
-        let (xattrs, own_fault) = xattrs_and_fault(xattrs::read(&dir));
+        let (xattrs, metadata_fault) = xattrs_and_fault(xattrs::read(&dir));
         Ok(Self {
             stat,
-            stat_time: seen,
+            stat_time,
             filter: None,
             xattrs,
             flags: flags::get(&dir).unwrap_or(0),
@@ -58,7 +59,7 @@ impl SourceDir {
             vanished: Vec::new(),
             unreachable: Vec::new(),
             contents_excluded: None,
-            own_fault,
+            metadata_fault,
             warnings: Vec::new(),
             is_ancestor_only: false,
             incomplete_reason: None,
@@ -67,12 +68,12 @@ impl SourceDir {
 
     /// Records that none of the sources at and below `path` can be reached.
     fn mark_unreachable(&mut self, path: &[u8], node: &RootNode, error: &SysError) {
-        let again = |path: &[u8]| {
+        let copy_error = |path: &[u8]| {
             let source = io::Error::new(error.io_kind(), error.source.to_string());
             SysError::new(error.op, path, source)
         };
         if node.is_source {
-            self.unreachable.push((path.to_vec(), again(path)));
+            self.unreachable.push((path.to_vec(), copy_error(path)));
         }
         for (name, child) in &node.children {
             self.mark_unreachable(&join(path, name), child, error);
@@ -82,16 +83,16 @@ impl SourceDir {
 
 impl SourceWalk<'_> {
     pub(super) fn list(&self, request: ListingRequest) -> SysResult<SourceDir> {
-        let ListingRequest { kind: what, path } = request;
-        match what {
-            WalkDirKind::Inside { parent, name, filter, named } => {
+        let ListingRequest { kind, path } = request;
+        match kind {
+            WalkDirKind::Inside { parent, name, filter, nested_sources: named } => {
                 let parent = parent.open()?;
                 let dir = with_fd_retry(|| parent.open_child(&name))?;
                 self.list_inside(dir, &path, &filter, named)
             }
             WalkDirKind::Root(node) if node.is_source => {
                 let dir = with_fd_retry(|| DirHandle::open_root(&self.redirect(&path)))?;
-                let filter = Arc::new(self.filter().root(&path, &dir.stat()?));
+                let filter = Arc::new(self.filter().for_source(&path, &dir.stat()?));
                 self.list_inside(dir, &path, &filter, node.children)
             }
             WalkDirKind::Root(node) => self.list_ancestor(&path, node.children),
@@ -108,7 +109,7 @@ impl SourceWalk<'_> {
         dir: DirHandle,
         path: &[u8],
         filter: &Arc<DirFilter>,
-        mut named: NestedSources,
+        mut nested_sources: NestedSources,
     ) -> SysResult<SourceDir> {
         let mut scanned = SourceDir::open(self, dir.clone())?;
         scanned.filter = Some(Arc::clone(filter));
@@ -116,58 +117,59 @@ impl SourceWalk<'_> {
         let listing = DirListing { entries, errors: Vec::new() };
         let entered = filter.enter(&dir, path, &listing);
         scanned.warnings = entered.warnings;
-        let inside = Arc::new(entered.filter);
-        let mut found = Vec::with_capacity(listing.entries.len());
-        let mut below = join(path, b"");
-        let own_len = below.len();
+        let dir_filter = Arc::new(entered.filter);
+        let mut walk_entries = Vec::with_capacity(listing.entries.len());
+        let mut child_path = join(path, b"");
+        let dir_path_len = child_path.len();
         for listed in drain_shrinking(listing.entries) {
-            below.truncate(own_len);
-            below.extend_from_slice(&listed.name);
-            let named = named.remove(&listed.name).unwrap_or_default();
-            if named.is_source || named.is_link || self.is_redirected(&below) {
-                found.push(self.root(below.clone(), listed, named));
+            child_path.truncate(dir_path_len);
+            child_path.extend_from_slice(&listed.name);
+            let nested_node = nested_sources.remove(&listed.name).unwrap_or_default();
+            if nested_node.is_source || nested_node.is_link || self.is_redirected(&child_path) {
+                walk_entries.push(self.source_entry(child_path.clone(), listed, nested_node));
                 continue;
             }
-            let is_skipped = entered.contents.as_ref().is_some_and(|why| why.tag() != Some(&listed.name));
-            let reason = if is_skipped { None } else { inside.evaluate(&dir, &below, &listed) };
+            let is_skipped =
+                entered.contents_excluded.as_ref().is_some_and(|why| why.tag() != Some(&listed.name));
+            let reason = if is_skipped { None } else { dir_filter.evaluate(&dir, &child_path, &listed) };
             if is_skipped || reason.is_some() {
                 scanned.excluded.extend(reason.map(|reason| (listed.name.clone(), reason)));
-                if !named.children.is_empty() {
-                    found.push(self.root(below.clone(), listed, named));
+                if !nested_node.children.is_empty() {
+                    walk_entries.push(self.source_entry(child_path.clone(), listed, nested_node));
                 }
                 continue;
             }
-            let next = match (listed.stat.kind, inside.evaluate_before_open(&listed)) {
-                (FileKind::Dir, Some(reason)) if named.children.is_empty() => {
+            let action = match (listed.stat.kind, dir_filter.evaluate_before_open(&listed)) {
+                (FileKind::Dir, Some(reason)) if nested_node.children.is_empty() => {
                     WalkAction::SkipContents(reason.into())
                 }
                 (FileKind::Dir, Some(_)) => {
-                    found.push(self.root(below.clone(), listed, named));
+                    walk_entries.push(self.source_entry(child_path.clone(), listed, nested_node));
                     continue;
                 }
                 (FileKind::Dir, None) => {
                     let (parent, name) = (Arc::clone(&scanned.dir), listed.name.clone());
-                    let (filter, named) = (Arc::clone(&inside), named.children);
+                    let (filter, nested_sources) = (Arc::clone(&dir_filter), nested_node.children);
                     WalkAction::Enter(ListingTicket::new(
-                        WalkDirKind::Inside { parent, name, filter, named },
-                        below.clone(),
+                        WalkDirKind::Inside { parent, name, filter, nested_sources },
+                        child_path.clone(),
                     ))
                 }
                 _ => WalkAction::BackUp,
             };
-            found.push(WalkEntry { listed, action: next, is_source: false });
+            walk_entries.push(WalkEntry { listed, action, is_source: false });
         }
         for failure in errors {
-            self.handle_stat_failure(&mut scanned, &mut found, path, &inside, failure);
+            self.handle_stat_failure(&mut scanned, &mut walk_entries, path, &dir_filter, failure);
         }
-        for (name, node) in &named {
-            let below = join(path, name);
-            let error = SysError::new("find", &below[..], io::Error::from(io::ErrorKind::NotFound));
-            scanned.mark_unreachable(&below, node, &error);
+        for (name, node) in &nested_sources {
+            let child_path = join(path, name);
+            let error = SysError::new("find", &child_path[..], io::Error::from(io::ErrorKind::NotFound));
+            scanned.mark_unreachable(&child_path, node, &error);
         }
-        found.sort_unstable_by(|one, other| one.listed.name.cmp(&other.listed.name));
-        scanned.entries = found.into();
-        scanned.contents_excluded = entered.contents;
+        walk_entries.sort_unstable_by(|one, other| one.listed.name.cmp(&other.listed.name));
+        scanned.entries = walk_entries.into();
+        scanned.contents_excluded = entered.contents_excluded;
         Ok(scanned)
     }
 
@@ -175,8 +177,8 @@ impl SourceWalk<'_> {
     fn scan(&self, dir: &DirHandle, path: &[u8], scanned: &mut SourceDir) -> SysResult<DirListing> {
         let mut listing = scan(dir)?;
         if self.reserves_attachment_dir && path == b"/" {
-            let at = listing.entries.iter().position(|listed| listed.name == DIRECTORY.as_bytes());
-            if let Some(listed) = at.map(|at| listing.entries.remove(at)) {
+            let index = listing.entries.iter().position(|listed| listed.name == DIRECTORY.as_bytes());
+            if let Some(listed) = index.map(|at| listing.entries.remove(at)) {
                 let why = "skipped, because the snapshot stores its attachments there; rename or exclude \
                            it";
                 scanned.faults.push((listed.name, why.into()));
@@ -199,55 +201,57 @@ impl SourceWalk<'_> {
     fn handle_stat_failure(
         &self,
         scanned: &mut SourceDir,
-        found: &mut Vec<WalkEntry>,
+        walk_entries: &mut Vec<WalkEntry>,
         path: &[u8],
         filter: &DirFilter,
         failure: StatFailure,
     ) {
         let StatFailure { name, kind, ino, error } = failure;
-        let below = join(path, &name);
+        let child_path = join(path, &name);
         if error.kind() == io::ErrorKind::NotFound {
             return scanned.vanished.push((name, ino));
         }
-        if let Some(reason) = filter.evaluate_path(&below, kind) {
+        if let Some(reason) = filter.evaluate_path(&child_path, kind) {
             return scanned.excluded.push((name, reason));
         }
         if kind != Some(FileKind::Dir) {
             return scanned.faults.push((name, error.to_string()));
         }
-        let real = scanned.dir.path_of(&name);
-        let is_mount = || MountTable::read().is_ok_and(|mounts| mounts.is_mount_point(&real));
-        let next = if filter.is_one_file_system() && is_mount() {
+        let local_path = scanned.dir.path_of(&name);
+        let is_mount = || MountTable::read().is_ok_and(|mounts| mounts.is_mount_point(&local_path));
+        let action = if filter.is_one_file_system() && is_mount() {
             WalkAction::SkipContents(ExcludeReason::OtherFileSystem.into())
         } else {
-            WalkAction::Unreadable(SysError::new("look at", &below[..], error).into())
+            WalkAction::Unreadable(SysError::new("look at", &child_path[..], error).into())
         };
         // The owner is unknown, so use the parent directory's metadata.
         let stat = Stat { ino: 0, ..scanned.stat.clone() };
-        found.push(WalkEntry { listed: StatEntry { name, stat }, action: next, is_source: false });
+        walk_entries.push(WalkEntry { listed: StatEntry { name, stat }, action, is_source: false });
     }
 
     /// A source, or a directory or link that leads to one.
-    fn root(&self, path: Vec<u8>, listed: StatEntry, node: RootNode) -> WalkEntry {
+    fn source_entry(&self, path: Vec<u8>, listed: StatEntry, node: RootNode) -> WalkEntry {
         let is_source = node.is_source;
-        let next = match listed.stat.kind {
+        let action = match listed.stat.kind {
             FileKind::Dir => WalkAction::Enter(ListingTicket::new(WalkDirKind::Root(node), path)),
             _ => WalkAction::BackUp,
         };
-        WalkEntry { listed, action: next, is_source }
+        WalkEntry { listed, action, is_source }
     }
 
-    fn list_ancestor(&self, path: &[u8], named: NestedSources) -> SysResult<SourceDir> {
+    fn list_ancestor(&self, path: &[u8], nested_sources: NestedSources) -> SysResult<SourceDir> {
         let dir = with_fd_retry(|| DirHandle::open_ancestor(&self.redirect(path)))?;
         let mut scanned = SourceDir::open(self, dir.clone())?;
         scanned.is_ancestor_only = true;
         // The directory is not itself a source, so its unreadable attributes are not a fault.
-        scanned.own_fault = None;
-        for (name, node) in named {
-            let below = join(path, &name);
+        scanned.metadata_fault = None;
+        for (name, node) in nested_sources {
+            let child_path = join(path, &name);
             match dir.stat_child(&name) {
-                Ok(stat) => scanned.entries.push_back(self.root(below, StatEntry { name, stat }, node)),
-                Err(error) => scanned.mark_unreachable(&below, &node, &error),
+                Ok(stat) => {
+                    scanned.entries.push_back(self.source_entry(child_path, StatEntry { name, stat }, node))
+                }
+                Err(error) => scanned.mark_unreachable(&child_path, &node, &error),
             }
         }
         Ok(scanned)
@@ -258,7 +262,7 @@ impl SourceWalk<'_> {
 fn drain_shrinking(mut entries: Vec<StatEntry>) -> impl Iterator<Item = StatEntry> {
     entries.reverse();
     std::iter::from_fn(move || {
-        if entries.capacity() - entries.len() > SLACK_MAX {
+        if entries.capacity() - entries.len() > UNUSED_CAPACITY_MAX {
             entries.shrink_to_fit();
         }
         entries.pop()

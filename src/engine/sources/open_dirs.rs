@@ -23,10 +23,10 @@ pub(crate) struct OpenDirLimit {
 }
 
 impl OpenDirLimit {
-    /// The limit for a process that may have `descriptors` files open.
-    pub(crate) fn for_fd_limit(descriptors: u64) -> Arc<Self> {
+    /// The limit for a process that may have `fd_limit` files open.
+    pub(crate) fn for_fd_limit(fd_limit: u64) -> Arc<Self> {
         // The rest is for files, the store, and short-lived uses in other threads.
-        let max = usize::try_from(descriptors / 4).unwrap_or(usize::MAX);
+        let max = usize::try_from(fd_limit / 4).unwrap_or(usize::MAX);
         Arc::new(Self { count: AtomicUsize::new(0), max })
     }
 
@@ -43,10 +43,10 @@ pub(crate) struct WalkDir {
 }
 
 impl WalkDir {
-    /// Wraps the open directory `dir` and counts it in `all`.
-    pub(crate) fn new(dir: DirHandle, all: &Arc<OpenDirLimit>) -> Self {
-        all.count.fetch_add(1, Ordering::Relaxed);
-        Self { dir_path: dir.dir_path().clone(), handle: Mutex::new(Some(dir)), limit: Arc::clone(all) }
+    /// Wraps the open directory `dir` and counts it in `limit`.
+    pub(crate) fn new(dir: DirHandle, limit: &Arc<OpenDirLimit>) -> Self {
+        limit.count.fetch_add(1, Ordering::Relaxed);
+        Self { dir_path: dir.dir_path().clone(), handle: Mutex::new(Some(dir)), limit: Arc::clone(limit) }
     }
 
     /// The path of `name` in this directory, as it is on this machine.

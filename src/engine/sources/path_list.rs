@@ -13,7 +13,7 @@ use crate::sys::home::HomeDir;
 pub const MAX_BYTES: u64 = 32 << 20;
 
 /// The paths in `list`, which are separated by NULs or by line ends.
-pub fn paths(list: &[u8], home: &HomeDir) -> Result<Vec<PathBuf>, EncodingError> {
+pub fn parse_paths(list: &[u8], home: &HomeDir) -> Result<Vec<PathBuf>, EncodingError> {
     if list.contains(&0) && !is_utf16(list) {
         return Ok(list.split(|byte| *byte == 0).filter(|name| !name.is_empty()).map(path_of).collect());
     }
@@ -34,13 +34,14 @@ fn is_utf16(list: &[u8]) -> bool {
 
 fn path(line: &[u8], home: &HomeDir) -> Option<PathBuf> {
     let exists = |path: &Path| path.symlink_metadata().is_ok();
-    let written = home.resolve_argument(&path_of(line));
-    if exists(&written) {
-        return Some(written);
+    let literal_path = home.resolve_argument(&path_of(line));
+    if exists(&literal_path) {
+        return Some(literal_path);
     }
-    let bare = str::from_utf8(line).map_or(line, |text| text.trim_matches(text_decode::is_blank).as_bytes());
-    if bare.is_empty() || bare.starts_with(b"#") {
+    let trimmed = str::from_utf8(line)
+        .map_or(line, |text| text.trim_matches(text_decode::is_whitespace_or_invisible).as_bytes());
+    if trimmed.is_empty() || trimmed.starts_with(b"#") {
         return None;
     }
-    Some(Some(home.resolve_argument(&path_of(bare))).filter(|bare| exists(bare)).unwrap_or(written))
+    Some(Some(home.resolve_argument(&path_of(trimmed))).filter(|bare| exists(bare)).unwrap_or(literal_path))
 }

@@ -25,15 +25,15 @@ impl RootNode {
 
     /// The paths of all sources. Call this on the root node.
     pub(crate) fn sources(&self) -> Vec<PathBuf> {
-        let mut found = Vec::new();
-        let mut open = vec![(PathBuf::from("/"), self)];
-        while let Some((path, node)) = open.pop() {
+        let mut paths = Vec::new();
+        let mut stack = vec![(PathBuf::from("/"), self)];
+        while let Some((path, node)) = stack.pop() {
             let children = node.children.iter().rev();
-            open.extend(children.map(|(name, child)| (path.join(std::ffi::OsStr::from_bytes(name)), child)));
+            stack.extend(children.map(|(name, child)| (path.join(std::ffi::OsStr::from_bytes(name)), child)));
             if node.is_source {
-                found.push(path);
+                paths.push(path);
             }
         }
-        found
+        paths
     }
 }

@@ -13,7 +13,7 @@ use crate::sys::error::{SysError, SysResult};
 use crate::sys::stat::Stat;
 
 /// Unused capacity, in entries, that a listing may have before it is shrunk.
-pub(super) const SLACK_MAX: usize = 8192;
+pub(super) const UNUSED_CAPACITY_MAX: usize = 8192;
 
 /// The entries of a directory that are sources or lead to sources.
 pub(super) type NestedSources = BTreeMap<Vec<u8>, RootNode>;
@@ -42,7 +42,7 @@ pub(crate) struct SourceDir {
     /// The reason, if all the contents are excluded.
     pub contents_excluded: Option<ExcludeReason>,
     /// The reason, if the directory's own metadata is incomplete.
-    pub own_fault: Option<String>,
+    pub metadata_fault: Option<String>,
     /// Warnings about ignore files and marker files.
     pub warnings: Vec<String>,
     /// True if the directory only leads to sources, and nothing else in it is wanted.
@@ -76,27 +76,27 @@ pub(crate) enum WalkAction {
 impl SourceDir {
     /// Takes the next entry. A long listing is shrunk as it is consumed.
     pub(crate) fn next_entry(&mut self) -> Option<WalkEntry> {
-        if self.entries.capacity() - self.entries.len() > SLACK_MAX.max(self.entries.len() / 4) {
+        if self.entries.capacity() - self.entries.len() > UNUSED_CAPACITY_MAX.max(self.entries.len() / 4) {
             self.entries.shrink_to_fit();
         }
         self.entries.pop_front()
     }
 
     /// Everything in the directory that will not be in the snapshot.
-    pub(crate) fn left_out(&self) -> OmittedEntries {
-        let unread = self.faults.iter().map(|(name, _)| name.clone()).collect();
+    pub(crate) fn omitted_entries(&self) -> OmittedEntries {
+        let unreadable = self.faults.iter().map(|(name, _)| name.clone()).collect();
         if self.is_ancestor_only
             || self.incomplete_reason.is_some()
             || self.contents_excluded.is_some()
             || self.is_all_excluded()
         {
-            return OmittedEntries { unread, ..OmittedEntries::everything() };
+            return OmittedEntries { unreadable, ..OmittedEntries::everything() };
         }
-        let is_taken = |name: &[u8]| {
+        let is_included = |name: &[u8]| {
             self.entries.binary_search_by(|found| found.listed.name.as_slice().cmp(name)).is_ok()
         };
-        let excluded = self.excluded.iter().map(|(name, _)| name).filter(|name| !is_taken(name));
-        OmittedEntries { names: excluded.cloned().collect(), unread, ..OmittedEntries::default() }
+        let excluded = self.excluded.iter().map(|(name, _)| name).filter(|name| !is_included(name));
+        OmittedEntries { excluded: excluded.cloned().collect(), unreadable, ..OmittedEntries::default() }
     }
 
     /// True if the directory is completely empty, without even excluded entries.
@@ -141,8 +141,13 @@ pub(super) struct ListingRequest {
 
 /// Kinds of directory in the walk.
 pub(super) enum WalkDirKind {
-    /// A directory inside a source; `named` holds any nested sources.
-    Inside { parent: Arc<WalkDir>, name: Vec<u8>, filter: Arc<DirFilter>, named: BTreeMap<Vec<u8>, RootNode> },
+    /// A directory inside a source; `nested_sources` holds any nested sources.
+    Inside {
+        parent: Arc<WalkDir>,
+        name: Vec<u8>,
+        filter: Arc<DirFilter>,
+        nested_sources: BTreeMap<Vec<u8>, RootNode>,
+    },
     /// A source that is a directory, or a directory on the way to sources.
     Root(RootNode),
 }

@@ -22,13 +22,13 @@ pub(crate) struct UnchangedFiles {
     /// Opened on the first query.
     caches: Option<Vec<FilesCache>>,
     /// The directory of the last query, and its ancestors that were queried before.
-    open: Vec<(Vec<u8>, CacheCursors)>,
+    dir_stack: Vec<(Vec<u8>, CacheCursors)>,
 }
 
 impl UnchangedFiles {
     /// `state_dir` is the repository's.
     pub(crate) fn new(state_dir: &Path) -> Self {
-        Self { directory: files_cache::directory(state_dir), caches: None, open: Vec::new() }
+        Self { directory: files_cache::directory(state_dir), caches: None, dir_stack: Vec::new() }
     }
 
     /// Whether the file `stat` in `dir` is known to have the contents and extended attributes of `entry`, which is at
@@ -36,15 +36,15 @@ impl UnchangedFiles {
     pub(crate) fn matches(&mut self, path: &[u8], entry: &TreeEntry, dir: &DirHandle, stat: &Stat) -> bool {
         let key = StatKey::of(stat);
         let parent = &path[..path.iter().rposition(|byte| *byte == b'/').unwrap_or(0)];
-        let records = self.records(parent).filter_map(|(catalogue, rest)| catalogue.seek(rest, &entry.name));
+        let records = self.records(parent).filter_map(|(cache, cursor)| cache.seek(cursor, &entry.name));
         let mut lines = records
             .filter(|known| known.key.matches(&key, IgnoredMetadata::default()))
-            .map(|known| decode_entry(known.line, 1));
-        let is_entry = |saved: TreeEntry| {
+            .map(|known| decode_entry(known.reusable_line, 1));
+        let matches_entry = |saved: TreeEntry| {
             (saved.kind, saved.size, &saved.chunks, &saved.holes, &saved.xattrs)
                 == (entry.kind, entry.size, &entry.chunks, &entry.holes, &entry.xattrs)
         };
-        lines.any(|saved| saved.is_ok_and(is_entry)) && dir.tracks_changes_of(stat)
+        lines.any(|saved| saved.is_ok_and(matches_entry)) && dir.tracks_changes_of(stat)
     }
 
     /// Each files cache, with its remaining entries for the directory `path`, which is empty for `/`.
@@ -54,12 +54,12 @@ impl UnchangedFiles {
             let files = files.map(|file| file.path()).filter(|path| files_cache::is_cache_file(path));
             files.filter_map(|path| FilesCache::open(&path)).collect()
         });
-        self.open.retain(|(open, _)| path.starts_with(open));
-        if self.open.last().is_none_or(|(open, _)| open != path) {
-            let spelled = if path.is_empty() { b"/" } else { path };
-            let cursors = caches.iter().map(|catalogue| catalogue.entries_of(spelled)).collect();
-            self.open.push((path.to_vec(), cursors));
+        self.dir_stack.retain(|(open, _)| path.starts_with(open));
+        if self.dir_stack.last().is_none_or(|(open, _)| open != path) {
+            let dir_path = if path.is_empty() { b"/" } else { path };
+            let cursors = caches.iter().map(|cache| cache.entries_of(dir_path)).collect();
+            self.dir_stack.push((path.to_vec(), cursors));
         }
-        caches.iter().zip(self.open.last_mut().into_iter().flat_map(|(_, cursors)| cursors))
+        caches.iter().zip(self.dir_stack.last_mut().into_iter().flat_map(|(_, cursors)| cursors))
     }
 }

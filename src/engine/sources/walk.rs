@@ -29,7 +29,7 @@ pub(crate) struct SourceWalk<'a> {
     stack: Mutex<Vec<Arc<ListingTicket>>>,
     wake: Condvar,
     /// Helpers that wait for `wake`. Changed only while `stack` is locked.
-    sleepers: AtomicUsize,
+    idle_helper_count: AtomicUsize,
     dirs_ahead: AtomicUsize,
     entries_ahead: AtomicUsize,
     stopped: AtomicBool,
@@ -42,19 +42,19 @@ pub(crate) struct SourceWalk<'a> {
 pub type Redirects = Vec<(PathBuf, PathBuf)>;
 
 impl<'a> SourceWalk<'a> {
-    /// Creates a walk with the rules of `filter`, for a process that may have `descriptors` files open.
-    pub(crate) fn new(filter: &'a Filter, descriptors: u64) -> Self {
+    /// Creates a walk with the rules of `filter`, for a process that may have `fd_limit` files open.
+    pub(crate) fn new(filter: &'a Filter, fd_limit: u64) -> Self {
         Self {
             filter,
             stack: Mutex::default(),
             wake: Condvar::new(),
-            sleepers: AtomicUsize::new(0),
+            idle_helper_count: AtomicUsize::new(0),
             dirs_ahead: AtomicUsize::new(0),
             entries_ahead: AtomicUsize::new(0),
             stopped: AtomicBool::new(false),
             reserves_attachment_dir: false,
             redirects: &[],
-            open_dirs: OpenDirLimit::for_fd_limit(descriptors),
+            open_dirs: OpenDirLimit::for_fd_limit(fd_limit),
         }
     }
 
@@ -68,7 +68,7 @@ impl<'a> SourceWalk<'a> {
     }
 
     /// The device to read for the source at `path`, if that is a block device or a link to one.
-    pub(crate) fn disk(&self, path: &[u8], kind: FileKind) -> Option<PathBuf> {
+    pub(crate) fn disk_path(&self, path: &[u8], kind: FileKind) -> Option<PathBuf> {
         let source = Path::new(std::ffi::OsStr::from_bytes(path));
         let is_disk = matches!(kind, FileKind::BlockDev | FileKind::Symlink) && is_block_device(source);
         is_disk.then(|| self.redirect(path))
@@ -140,21 +140,21 @@ impl<'a> SourceWalk<'a> {
             {
                 return Some(ticket);
             }
-            self.sleepers.fetch_add(1, Ordering::Relaxed);
+            self.idle_helper_count.fetch_add(1, Ordering::Relaxed);
             stack = self.wake.wait(stack).unwrap_or_else(PoisonError::into_inner);
-            self.sleepers.fetch_sub(1, Ordering::Relaxed);
+            self.idle_helper_count.fetch_sub(1, Ordering::Relaxed);
         }
     }
 
-    /// True if less than 1/`parts` of the budget is in use.
-    fn has_room(&self, parts: usize) -> bool {
-        self.dirs_ahead.load(Ordering::Relaxed) * parts < DIRS_AHEAD_MAX.min(self.open_dirs.max() / 2)
-            && self.entries_ahead.load(Ordering::Relaxed) * parts < ENTRIES_AHEAD_MAX
+    /// True if less than 1/`divisor` of the budget is in use.
+    fn has_room(&self, divisor: usize) -> bool {
+        self.dirs_ahead.load(Ordering::Relaxed) * divisor < DIRS_AHEAD_MAX.min(self.open_dirs.max() / 2)
+            && self.entries_ahead.load(Ordering::Relaxed) * divisor < ENTRIES_AHEAD_MAX
     }
 
     /// Wakes the helpers if they have much to do. Waking them for each directory costs as much as listing it.
     fn wake_helpers(&self, stack: &[Arc<ListingTicket>], is_urgent: bool) {
-        if self.sleepers.load(Ordering::Relaxed) > 0
+        if self.idle_helper_count.load(Ordering::Relaxed) > 0
             && !stack.is_empty()
             && self.has_room(if is_urgent { 1 } else { 2 })
         {
@@ -163,7 +163,7 @@ impl<'a> SourceWalk<'a> {
     }
 
     /// Returns the listing for `ticket`, producing it on this thread if no helper has started on it.
-    pub(crate) fn take(&self, ticket: &ListingTicket) -> SysResult<SourceDir> {
+    pub(crate) fn take_listing(&self, ticket: &ListingTicket) -> SysResult<SourceDir> {
         if let Some(request) = ticket.begin() {
             let result = self.list(*request);
             ticket.close();

@@ -118,7 +118,7 @@ impl ArchiveStatus {
     }
 }
 
-/// The cold-storage operations of a store with archive classes. See [`Store::archive`].
+/// The cold-storage operations of a store with archive classes. See [`Store::cold_storage`].
 pub trait ColdStorage: Send + Sync + fmt::Debug {
     /// Whether an object may need warming up: `false` if a listing showed it readable. Sends no request.
     fn may_be_cold(&self, key: &ObjectKey) -> bool;
@@ -131,13 +131,13 @@ pub trait ColdStorage: Send + Sync + fmt::Debug {
     fn archive_status<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ArchiveStatus>;
 
     /// Requests a readable copy. Also `Ok` if one was requested earlier or exists.
-    fn warm_up<'a>(&'a self, key: &'a ObjectKey, how: WarmUpRequest) -> StoreFuture<'a, ()>;
+    fn warm_up<'a>(&'a self, key: &'a ObjectKey, request: WarmUpRequest) -> StoreFuture<'a, ()>;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BillingTerms {
     /// The object is billed until then, even if it is deleted.
-    pub until: Timestamp,
+    pub billed_until: Timestamp,
     pub charges_reads: bool,
 }
 
@@ -147,11 +147,11 @@ pub(crate) async fn archive_statuses(
     store: Arc<dyn Store>,
     keys: Vec<ObjectKey>,
 ) -> Result<Vec<ArchiveStatus>, StoreError> {
-    if store.archive().is_none() {
+    if store.cold_storage().is_none() {
         return Ok(vec![ArchiveStatus::Warm; keys.len()]);
     }
-    let ask = |store: Arc<dyn Store>, key: ObjectKey| async move {
-        match store.archive().filter(|archive| archive.may_be_cold(&key)) {
+    let query_status = |store: Arc<dyn Store>, key: ObjectKey| async move {
+        match store.cold_storage().filter(|archive| archive.may_be_cold(&key)) {
             Some(archive) => match archive.archive_status(&key).await {
                 Err(error) if error.is_not_found() => Ok(ArchiveStatus::Warm),
                 answer => answer,
@@ -159,38 +159,38 @@ pub(crate) async fn archive_statuses(
             None => Ok(ArchiveStatus::Warm),
         }
     };
-    run_concurrently(&store, keys, ask).await
+    run_concurrently(&store, keys, query_status).await
 }
 
 pub(crate) async fn warm_up_all(
     store: Arc<dyn Store>,
     keys: Vec<ObjectKey>,
-    how: WarmUpRequest,
+    request: WarmUpRequest,
 ) -> Result<(), StoreError> {
-    let ask = move |store: Arc<dyn Store>, key: ObjectKey| async move {
-        match store.archive() {
-            Some(archive) => archive.warm_up(&key, how).await,
+    let request_warm_up = move |store: Arc<dyn Store>, key: ObjectKey| async move {
+        match store.cold_storage() {
+            Some(archive) => archive.warm_up(&key, request).await,
             None => Ok(()),
         }
     };
-    run_concurrently(&store, keys, ask).await.map(drop)
+    run_concurrently(&store, keys, request_warm_up).await.map(drop)
 }
 
-/// Runs `ask` on all `keys`, several at a time, and stops at the first failure.
+/// Runs `operation` on all `keys`, several at a time, and stops at the first failure.
 async fn run_concurrently<T: Send + 'static, F: Future<Output = Result<T, StoreError>> + Send + 'static>(
     store: &Arc<dyn Store>,
     keys: Vec<ObjectKey>,
-    ask: impl Fn(Arc<dyn Store>, ObjectKey) -> F,
+    operation: impl Fn(Arc<dyn Store>, ObjectKey) -> F,
 ) -> Result<Vec<T>, StoreError> {
-    let mut left = keys.into_iter().enumerate();
+    let mut remaining = keys.into_iter().enumerate();
     let mut in_flight = JoinSet::new();
     let mut results = Vec::new();
     loop {
         while in_flight.len() < CONCURRENCY_MAX
-            && let Some((at, key)) = left.next()
+            && let Some((at, key)) = remaining.next()
         {
-            let asked = ask(Arc::clone(store), key);
-            in_flight.spawn(async move { (at, asked.await) });
+            let future = operation(Arc::clone(store), key);
+            in_flight.spawn(async move { (at, future.await) });
         }
         match in_flight.join_next().await {
             None => break,

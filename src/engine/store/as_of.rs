@@ -40,21 +40,21 @@ pub(crate) struct AsOfStore {
 }
 
 impl AsOfStore {
-    /// A view of `inner` at `time` (`shown` in messages); `Unsupported` if `inner` keeps no versions.
-    pub(crate) fn new(inner: Arc<dyn Store>, time: Timestamp, shown: String) -> Result<Self, StoreError> {
+    /// A view of `inner` at `time` (`time_text` in messages); `Unsupported` if `inner` keeps no versions.
+    pub(crate) fn new(inner: Arc<dyn Store>, time: Timestamp, time_text: String) -> Result<Self, StoreError> {
         if inner.vault().is_none() {
             return Err(StoreError::Unsupported {
                 location: inner.location(),
                 why: "`--as-of` requires an S3 bucket with versioning".into(),
             });
         }
-        Ok(Self { inner, time: Some(time), time_text: shown, folders: Arc::default() })
+        Ok(Self { inner, time: Some(time), time_text, folders: Arc::default() })
     }
 
     /// A view of the `chosen` versions, under the location of `inner`.
     pub(crate) fn from_versions(inner: Arc<dyn Store>, chosen: impl Iterator<Item = StoredVersion>) -> Self {
-        let all: FolderVersions = chosen.map(|held| (held.version.key.clone(), held)).collect();
-        let folders = HashMap::from([(String::new(), Arc::new(OnceCell::from(all)))]);
+        let versions: FolderVersions = chosen.map(|held| (held.version.key.clone(), held)).collect();
+        let folders = HashMap::from([(String::new(), Arc::new(OnceCell::from(versions)))]);
         Self {
             inner,
             time: None,
@@ -64,7 +64,7 @@ impl AsOfStore {
     }
 
     /// The cached listing of `folder`, which is empty (everything), a top-level folder or a single key.
-    async fn folder(&self, folder: &str) -> Result<Arc<OnceCell<FolderVersions>>, StoreError> {
+    async fn cached_listing(&self, folder: &str) -> Result<Arc<OnceCell<FolderVersions>>, StoreError> {
         let (folder, time) = self.time.map_or(("", Timestamp::default()), |time| (folder, time));
         let cell = {
             let mut folders = self.folders.lock().unwrap_or_else(PoisonError::into_inner);
@@ -72,13 +72,15 @@ impl AsOfStore {
         };
         let load = || async {
             let versions = with_vault(&*self.inner, |vault| vault.versions(folder)).await?;
-            let shown = by_key(&versions).filter_map(|of_key| version_at(of_key, time));
-            let held = |version: &ObjectVersion| StoredVersion {
+            let visible_versions = group_by_key(&versions).filter_map(|of_key| version_at(of_key, time));
+            let to_stored_version = |version: &ObjectVersion| StoredVersion {
                 store: Arc::clone(&self.inner),
                 version: version.clone(),
             };
             Ok::<_, StoreError>(
-                shown.map(|version| (version.key.clone(), held(version))).collect::<FolderVersions>(),
+                visible_versions
+                    .map(|version| (version.key.clone(), to_stored_version(version)))
+                    .collect::<FolderVersions>(),
             )
         };
         cell.get_or_try_init(load).await?;
@@ -86,12 +88,12 @@ impl AsOfStore {
     }
 
     async fn find_version(&self, key: &ObjectKey) -> Result<StoredVersion, StoreError> {
-        let cell = self.folder(first_level(key.as_str())).await?;
-        let held = cell.get().and_then(|folder| folder.get(key)).cloned();
-        held.ok_or_else(|| StoreError::NotFound { location: self.location(), key: key.to_string() })
+        let cell = self.cached_listing(top_level_prefix(key.as_str())).await?;
+        let stored = cell.get().and_then(|folder| folder.get(key)).cloned();
+        stored.ok_or_else(|| StoreError::NotFound { location: self.location(), key: key.to_string() })
     }
 
-    fn refuse<'a, T: Send + 'a>(&'a self) -> StoreFuture<'a, T> {
+    fn read_only_error<'a, T: Send + 'a>(&'a self) -> StoreFuture<'a, T> {
         let why = format!(
             "the repository is shown as it was at {}, which is read-only; omit --as-of, or restore that \
              state with `lifeboat recover`",
@@ -103,12 +105,12 @@ impl AsOfStore {
 }
 
 /// The first folder of `text`, with its slash; `text` itself if it has none.
-fn first_level(text: &str) -> &str {
+fn top_level_prefix(text: &str) -> &str {
     text.find('/').map_or(text, |slash| &text[..=slash])
 }
 
 /// Groups a listing that is sorted by key into the versions of each key.
-pub(crate) fn by_key(versions: &[ObjectVersion]) -> impl Iterator<Item = &[ObjectVersion]> {
+pub(crate) fn group_by_key(versions: &[ObjectVersion]) -> impl Iterator<Item = &[ObjectVersion]> {
     versions.chunk_by(|left, right| left.key == right.key)
 }
 
@@ -119,11 +121,11 @@ pub(crate) fn by_key(versions: &[ObjectVersion]) -> impl Iterator<Item = &[Objec
 pub fn version_at(versions: &[ObjectVersion], time: Timestamp) -> Option<&ObjectVersion> {
     let mut earlier = versions.iter().filter(|version| version.modified <= time);
     let newest = earlier.next()?;
-    if !newest.is_marker {
+    if !newest.is_delete_marker {
         return Some(newest);
     }
-    let is_of_that_second = newest.modified.seconds == time.seconds;
-    earlier.next().filter(|next| is_of_that_second && !next.is_marker && next.modified == newest.modified)
+    let is_same_second = newest.modified.seconds == time.seconds;
+    earlier.next().filter(|next| is_same_second && !next.is_delete_marker && next.modified == newest.modified)
 }
 
 fn meta(version: ObjectVersion) -> ObjectMeta {
@@ -137,22 +139,22 @@ impl Store for AsOfStore {
     }
 
     fn create<'a>(&'a self, _: &'a ObjectKey, _: Bytes) -> StoreFuture<'a, ()> {
-        self.refuse()
+        self.read_only_error()
     }
 
     fn put<'a>(&'a self, _: &'a ObjectKey, _: Bytes) -> StoreFuture<'a, ()> {
-        self.refuse()
+        self.read_only_error()
     }
 
     fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
         Box::pin(async move {
-            let StoredVersion { store, version: held } = self.find_version(key).await?;
-            if held.size > max_bytes {
-                let (location, key, size) = (self.location(), key.to_string(), held.size);
+            let StoredVersion { store, version } = self.find_version(key).await?;
+            if version.size > max_bytes {
+                let (location, key, size) = (self.location(), key.to_string(), version.size);
                 return Err(StoreError::TooLarge { location, key, size, max: max_bytes });
             }
             match store.vault() {
-                Some(vault) => vault.get_version(key, &held.id, max_bytes).await,
+                Some(vault) => vault.get_version(key, &version.id, max_bytes).await,
                 None => store.get_bounded(key, max_bytes).await,
             }
         })
@@ -160,16 +162,16 @@ impl Store for AsOfStore {
 
     fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
         Box::pin(async move {
-            let StoredVersion { store, version: held } = self.find_version(key).await?;
-            if range.start > range.end || range.end > held.size {
-                let (location, key, size) = (self.location(), key.to_string(), held.size);
+            let StoredVersion { store, version } = self.find_version(key).await?;
+            if range.start > range.end || range.end > version.size {
+                let (location, key, size) = (self.location(), key.to_string(), version.size);
                 return Err(StoreError::ShortRead { location, key, range, size });
             }
             if range.is_empty() {
                 return Ok(Bytes::new());
             }
             match store.vault() {
-                Some(vault) => vault.get_version_range(key, &held.id, range).await,
+                Some(vault) => vault.get_version_range(key, &version.id, range).await,
                 None => store.get_range(key, range).await,
             }
         })
@@ -182,15 +184,15 @@ impl Store for AsOfStore {
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
         Box::pin(async move {
             check_prefix(prefix)?;
-            let cell = self.folder(first_level(prefix)).await?;
+            let cell = self.cached_listing(top_level_prefix(prefix)).await?;
             let folder = cell.get().into_iter().flatten();
-            let below = folder.filter(|(key, _)| key.as_str().starts_with(prefix));
-            Ok(below.map(|(_, held)| meta(held.version.clone())).collect())
+            let matching = folder.filter(|(key, _)| key.as_str().starts_with(prefix));
+            Ok(matching.map(|(_, held)| meta(held.version.clone())).collect())
         })
     }
 
     fn delete<'a>(&'a self, _: &'a ObjectKey) -> StoreFuture<'a, ()> {
-        self.refuse()
+        self.read_only_error()
     }
 }
 
@@ -213,7 +215,7 @@ mod tests {
             size: 1,
             modified: time(*seconds),
             is_latest: n == 0,
-            is_marker: *is_marker,
+            is_delete_marker: *is_marker,
             etag: None,
         };
         of.iter().enumerate().map(version).collect()

@@ -9,20 +9,20 @@ use std::time::Duration;
 use crate::store::clock::AsyncClock;
 
 /// Maximum idle time that can be saved up for a burst.
-const BURST: Duration = Duration::from_secs(1);
+const BURST_MAX: Duration = Duration::from_secs(1);
 
 /// A token bucket that may be overdrawn by one body. Its rate may change from one body to the next.
 #[derive(Debug)]
 pub(crate) struct Bandwidth {
     clock: Arc<dyn AsyncClock>,
     /// When the bucket will no longer be overdrawn.
-    paid_at: Mutex<Duration>,
+    overdrawn_until: Mutex<Duration>,
 }
 
 impl Bandwidth {
     pub(crate) fn new(clock: Arc<dyn AsyncClock>) -> Self {
-        let paid_at = Mutex::new(clock.now());
-        Self { clock, paid_at }
+        let overdrawn_until = Mutex::new(clock.now());
+        Self { clock, overdrawn_until }
     }
 
     /// Takes `bytes` from the bucket and waits until any earlier overdraft has cleared.
@@ -37,9 +37,9 @@ impl Bandwidth {
     pub(crate) fn charge(&self, bytes: u64, bytes_per_second: u64) -> Duration {
         let now = self.clock.now();
         let cost = Duration::try_from_secs_f64(bytes as f64 / bytes_per_second.max(1) as f64);
-        let mut paid_at = self.paid_at.lock().unwrap_or_else(PoisonError::into_inner);
-        let start = (*paid_at).max(now.saturating_sub(BURST));
-        *paid_at = start.saturating_add(cost.unwrap_or(Duration::MAX));
+        let mut overdrawn_until = self.overdrawn_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let start = (*overdrawn_until).max(now.saturating_sub(BURST_MAX));
+        *overdrawn_until = start.saturating_add(cost.unwrap_or(Duration::MAX));
         start.saturating_sub(now)
     }
 }

@@ -70,14 +70,14 @@ struct GracePeriod {
 }
 
 impl GracePeriod {
-    /// Whether to abandon an operation with `bytes` to send; `since` is when the interrupt was seen.
-    fn has_expired(&self, since: &mut Option<Instant>, bytes: usize) -> bool {
+    /// Whether to abandon an operation with `bytes` to send; `interrupted_at` is when the interrupt was seen.
+    fn has_expired(&self, interrupted_at: &mut Option<Instant>, bytes: usize) -> bool {
         if !self.interrupt.is_set() {
             return false;
         }
         let extra = Duration::from_secs((bytes / UPLOAD_BYTES_PER_SECOND) as u64);
-        let ends = since.get_or_insert_with(Instant::now).elapsed() >= INTERRUPT_GRACE + extra;
-        self.is_over.fetch_or(ends, Ordering::Relaxed) || ends
+        let is_expired = interrupted_at.get_or_insert_with(Instant::now).elapsed() >= INTERRUPT_GRACE + extra;
+        self.is_over.fetch_or(is_expired, Ordering::Relaxed) || is_expired
     }
 }
 
@@ -87,20 +87,21 @@ pub(crate) trait DeletePermit {}
 impl Client {
     /// A client of `store`; fails only if the runtime's threads cannot be started.
     pub fn new(store: Arc<dyn Store>) -> Result<Client, StoreError> {
-        let executor = match store.blocking() {
+        let executor = match store.as_blocking() {
             Some(_) => None,
             None => Some(Executor::shared(&*store)?),
         };
-        let (grace_period, checks_before_create, recall, prefetch, share, watch) = Default::default();
+        let (grace_period, checks_before_create, cache, prefetch, parity_ratio, repair_tracker) =
+            Default::default();
         Ok(Client {
             store,
             executor,
             grace_period,
             checks_before_create,
-            cache: recall,
+            cache,
             prefetch,
-            parity_ratio: share,
-            repair_tracker: watch,
+            parity_ratio,
+            repair_tracker,
         })
     }
 
@@ -111,8 +112,8 @@ impl Client {
     }
 
     /// Makes the client write sidecars, with the given parity ratio.
-    pub fn with_sidecars(self, share: ParityRatio, observer: Option<RepairObserver>) -> Client {
-        Client { parity_ratio: Some(share), repair_tracker: RepairTracker::new(observer), ..self }
+    pub fn with_sidecars(self, ratio: ParityRatio, observer: Option<RepairObserver>) -> Client {
+        Client { parity_ratio: Some(ratio), repair_tracker: RepairTracker::new(observer), ..self }
     }
 
     pub(crate) fn repair_tracker(&self) -> &RepairTracker {
@@ -148,8 +149,9 @@ impl Client {
 
     /// Tests whether the store refuses to create `key` again, so that racing creates have one winner.
     pub(crate) fn has_exclusive_create(&self, key: &ObjectKey, body: &Bytes) -> Result<bool, StoreError> {
-        let is_lax = || self.backends().iter().any(|backend| backend.lacks_exclusive_create());
-        if is_lax() {
+        let lacks_exclusive_create =
+            || self.backends().iter().any(|backend| backend.lacks_exclusive_create());
+        if lacks_exclusive_create() {
             return Ok(false);
         }
         // Try twice: one success may be due to a lost refusal, or to a replica that lacked the object.
@@ -157,7 +159,7 @@ impl Client {
             match self.block_on(self.store.create(key, body.clone())) {
                 Ok(()) => {}
                 // Some stores discover that they lack exclusive create only when a key already exists.
-                Err(StoreError::AlreadyExists { .. }) => return Ok(!is_lax()),
+                Err(StoreError::AlreadyExists { .. }) => return Ok(!lacks_exclusive_create()),
                 Err(error) => return Err(error),
             }
         }
@@ -169,29 +171,29 @@ impl Client {
         self.block_on(self.store.put(key, body))
     }
 
-    /// Starts `read` now, if the store is a bucket: over SSH, another connection costs more than it saves.
-    pub(crate) fn prefetch(&self, read: PrefetchRequest) {
+    /// Starts `request` now, if the store is a bucket: over SSH, another connection costs more than it saves.
+    pub(crate) fn prefetch(&self, request: PrefetchRequest) {
         if self.store.vault().is_some() {
-            self.start(read);
+            self.start_prefetch(request);
         }
     }
 
-    pub(super) fn start(&self, read: PrefetchRequest) {
+    pub(super) fn start_prefetch(&self, request: PrefetchRequest) {
         if let Some(executor) = &self.executor {
-            self.prefetch.start(executor.runtime(), Arc::clone(&self.store), read);
+            self.prefetch.start(executor.runtime(), Arc::clone(&self.store), request);
         }
     }
 
-    /// The outcome of `read`, if it was started early.
-    fn prefetched(
+    /// The outcome of `make_request`, if it was started early.
+    fn take_prefetched(
         &self,
-        read: impl FnOnce() -> PrefetchRequest,
+        make_request: impl FnOnce() -> PrefetchRequest,
     ) -> Option<Result<PrefetchResponse, StoreError>> {
         self.executor.as_ref()?;
-        let started = self.prefetch.take(&read())?;
+        let prefetch_task = self.prefetch.take(&make_request())?;
         Some(self.block_on(Box::pin(async {
             // The task is cancelled only with the runtime, which this client keeps, so an error is a panic.
-            started.task.await.unwrap_or_else(|error| panic::resume_unwind(error.into_panic()))
+            prefetch_task.task.await.unwrap_or_else(|error| panic::resume_unwind(error.into_panic()))
         })))
     }
 
@@ -201,27 +203,27 @@ impl Client {
     }
 
     pub fn get_bounded(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
-        match self.prefetched(|| PrefetchRequest::Get(key.clone(), max_bytes)).transpose()? {
+        match self.take_prefetched(|| PrefetchRequest::Get(key.clone(), max_bytes)).transpose()? {
             Some(PrefetchResponse::Body(body)) => Ok(body),
             _ => self.block_on(self.store.get_bounded(key, max_bytes)),
         }
     }
 
     pub fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
-        let got = self.block_on(self.store.get_range(key, range.clone()))?;
+        let body = self.block_on(self.store.get_range(key, range.clone()))?;
         // Every backend is checked here again, because a server may return any number of bytes.
-        check_length(got, &*self.store, key, range)
+        check_length(body, &*self.store, key, range)
     }
 
     pub fn stat(&self, key: &ObjectKey) -> Result<ObjectMeta, StoreError> {
-        match self.prefetched(|| PrefetchRequest::Stat(key.clone())).transpose()? {
+        match self.take_prefetched(|| PrefetchRequest::Stat(key.clone())).transpose()? {
             Some(PrefetchResponse::Meta(meta)) => Ok(meta),
             _ => self.block_on(self.store.stat(key)),
         }
     }
 
     pub fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        match self.prefetched(|| PrefetchRequest::List(prefix.into())).transpose()? {
+        match self.take_prefetched(|| PrefetchRequest::List(prefix.into())).transpose()? {
             Some(PrefetchResponse::Listing(listed)) => Ok(listed),
             _ => self.block_on(self.store.list(prefix)),
         }
@@ -265,7 +267,7 @@ impl Client {
         &'a self,
         work: impl FnOnce(&'a Arc<ReplicaSet>) -> F,
     ) -> Option<T> {
-        let set = self.store.replicas()?.set();
+        let set = self.store.replicas()?.replica_set();
         self.executor.as_ref().map(|executor| executor.runtime().block_on(work(set)))
     }
 
@@ -274,43 +276,50 @@ impl Client {
         &'a self,
         work: impl FnOnce(&'a Arc<ReplicaSet>) -> F,
     ) -> Option<T> {
-        let set = self.store.replicas()?.set();
+        let set = self.store.replicas()?.replica_set();
         self.executor.as_ref().and_then(|executor| self.block_on_interruptible(executor, work(set)))
     }
 
     /// Names of the unreachable replicas, which may hold objects that the others lack.
     pub fn unreachable_replicas(&self) -> Vec<String> {
-        let state = self.store.replicas().map(|replicas| replicas.set().state());
-        let away = state.into_iter().flat_map(|state| state.replicas).filter(|one| !one.is_reachable);
-        away.map(|one| one.name).collect()
+        let state = self.store.replicas().map(|replicas| replicas.replica_set().state());
+        let unreachable = state.into_iter().flat_map(|state| state.replicas).filter(|one| !one.is_reachable);
+        unreachable.map(|one| one.name).collect()
     }
 
     /// True if the replicas had not chosen a body for the contested `key` when it was last read.
     pub(crate) fn is_undecided(&self, key: &ObjectKey) -> bool {
-        self.store.replicas().is_some_and(|replicas| replicas.set().is_undecided(key))
+        self.store.replicas().is_some_and(|replicas| replicas.replica_set().is_undecided(key))
     }
 
     /// Notes that a copy of `key` does not verify, so that another replica is asked next time.
     pub(crate) fn mark_suspect(&self, key: &ObjectKey) {
         if let Some(replicas) = self.store.replicas() {
-            replicas.set().mark_suspect(key);
+            replicas.replica_set().mark_suspect(key);
         }
     }
 
     /// The underlying stores: the replicas in use, or the one store.
     fn backends(&self) -> Vec<Arc<dyn Store>> {
         match self.store.replicas() {
-            Some(replicas) => replicas.set().members().iter().filter_map(|member| member.store()).collect(),
+            Some(replicas) => {
+                replicas.replica_set().members().iter().filter_map(|member| member.store()).collect()
+            }
             None => vec![Arc::clone(&self.store)],
         }
     }
 
     /// The location of each underlying store, and what is known about its server if it is reached over SSH.
     pub fn servers(&self) -> Vec<(String, Option<ServerCapabilities>)> {
-        let of = |backend: &Arc<dyn Store>| (backend.location(), backend.server());
-        let Some(replicas) = self.store.replicas() else { return vec![of(&self.store)] };
-        let members = replicas.set().members().iter();
-        members.map(|member| member.store().as_ref().map_or((member.spec.url.clone(), None), of)).collect()
+        let location_and_server =
+            |backend: &Arc<dyn Store>| (backend.location(), backend.server_capabilities());
+        let Some(replicas) = self.store.replicas() else { return vec![location_and_server(&self.store)] };
+        let members = replicas.replica_set().members().iter();
+        members
+            .map(|member| {
+                member.store().as_ref().map_or((member.spec.url.clone(), None), location_and_server)
+            })
+            .collect()
     }
 
     /// Locks new objects as the repository's config says, wherever objects can be locked.
@@ -325,14 +334,14 @@ impl Client {
     /// The weakest policy by which the underlying stores lock objects; `None` if one of them locks nothing.
     pub fn weakest_lock_policy(&self) -> Option<LockPolicy> {
         let policies: Option<Vec<LockPolicy>> =
-            self.backends().iter().map(|backend| backend.vault()?.policy()).collect();
+            self.backends().iter().map(|backend| backend.vault()?.lock_policy()).collect();
         policies?.into_iter().min_by_key(|policy| (policy.mode, policy.duration))
     }
 
     /// Whether any underlying store has a lock policy but left the object `key` unlocked.
     pub(crate) fn is_lock_missing(&self, key: &ObjectKey) -> Result<bool, StoreError> {
         for backend in self.backends() {
-            if let Some(vault) = backend.vault().filter(|vault| vault.policy().is_some())
+            if let Some(vault) = backend.vault().filter(|vault| vault.lock_policy().is_some())
                 && self.block_on(vault.retention(key, None))?.is_none()
             {
                 return Ok(true);
@@ -343,20 +352,24 @@ impl Client {
 
     /// Whether any underlying store has a lock policy or, according to its last listing, may have `key` in an archive
     /// class. Sends no request.
-    pub(crate) fn is_archived_or_renewed(&self, key: &ObjectKey) -> bool {
+    pub(crate) fn may_be_cold_or_locked(&self, key: &ObjectKey) -> bool {
         self.backends().iter().any(|backend| {
-            backend.archive().is_some_and(|archive| archive.may_be_cold(key))
-                || backend.vault().is_some_and(|vault| vault.policy().is_some())
+            backend.cold_storage().is_some_and(|archive| archive.may_be_cold(key))
+                || backend.vault().is_some_and(|vault| vault.lock_policy().is_some())
         })
     }
 
-    /// Whether any underlying store has billing terms for the pack `key` that satisfy `matters`. Sends no request.
-    pub(crate) fn has_billing_terms(&self, key: &ObjectKey, matters: impl Fn(BillingTerms) -> bool) -> bool {
-        self.backends().iter().filter_map(|backend| backend.archive()?.billing_terms(key)).any(matters)
+    /// Whether any underlying store has billing terms for the pack `key` that satisfy `predicate`. Sends no request.
+    pub(crate) fn has_billing_terms(
+        &self,
+        key: &ObjectKey,
+        predicate: impl Fn(BillingTerms) -> bool,
+    ) -> bool {
+        self.backends().iter().filter_map(|backend| backend.cold_storage()?.billing_terms(key)).any(predicate)
     }
 
     /// The location of an underlying directory store that lacks space for another `bytes`, if any.
-    pub(crate) fn too_full_for(&self, bytes: u64) -> Option<String> {
+    pub(crate) fn location_without_room(&self, bytes: u64) -> Option<String> {
         self.backends()
             .iter()
             .map(|backend| backend.location())
@@ -374,8 +387,8 @@ impl Client {
     pub(crate) fn deleted_at(&self, key: &ObjectKey) -> Option<Timestamp> {
         self.backends().iter().find_map(|backend| {
             let versions = self.block_on(backend.vault()?.versions(key.as_str())).ok()?;
-            let newest = versions.first().filter(|newest| newest.is_marker)?;
-            versions.iter().any(|one| !one.is_marker).then_some(newest.modified)
+            let newest = versions.first().filter(|newest| newest.is_delete_marker)?;
+            versions.iter().any(|one| !one.is_delete_marker).then_some(newest.modified)
         })
     }
 
@@ -386,16 +399,16 @@ impl Client {
             return self.spawn_create(&name, bytes, move || client.create(&key, body));
         };
         self.prefetch.invalidate(&key);
-        let ((sender, outcome), store, contents) = (mpsc::channel(), Arc::clone(&self.store), body.clone());
+        let ((sender, receiver), store, contents) = (mpsc::channel(), Arc::clone(&self.store), body.clone());
         // The receiver is gone if the run was interrupted.
         executor.runtime().spawn(async move { drop(sender.send(store.create(&key, body).await)) });
-        let object =
-            PendingCreate { outcome, done: None, client: self.clone(), key: name.to_string(), bytes };
-        let Some(layout) = self.sidecar_layout_of(&name, bytes as u64) else { return object };
+        let pending =
+            PendingCreate { receiver, result: None, client: self.clone(), key: name.to_string(), bytes };
+        let Some(layout) = self.sidecar_layout_of(&name, bytes as u64) else { return pending };
         self.spawn_create(&name.clone(), bytes, move || {
-            let side = file::encode(layout, &contents);
+            let sidecar = file::encode(layout, &contents);
             drop(contents);
-            object.wait().map(|()| client.warn_if_unprotected(client.store_sidecar(&name, side)))
+            pending.wait().map(|()| client.warn_if_unprotected(client.store_sidecar(&name, sidecar)))
         })
     }
 
@@ -406,10 +419,10 @@ impl Client {
         bytes: usize,
         create: impl FnOnce() -> Result<(), StoreError> + Send + 'static,
     ) -> PendingCreate {
-        let (sender, outcome) = mpsc::channel();
+        let (sender, receiver) = mpsc::channel();
         // If the thread cannot start, the sender is dropped and the receiver reports the failure.
         let _ = thread::Builder::new().name("store-create".into()).spawn(move || drop(sender.send(create())));
-        PendingCreate { outcome, done: None, client: self.clone(), key: key.to_string(), bytes }
+        PendingCreate { receiver, result: None, client: self.clone(), key: key.to_string(), bytes }
     }
 
     /// Blocks until `operation` completes or is abandoned after an interrupt.
@@ -418,8 +431,9 @@ impl Client {
             Some(executor) => Arc::clone(executor),
             None => {
                 // A blocking store finishes on the first poll, unless called from a runtime thread.
-                if let Poll::Ready(done) = operation.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-                    return done;
+                if let Poll::Ready(result) = operation.as_mut().poll(&mut Context::from_waker(Waker::noop()))
+                {
+                    return result;
                 }
                 Executor::shared(&*self.store)?
             }
@@ -432,11 +446,11 @@ impl Client {
     /// Blocks until `work` completes; `None` if it is abandoned after an interrupt.
     fn block_on_interruptible<T>(&self, executor: &Executor, work: impl Future<Output = T>) -> Option<T> {
         executor.runtime().block_on(async {
-            let (mut work, mut since) = (pin!(work), None);
+            let (mut work, mut interrupted_at) = (pin!(work), None);
             loop {
                 match tokio::time::timeout(POLL_INTERVAL, &mut work).await {
                     Ok(done) => return Some(done),
-                    Err(_) if self.grace_period.has_expired(&mut since, 0) => return None,
+                    Err(_) if self.grace_period.has_expired(&mut interrupted_at, 0) => return None,
                     Err(_) => {}
                 }
             }
@@ -444,18 +458,18 @@ impl Client {
     }
 }
 
-/// Returns `got` if its length matches `range`, otherwise `ShortRead`.
+/// Returns `body` if its length matches `range`, otherwise `ShortRead`.
 pub(super) fn check_length(
-    got: Bytes,
+    body: Bytes,
     store: &dyn Store,
     key: &ObjectKey,
     range: Range<u64>,
 ) -> Result<Bytes, StoreError> {
-    let got_bytes = got.len() as u64;
-    if range.end.checked_sub(range.start) == Some(got_bytes) {
-        return Ok(got);
+    let received_bytes = body.len() as u64;
+    if range.end.checked_sub(range.start) == Some(received_bytes) {
+        return Ok(body);
     }
-    let size = range.start.saturating_add(got_bytes);
+    let size = range.start.saturating_add(received_bytes);
     Err(StoreError::ShortRead { location: store.location(), key: key.to_string(), range, size })
 }
 
@@ -501,8 +515,8 @@ impl Drop for Executor {
 #[derive(Debug)]
 #[must_use = "an object is durable only once `PendingCreate::wait` has succeeded"]
 pub struct PendingCreate {
-    outcome: Receiver<Result<(), StoreError>>,
-    done: Option<Result<(), StoreError>>,
+    receiver: Receiver<Result<(), StoreError>>,
+    result: Option<Result<(), StoreError>>,
     client: Client,
     key: String,
     bytes: usize,
@@ -511,37 +525,35 @@ pub struct PendingCreate {
 impl PendingCreate {
     /// Blocks until the object is durable, or the write fails or is abandoned after an interrupt.
     pub fn wait(mut self) -> Result<(), StoreError> {
-        let mut since = None;
+        let mut interrupted_at = None;
         loop {
             if let Some(result) = self.poll_outcome(POLL_INTERVAL) {
                 return result;
             }
-            if self.client.grace_period.has_expired(&mut since, self.bytes) {
+            if self.client.grace_period.has_expired(&mut interrupted_at, self.bytes) {
                 return Err(StoreError::Interrupted { location: self.client.location() });
             }
         }
     }
 
     pub(crate) fn is_done(&mut self) -> bool {
-        self.done = self.poll_outcome(Duration::ZERO);
-        self.done.is_some()
+        self.result = self.poll_outcome(Duration::ZERO);
+        self.result.is_some()
     }
 
-    /// The outcome, if it is known within `limit`.
-    fn poll_outcome(&mut self, limit: Duration) -> Option<Result<(), StoreError>> {
-        if self.done.is_some() {
-            return self.done.take();
+    /// The outcome, if it is known within `timeout`.
+    fn poll_outcome(&mut self, timeout: Duration) -> Option<Result<(), StoreError>> {
+        if self.result.is_some() {
+            return self.result.take();
         }
-        match self.outcome.recv_timeout(limit) {
+        match self.receiver.recv_timeout(timeout) {
             Ok(result) => Some(result),
             Err(RecvTimeoutError::Timeout) => None,
             Err(RecvTimeoutError::Disconnected) => Some(Err(StoreError::Io {
                 location: self.client.location(),
                 key: self.key.clone(),
                 action: "write",
-                source: io::Error::other(
-                    "the writer thread exited early or could not be started",
-                ),
+                source: io::Error::other("the writer thread exited early or could not be started"),
             })),
         }
     }

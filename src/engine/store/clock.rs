@@ -12,7 +12,7 @@ pub(crate) trait AsyncClock: Send + Sync + fmt::Debug {
     /// The time since a fixed moment.
     fn now(&self) -> Duration;
 
-    fn sleep(&self, time: Duration) -> Sleep;
+    fn sleep(&self, duration: Duration) -> Sleep;
 }
 
 /// The machine's clock. Sleeping needs a tokio runtime, which every client has.
@@ -24,19 +24,19 @@ impl AsyncClock for RealClock {
         self.0.elapsed()
     }
 
-    fn sleep(&self, time: Duration) -> Sleep {
-        Box::pin(async move { tokio::time::sleep(time).await })
+    fn sleep(&self, duration: Duration) -> Sleep {
+        Box::pin(async move { tokio::time::sleep(duration).await })
     }
 }
 
-/// The result of `work`, or `None` if it takes longer than `limit`; it is then dropped.
+/// The result of `work`, or `None` if it takes longer than `timeout`; it is then dropped.
 pub(crate) async fn with_timeout<T>(
     clock: &dyn AsyncClock,
-    limit: Duration,
+    timeout: Duration,
     work: impl Future<Output = T>,
 ) -> Option<T> {
     let mut work = pin!(work);
-    let mut sleep = clock.sleep(limit);
+    let mut sleep = clock.sleep(timeout);
     poll_fn(|context| match work.as_mut().poll(context) {
         Poll::Ready(done) => Poll::Ready(Some(done)),
         Poll::Pending => sleep.as_mut().poll(context).map(|()| None),

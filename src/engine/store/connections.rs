@@ -23,7 +23,7 @@ pub(crate) struct ConcurrencyLimiter {
     max: usize,
     clock: Arc<dyn AsyncClock>,
     counters: Arc<StoreCounters>,
-    freed: Notify,
+    slot_freed: Notify,
     state: Mutex<LimiterState>,
 }
 
@@ -43,8 +43,8 @@ struct LimiterState {
 /// One concurrency slot, released on drop.
 #[derive(Debug)]
 pub(crate) struct ConnectionPermit<'a> {
-    connections: &'a ConcurrencyLimiter,
-    began: Duration,
+    limiter: &'a ConcurrencyLimiter,
+    started_at: Duration,
 }
 
 impl ConcurrencyLimiter {
@@ -59,25 +59,25 @@ impl ConcurrencyLimiter {
             halved_at: Duration::ZERO,
             hold_until: Duration::ZERO,
         };
-        Self { max, clock, counters, freed: Notify::new(), state: Mutex::new(state) }
+        Self { max, clock, counters, slot_freed: Notify::new(), state: Mutex::new(state) }
     }
 
     /// Waits for a free slot and for the end of any pause that the store requested.
     pub(crate) async fn acquire(&self) -> ConnectionPermit<'_> {
         loop {
-            let mut freed = pin!(self.freed.notified());
+            let mut freed = pin!(self.slot_freed.notified());
             // Registers before checking, so that no release is missed in between.
             freed.as_mut().enable();
-            let began = self.clock.now();
+            let started_at = self.clock.now();
             let hold = {
                 let mut state = self.state();
-                let hold = state.hold_until.saturating_sub(began);
+                let hold = state.hold_until.saturating_sub(started_at);
                 if hold.is_zero() && state.in_flight < state.limit {
                     state.in_flight += 1;
                     let in_flight = state.in_flight as u64;
                     self.counters
                         .update(|counts| counts.connections_peak = counts.connections_peak.max(in_flight));
-                    return ConnectionPermit { connections: self, began };
+                    return ConnectionPermit { limiter: self, started_at };
                 }
                 hold
             };
@@ -93,24 +93,24 @@ impl ConcurrencyLimiter {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn halve(&self, began: Duration) {
+    fn halve_limit(&self, started_at: Duration) {
         let mut state = self.state();
-        if began >= state.halved_at {
+        if started_at >= state.halved_at {
             (state.halved_at, state.grows_slowly) = (self.clock.now(), true);
             (state.limit, state.successes) = ((state.limit / 2).max(1), 0);
             self.counters.update(|counts| counts.back_offs += 1);
         }
     }
 
-    fn grow(&self, began: Duration) {
+    fn grow_limit(&self, started_at: Duration) {
         let mut state = self.state();
-        if began < state.halved_at || state.limit >= self.max {
+        if started_at < state.halved_at || state.limit >= self.max {
             return;
         }
         state.successes += 1;
         if !state.grows_slowly || state.successes >= state.limit {
             (state.limit, state.successes) = (state.limit + 1, 0);
-            self.freed.notify_one();
+            self.slot_freed.notify_one();
         }
     }
 }
@@ -119,28 +119,28 @@ impl ConnectionPermit<'_> {
     /// Releases the slot and adjusts the limit according to `result`.
     pub(crate) fn release<T>(self, result: &Result<T, StoreError>) {
         match result {
-            Err(StoreError::Throttled { with_partial_body: after, .. }) => {
+            Err(StoreError::Throttled { retry_after: after, .. }) => {
                 let hold = after.unwrap_or_default().min(HOLD_MAX);
-                let until = self.connections.clock.now().saturating_add(hold);
-                let mut state = self.connections.state();
+                let until = self.limiter.clock.now().saturating_add(hold);
+                let mut state = self.limiter.state();
                 state.hold_until = state.hold_until.max(until);
                 drop(state);
-                self.connections.halve(self.began);
+                self.limiter.halve_limit(self.started_at);
             }
             Err(StoreError::Io { source, .. }) if source.kind() == io::ErrorKind::TimedOut => {
-                self.connections.halve(self.began);
+                self.limiter.halve_limit(self.started_at);
             }
             // A broken network says nothing about how much load the store can take.
             Err(error) if error.is_transient() => {}
-            _ => self.connections.grow(self.began),
+            _ => self.limiter.grow_limit(self.started_at),
         }
     }
 }
 
 impl Drop for ConnectionPermit<'_> {
     fn drop(&mut self) {
-        self.connections.state().in_flight -= 1;
-        self.connections.freed.notify_one();
+        self.limiter.state().in_flight -= 1;
+        self.limiter.slot_freed.notify_one();
     }
 }
 
@@ -181,7 +181,7 @@ mod tests {
             location: "s".into(),
             key: "k".into(),
             action: "read",
-            with_partial_body: after,
+            retry_after: after,
         })
     }
 

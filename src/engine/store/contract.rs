@@ -12,12 +12,12 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 
-const RACERS: usize = 8;
+const RACER_COUNT: usize = 8;
 const ROUNDS: usize = 12;
 
-/// Checks every observable clause of the contract. `make` returns a new, empty store each time.
-pub fn check_contract(make: impl Fn() -> Arc<dyn Store>) {
-    let new = || Client::new(make()).expect("creating a client for a new store");
+/// Checks every observable clause of the contract. `new_store` returns a new, empty store each time.
+pub fn check_contract(new_store: impl Fn() -> Arc<dyn Store>) {
+    let new_client = || Client::new(new_store()).expect("creating a client for a new store");
     for check in [
         created_objects_are_readable,
         creating_never_replaces,
@@ -32,7 +32,7 @@ pub fn check_contract(make: impl Fn() -> Arc<dyn Store>) {
         readers_see_whole_objects,
         listings_include_stable_objects,
     ] {
-        check(&new());
+        check(&new_client());
     }
 }
 
@@ -62,10 +62,13 @@ fn created_objects_are_readable(client: &Client) {
 fn creating_never_replaces(client: &Client) {
     let key = key("packs/ab/x");
     client.create(&key, body("first")).expect("creating a new object");
-    let again = client.create(&key, body("second"));
-    assert!(matches!(again, Err(StoreError::AlreadyExists { .. })), "a second create must return AlreadyExists: {again:?}");
-    let refuses = client.has_exclusive_create(&key, &body("first"));
-    let has_winner = refuses.expect("trying a second create");
+    let second_create = client.create(&key, body("second"));
+    assert!(
+        matches!(second_create, Err(StoreError::AlreadyExists { .. })),
+        "a second create must return AlreadyExists: {second_create:?}"
+    );
+    let is_exclusive = client.has_exclusive_create(&key, &body("first"));
+    let has_winner = is_exclusive.expect("trying a second create");
     assert!(
         has_winner || client.store().lacks_exclusive_create(),
         "racing creates must have one winner, or the store must report that it cannot guarantee one"
@@ -107,7 +110,10 @@ fn ranges_are_exact(client: &Client) {
 fn size_limits_are_enforced(client: &Client) {
     let key = key("config");
     client.create(&key, body("0123456789")).expect("creating a new object");
-    assert_eq!(client.get_bounded(&key, 10).expect("an object exactly at the size limit"), body("0123456789"));
+    assert_eq!(
+        client.get_bounded(&key, 10).expect("an object exactly at the size limit"),
+        body("0123456789")
+    );
     let got = client.get_bounded(&key, 9);
     assert!(matches!(got, Err(StoreError::TooLarge { size: 10, max: 9, .. })), "{got:?}");
 }
@@ -142,7 +148,7 @@ fn listings_are_complete_and_sorted(client: &Client) {
         assert_eq!(listed(prefix), expected(prefix), "listing of {prefix:?}");
     }
     for (prefix, expected) in [("packs/", &["00", "ff"][..]), ("a/", &["b0"]), ("none/", &[])] {
-        if let Some(folders) = client.folders(prefix) {
+        if let Some(folders) = client.list_folders(prefix) {
             assert_eq!(
                 Vec::from_iter(folders.expect("a listing of folders")),
                 expected,
@@ -150,9 +156,12 @@ fn listings_are_complete_and_sorted(client: &Client) {
             );
         }
     }
-    for wrong in ["packs", "/", "../", "packs//", "packs/../"] {
-        let list = client.list(wrong);
-        assert!(matches!(list, Err(StoreError::InvalidKey { .. })), "{wrong:?} is not a valid prefix: {list:?}");
+    for invalid_prefix in ["packs", "/", "../", "packs//", "packs/../"] {
+        let list = client.list(invalid_prefix);
+        assert!(
+            matches!(list, Err(StoreError::InvalidKey { .. })),
+            "{invalid_prefix:?} is not a valid prefix: {list:?}"
+        );
     }
 }
 
@@ -171,24 +180,25 @@ fn delete_is_idempotent(client: &Client) {
         client.create(key, body("3")).expect("creating a new object");
     }
     client.delete_all(&[key, missing, other]).expect("deleting several");
-    let left: Vec<ObjectKey> = client.list("").expect("a listing").into_iter().map(|meta| meta.key).collect();
-    assert_eq!(left, [kept], "a batch deletes exactly its keys");
+    let remaining: Vec<ObjectKey> =
+        client.list("").expect("a listing").into_iter().map(|meta| meta.key).collect();
+    assert_eq!(remaining, [kept], "a batch deletes exactly its keys");
 }
 
 fn background_creates_arrive(client: &Client) {
     let begin = |n: usize| client.create_in_background(key(&format!("packs/bg/{n}")), body(&n.to_string()));
-    let pending: Vec<_> = (0..RACERS).map(begin).collect();
-    for one in pending {
-        one.wait().expect("a create in the background");
+    let pending: Vec<_> = (0..RACER_COUNT).map(begin).collect();
+    for create in pending {
+        create.wait().expect("a create in the background");
     }
-    assert_eq!(client.list("packs/bg/").expect("a listing").len(), RACERS);
-    let again = begin(0).wait();
-    assert!(matches!(again, Err(StoreError::AlreadyExists { .. })), "{again:?}");
+    assert_eq!(client.list("packs/bg/").expect("a listing").len(), RACER_COUNT);
+    let second_create = begin(0).wait();
+    assert!(matches!(second_create, Err(StoreError::AlreadyExists { .. })), "{second_create:?}");
 }
 
 /// Runs `racer` on many threads at once, and returns their results.
 fn race<T: Send>(racer: impl Fn(usize) -> T + Sync) -> Vec<T> {
-    let barrier = Barrier::new(RACERS);
+    let barrier = Barrier::new(RACER_COUNT);
     thread::scope(|scope| {
         let start = |n| {
             let (barrier, racer) = (&barrier, &racer);
@@ -197,7 +207,7 @@ fn race<T: Send>(racer: impl Fn(usize) -> T + Sync) -> Vec<T> {
                 racer(n)
             })
         };
-        let threads: Vec<_> = (0..RACERS).map(start).collect();
+        let threads: Vec<_> = (0..RACER_COUNT).map(start).collect();
         threads.into_iter().map(|one| one.join().expect("a racing thread")).collect()
     })
 }
@@ -207,10 +217,13 @@ fn one_racing_create_wins(client: &Client) {
         // A contested name in a new folder, so that creating the folder is part of the race.
         let key = key(&format!("runbooks/{round}/claim"));
         let results = race(|n| client.create(&key, body(&format!("{n}-{}", "x".repeat(10_000)))));
-        let winners: Vec<usize> = (0..RACERS).filter(|n| results[*n].is_ok()).collect();
+        let winners: Vec<usize> = (0..RACER_COUNT).filter(|n| results[*n].is_ok()).collect();
         assert_eq!(winners.len(), 1, "exactly one wins, in round {round}: {results:?}");
         for lost in results.iter().filter(|result| result.is_err()) {
-            assert!(matches!(lost, Err(StoreError::AlreadyExists { .. })), "a loser gets AlreadyExists: {lost:?}");
+            assert!(
+                matches!(lost, Err(StoreError::AlreadyExists { .. })),
+                "a loser gets AlreadyExists: {lost:?}"
+            );
         }
         let got = read(client, &key);
         assert!(got.starts_with(winners[0].to_string().as_bytes()), "the winner's body stays");
@@ -231,9 +244,12 @@ fn readers_see_whole_objects(client: &Client) {
                     Err(error) if error.is_not_found() => thread::yield_now(),
                     Err(error) => panic!("reading while it is created: {error}"),
                     Ok(got) => {
-                        let whole = got.len() == LENGTH && got.iter().all(|byte| *byte == round as u8);
-                        assert!(whole, "{key} was visible before it was complete");
-                        assert_eq!(client.stat(key).expect("the object just read exists").size, LENGTH as u64);
+                        let is_complete = got.len() == LENGTH && got.iter().all(|byte| *byte == round as u8);
+                        assert!(is_complete, "{key} was visible before it was complete");
+                        assert_eq!(
+                            client.stat(key).expect("the object just read exists").size,
+                            LENGTH as u64
+                        );
                         break;
                     }
                 }
@@ -243,24 +259,29 @@ fn readers_see_whole_objects(client: &Client) {
 }
 
 fn listings_include_stable_objects(client: &Client) {
-    let staying: BTreeSet<ObjectKey> = (0..40).map(|n| key(&format!("packs/{}/stays-{n}", n % 4))).collect();
-    for key in &staying {
+    let stable_keys: BTreeSet<ObjectKey> =
+        (0..40).map(|n| key(&format!("packs/{}/stays-{n}", n % 4))).collect();
+    for key in &stable_keys {
         client.create(key, body("x")).expect("creating a new object");
     }
-    let over = AtomicBool::new(false);
+    let is_done = AtomicBool::new(false);
     race(|n| {
         if n == 0 {
             for _ in 0..ROUNDS {
                 let list = client.list("packs/").expect("listing during concurrent creates and deletes");
                 let keys: Vec<ObjectKey> = list.into_iter().map(|meta| meta.key).collect();
                 assert!(keys.is_sorted_by(|a, b| a < b), "a listing is sorted and contains each key once");
-                let seen = keys.iter().filter(|key| staying.contains(key)).count();
-                assert_eq!(seen, staying.len(), "a listing contains every object that existed throughout");
+                let listed_count = keys.iter().filter(|key| stable_keys.contains(key)).count();
+                assert_eq!(
+                    listed_count,
+                    stable_keys.len(),
+                    "a listing contains every object that existed throughout"
+                );
             }
-            over.store(true, Ordering::Release);
+            is_done.store(true, Ordering::Release);
         }
         for round in 0.. {
-            if over.load(Ordering::Acquire) {
+            if is_done.load(Ordering::Acquire) {
                 break;
             }
             let key = key(&format!("packs/{}/goes-{n}", round % 5));

@@ -14,14 +14,14 @@ pub struct StoreStats {
     /// Attempts after an operation's first.
     pub retries: u64,
     /// Attempts that the store refused because there were too many requests.
-    pub throttled: u64,
-    pub timed_out: u64,
+    pub throttled_attempts: u64,
+    pub timeouts: u64,
     /// Writes whose acknowledgement was lost, but which a read-back showed to have succeeded.
     pub lost_acknowledgements: u64,
     /// Operations that ran out of attempts or time while failing with transient errors.
-    pub given_up: u64,
+    pub abandoned_operations: u64,
     /// Total time spent between attempts, across all operations.
-    pub waited: Duration,
+    pub retry_wait: Duration,
     /// Peak number of concurrent operations.
     pub connections_peak: u64,
     /// Number of times the concurrency limit was halved.

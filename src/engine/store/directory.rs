@@ -44,9 +44,9 @@ use crate::sys::target::shared::SharingPolicy;
 use crate::sys::target::{TargetDir, TargetRoot};
 
 /// The folder for unfinished writes, hidden from all store operations.
-const TMP: &[u8] = RESERVED_SEGMENT.as_bytes();
+const TMP_DIR: &[u8] = RESERVED_SEGMENT.as_bytes();
 /// File name prefix of unfinished writes.
-const DRAFT: &str = "write-";
+const DRAFT_PREFIX: &str = "write-";
 /// Time without progress after which an unfinished write counts as abandoned. A writer that was only
 /// suspended, or whose clock is behind, finds its file gone and writes it again.
 pub(super) const ABANDONED_AFTER: Duration = Duration::from_secs(5 * 60);
@@ -67,7 +67,7 @@ struct StoreDirectory {
     root: TargetRoot,
     sharing: SharingPolicy,
     /// Folders whose names are known to be durable.
-    durable: Mutex<HashSet<String>>,
+    durable_folders: Mutex<HashSet<String>>,
     /// Set once a create has found that the file system cannot refuse to overwrite.
     lacks_exclusive_create: AtomicBool,
     /// Set once this process has begun to add data.
@@ -90,16 +90,16 @@ impl DirectoryStore {
             Err(error) => return Err(StoreError::from_io(&location, "the directory", "open", error.source)),
         };
         // Best effort: a store that cannot be cleaned can still be read.
-        let _ = remove_abandoned(&root, &[TMP])
-            .and_then(|()| remove_abandoned(&root, &[TMP, placement::SIDECAR_TMP]));
+        let _ = remove_abandoned(&root, &[TMP_DIR])
+            .and_then(|()| remove_abandoned(&root, &[TMP_DIR, placement::SIDECAR_TMP]));
         let sharing = root.root().handle().stat().map(|stat| SharingPolicy::of(&stat)).unwrap_or_default();
         restore_group_access(root.root(), &sharing);
-        let (durable, lacks_exclusive_create, has_session) = Default::default();
+        let (durable_folders, lacks_exclusive_create, has_session) = Default::default();
         Ok(Self(Arc::new(StoreDirectory {
             location,
             root,
             sharing,
-            durable,
+            durable_folders,
             lacks_exclusive_create,
             has_session,
         })))
@@ -108,14 +108,15 @@ impl DirectoryStore {
     /// Opens the store in a directory, which is created with its parents if it is missing.
     pub fn create(path: impl AsRef<Path>) -> Result<Self, StoreError> {
         let path = std::path::absolute(path.as_ref()).unwrap_or_else(|_| path.as_ref().to_owned());
-        make_root(&path)
-            .map_err(|error| StoreError::from_io(&path.to_string_lossy(), "the directory", "create", error))?;
+        create_root(&path).map_err(|error| {
+            StoreError::from_io(&path.to_string_lossy(), "the directory", "create", error)
+        })?;
         Self::open(path)
     }
 }
 
 /// Creates `path` and its missing parents durably, private to the owner.
-fn make_root(path: &Path) -> io::Result<()> {
+fn create_root(path: &Path) -> io::Result<()> {
     let missing: Vec<&Path> = path.ancestors().take_while(|ancestor| !ancestor.exists()).collect();
     for directory in missing.into_iter().rev() {
         match DirBuilder::new().mode(0o700).create(directory) {
@@ -134,12 +135,12 @@ fn restore_group_access(root: &TargetDir, sharing: &SharingPolicy) {
     // Leave a directory that is not a repository untouched.
     let has =
         |kind: &ObjectKind| matches!(root.stat_if_exists(kind.top_level_name().as_bytes()), Ok(Some(_)));
-    let is_ours = || has(&ObjectKind::Config) && [ObjectKind::Pack, ObjectKind::Epoch].iter().any(has);
-    if sharing.is_group_shared() && is_ours() {
-        let tops: HashSet<&[u8]> =
+    let is_repository = || has(&ObjectKind::Config) && [ObjectKind::Pack, ObjectKind::Epoch].iter().any(has);
+    if sharing.is_group_shared() && is_repository() {
+        let top_level_names: HashSet<&[u8]> =
             ObjectKind::ALL.iter().map(|kind| kind.top_level_name().as_bytes()).collect();
-        for top in tops.into_iter().filter(|top| !top.is_empty()).chain([TMP]) {
-            sharing.repair(root, top, FOLDER_DEPTH_MAX);
+        for name in top_level_names.into_iter().filter(|top| !top.is_empty()).chain([TMP_DIR]) {
+            sharing.repair(root, name, FOLDER_DEPTH_MAX);
         }
     }
 }
@@ -147,10 +148,10 @@ fn restore_group_access(root: &TargetDir, sharing: &SharingPolicy) {
 /// Removes abandoned writes from the folder at `path`.
 fn remove_abandoned(root: &TargetRoot, path: &[&[u8]]) -> SysResult<()> {
     let tmp = root.dir(path)?;
-    let abandoned = SystemClock.now().minus(ABANDONED_AFTER);
+    let cutoff = SystemClock.now().minus(ABANDONED_AFTER);
     for file in scan(tmp.handle())?.entries {
-        let is_draft = file.stat.kind == FileKind::File && file.name.starts_with(DRAFT.as_bytes());
-        if is_draft && file.stat.mtime < abandoned {
+        let is_draft = file.stat.kind == FileKind::File && file.name.starts_with(DRAFT_PREFIX.as_bytes());
+        if is_draft && file.stat.mtime < cutoff {
             tmp.unlink(&file.name)?;
         }
     }
@@ -159,7 +160,7 @@ fn remove_abandoned(root: &TargetRoot, path: &[&[u8]]) -> SysResult<()> {
 
 impl StoreDirectory {
     /// The folder with this path; `""` is the root. No link on the way is followed.
-    fn folder(&self, path: &str) -> SysResult<TargetDir> {
+    fn open_folder(&self, path: &str) -> SysResult<TargetDir> {
         let names: Vec<&[u8]> = path.split('/').filter(|name| !name.is_empty()).map(str::as_bytes).collect();
         self.root.dir(&names)
     }
@@ -167,16 +168,16 @@ impl StoreDirectory {
     /// The folder of an object, and its name there.
     fn locate<'a>(&self, key: &'a ObjectKey) -> SysResult<(TargetDir, &'a [u8])> {
         let (path, leaf) = key.split();
-        Ok((self.folder(path)?, leaf.as_bytes()))
+        Ok((self.open_folder(path)?, leaf.as_bytes()))
     }
 
     /// The folder of an object to be written, created if it is missing.
     ///
     /// A new file is durable only once every name in its path is: its folder's name in the folder above, and
     /// so on up to the root. Syncing is slow, so each folder is synced only once per process.
-    fn make_folder(&self, path: &str) -> SysResult<TargetDir> {
-        if path.is_empty() || self.durable().contains(path) {
-            match self.folder(path) {
+    fn ensure_folder(&self, path: &str) -> SysResult<TargetDir> {
+        if path.is_empty() || self.durable_folders().contains(path) {
+            match self.open_folder(path) {
                 Err(error) if error.is_not_found() && !path.is_empty() => {}
                 result => return result,
             }
@@ -186,20 +187,20 @@ impl StoreDirectory {
             // If that fails, the folder is created like any other.
             let _ = self.create_top_dir_elsewhere(ObjectKind::Parity.top_level_name().as_bytes());
         }
-        let mut reached = self.root.root().clone();
+        let mut current = self.root.root().clone();
         for name in path.split('/') {
-            let folder = self.sharing.ensure_dir(&reached, name.as_bytes())?;
+            let folder = self.sharing.ensure_dir(&current, name.as_bytes())?;
             // Sync even if the folder existed: the process that created it may not have synced it yet.
-            reached.sync()?;
-            reached = folder;
+            current.sync()?;
+            current = folder;
         }
-        self.durable().insert(path.to_owned());
-        Ok(reached)
+        self.durable_folders().insert(path.to_owned());
+        Ok(current)
     }
 
     /// Ignores poisoning: the set stays valid even if a thread panicked while holding the lock.
-    fn durable(&self) -> MutexGuard<'_, HashSet<String>> {
-        self.durable.lock().unwrap_or_else(PoisonError::into_inner)
+    fn durable_folders(&self) -> MutexGuard<'_, HashSet<String>> {
+        self.durable_folders.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Writes an object. On a full disk, releases the reserved space and retries if `key` may use it or the write is a
@@ -208,7 +209,7 @@ impl StoreDirectory {
         let is_full = |error: &SysError| {
             matches!(error.io_kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
         };
-        let was_swept = |error: &SysError| {
+        let was_draft_removed = |error: &SysError| {
             matches!(error.io_kind(), io::ErrorKind::NotFound | io::ErrorKind::StaleNetworkFileHandle)
         };
         if reserve::must_fill_before(key) {
@@ -217,10 +218,10 @@ impl StoreDirectory {
         }
         // Garbage collection needs the reserve for its merged index: without that, it cannot finish and the next cannot
         // start.
-        let is_merged = key.kind() == ObjectKind::Segment && !self.has_session.load(Ordering::Relaxed);
+        let is_merged_index = key.kind() == ObjectKind::Segment && !self.has_session.load(Ordering::Relaxed);
         match self.try_write(key, body, replace) {
-            Err(error) if was_swept(&error) => self.try_write(key, body, replace),
-            Err(error) if is_full(&error) && (replace || is_merged || reserve::is_usable_by(key)) => {
+            Err(error) if was_draft_removed(&error) => self.try_write(key, body, replace),
+            Err(error) if is_full(&error) && (replace || is_merged_index || reserve::is_usable_by(key)) => {
                 // Retry even if there is nothing to release: another thread may have just freed the reserve.
                 reserve::release(&self.root);
                 let written = self.try_write(key, body, replace);
@@ -240,12 +241,14 @@ impl StoreDirectory {
     /// Writes an object to `tmp`, makes it durable, and then renames it into place.
     fn try_write(&self, key: &ObjectKey, body: &Bytes, replace: bool) -> SysResult<()> {
         let (path, leaf) = key.split();
-        let folder = self.make_folder(path)?;
+        let folder = self.ensure_folder(path)?;
         let tmp = self.draft_dir(key)?;
         let mut random = [0; 16];
         let filled = SystemRandom::new().fill(&mut random);
-        filled.map_err(|_| tmp.handle().error("generate a file name in", b"", io::Error::other("no random bytes")))?;
-        let draft = format!("{DRAFT}{}", hex::encode(&random));
+        filled.map_err(|_| {
+            tmp.handle().error("generate a file name in", b"", io::Error::other("no random bytes"))
+        })?;
+        let draft = format!("{DRAFT_PREFIX}{}", hex::encode(&random));
         let draft = draft.as_bytes();
         let mut file = tmp.create_file(draft)?;
         self.sharing.apply(&file, &tmp);
@@ -254,19 +257,19 @@ impl StoreDirectory {
         drop(file);
         let written =
             written.and_then(|()| if replace { disk_checks::read_back(&tmp, draft, body) } else { Ok(()) });
-        let placed = written.map_err(|error| tmp.handle().error("write", draft, error)).and_then(|()| {
+        let renamed = written.map_err(|error| tmp.handle().error("write", draft, error)).and_then(|()| {
             if replace {
                 return tmp.rename(draft, &folder, leaf.as_bytes(), true);
             }
-            let exclusion = tmp.rename_new(draft, &folder, leaf.as_bytes())?;
-            self.lacks_exclusive_create.fetch_or(exclusion == RenameGuarantee::ByLock, Ordering::Relaxed);
+            let guarantee = tmp.rename_new(draft, &folder, leaf.as_bytes())?;
+            self.lacks_exclusive_create.fetch_or(guarantee == RenameGuarantee::ByLock, Ordering::Relaxed);
             Ok(())
         });
-        if placed.is_err() {
+        if renamed.is_err() {
             // If the draft cannot be removed now, a later `open` removes it.
             let _ = tmp.unlink(draft);
         }
-        placed.and_then(|()| folder.sync())
+        renamed.and_then(|()| folder.sync())
     }
 
     fn error(&self, key: &str, action: &'static str, source: io::Error) -> StoreError {
@@ -293,7 +296,7 @@ impl StoreDirectory {
     }
 
     fn meta(&self, key: &ObjectKey, stat: &Stat) -> Result<ObjectMeta, StoreError> {
-        let wrong = match stat.kind {
+        let errno = match stat.kind {
             FileKind::File => {
                 return Ok(ObjectMeta { key: key.clone(), size: stat.size, modified: Some(stat.mtime) });
             }
@@ -301,7 +304,7 @@ impl StoreDirectory {
             FileKind::Symlink => Errno::LOOP,
             _ => Errno::NXIO,
         };
-        Err(self.read_error(key, wrong.into()))
+        Err(self.read_error(key, errno.into()))
     }
 
     fn open_object(&self, key: &ObjectKey) -> Result<(File, u64), StoreError> {
@@ -332,18 +335,18 @@ impl StoreDirectory {
         }
     }
 
-    /// Adds the objects of one folder to `found` and its subfolders to `pending`. `folder` ends in `/`. Names that are
+    /// Adds the objects of one folder to `objects` and its subfolders to `pending_folders`. `folder` ends in `/`. Names that are
     /// not valid keys are skipped. Anything but a regular file is listed with size 0, so that reading it reports the
     /// error; a link that may hide a whole folder fails the listing.
     fn list_folder(
         &self,
         folder: &str,
-        found: &mut Vec<ObjectMeta>,
-        pending: &mut Vec<String>,
+        objects: &mut Vec<ObjectMeta>,
+        pending_folders: &mut Vec<String>,
     ) -> Result<(), StoreError> {
-        let failed =
+        let list_error =
             |error| self.error(if folder.is_empty() { "its objects" } else { folder }, "list", error);
-        let listing = match self.folder(folder).and_then(|directory| scan(directory.handle())) {
+        let listing = match self.open_folder(folder).and_then(|directory| scan(directory.handle())) {
             Ok(listing) => listing,
             Err(error) => {
                 let mut ancestors = folder.match_indices('/').map(|(end, _)| &folder[..end]);
@@ -351,43 +354,43 @@ impl StoreDirectory {
                     (Some(link), _) => Err(StoreError::symlink(&self.location, link)),
                     // The folder was removed, or never existed.
                     (None, io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => Ok(()),
-                    (None, _) => Err(failed(error.source)),
+                    (None, _) => Err(list_error(error.source)),
                 };
             }
         };
         for unreadable in listing.errors.into_iter().filter(|one| one.error.kind() != io::ErrorKind::NotFound)
         {
-            let (error, name) = (failed(unreadable.error), String::from_utf8_lossy(&unreadable.name));
+            let (error, name) = (list_error(unreadable.error), String::from_utf8_lossy(&unreadable.name));
             // A damaged inode affects only that file, not the whole listing.
             if unreadable.kind != Some(FileKind::File) || !error.is_disk_error() {
                 return Err(error);
             }
             let key = ObjectKey::new(format!("{folder}{name}")).ok().filter(|key| !key.is_junk());
-            found.extend(key.map(|key| ObjectMeta { key, size: 0, modified: None }));
+            objects.extend(key.map(|key| ObjectMeta { key, size: 0, modified: None }));
         }
         for entry in listing.entries {
             let Ok(name) = str::from_utf8(&entry.name) else { continue };
             let Ok(key) = ObjectKey::new(format!("{folder}{name}")) else { continue };
             match entry.stat.kind {
                 FileKind::Dir if key.as_str() == LOST_AND_FOUND || is_junk_folder(name) => {}
-                FileKind::Dir => pending.push(format!("{key}/")),
+                FileKind::Dir => pending_folders.push(format!("{key}/")),
                 _ if key.is_junk() => {}
                 FileKind::File => {
-                    found.push(ObjectMeta { key, size: entry.stat.size, modified: Some(entry.stat.mtime) })
+                    objects.push(ObjectMeta { key, size: entry.stat.size, modified: Some(entry.stat.mtime) })
                 }
                 _ if !key.is_in_repository() => {}
                 FileKind::Symlink if !self.path(key.as_str()).is_file() => {
                     return Err(StoreError::symlink(&self.location, key.as_str()));
                 }
-                _ => found.push(ObjectMeta { key, size: 0, modified: None }),
+                _ => objects.push(ObjectMeta { key, size: 0, modified: None }),
             }
         }
         Ok(())
     }
 
     /// Only for inspecting symlinks: nothing is read or written through this path.
-    fn path(&self, below: &str) -> PathBuf {
-        Path::new(&self.location).join(below)
+    fn path(&self, relative_path: &str) -> PathBuf {
+        Path::new(&self.location).join(relative_path)
     }
 }
 
@@ -446,13 +449,13 @@ impl BlockingStore for DirectoryStore {
 
     fn blocking_list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         check_prefix(prefix)?;
-        let mut found = Vec::new();
-        let mut pending = vec![prefix.to_owned()];
-        while let Some(folder) = pending.pop() {
-            self.0.list_folder(&folder, &mut found, &mut pending)?;
+        let mut objects = Vec::new();
+        let mut pending_folders = vec![prefix.to_owned()];
+        while let Some(folder) = pending_folders.pop() {
+            self.0.list_folder(&folder, &mut objects, &mut pending_folders)?;
         }
-        found.sort_unstable_by(|a, b| a.key.cmp(&b.key));
-        Ok(found)
+        objects.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+        Ok(objects)
     }
 
     fn blocking_delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
@@ -460,7 +463,8 @@ impl BlockingStore for DirectoryStore {
     }
 
     fn blocking_delete_batch(&self, keys: &[ObjectKey]) -> Result<(), StoreError> {
-        let was_there = |key: &ObjectKey, result: SysResult<()>| match result.map_err(|error| error.source) {
+        let was_deleted = |key: &ObjectKey, result: SysResult<()>| match result.map_err(|error| error.source)
+        {
             Err(error) => match error.raw_os_error().map(Errno::from_raw_os_error) {
                 // Nothing to delete. A directory does not count as an object.
                 Some(Errno::NOENT | Errno::NOTDIR | Errno::ISDIR) => Ok(false),
@@ -468,15 +472,15 @@ impl BlockingStore for DirectoryStore {
             },
             Ok(()) => Ok(true),
         };
-        let mut changed = HashMap::new();
+        let mut changed_folders = HashMap::new();
         for key in keys {
-            if was_there(key, self.0.locate(key).and_then(|(folder, name)| folder.unlink(name)))? {
-                changed.insert(key.split().0, key);
+            if was_deleted(key, self.0.locate(key).and_then(|(folder, name)| folder.unlink(name)))? {
+                changed_folders.insert(key.split().0, key);
             }
         }
         // Syncing last lets the file system commit all deletions together.
-        for (path, key) in changed {
-            was_there(key, self.0.folder(path).and_then(|folder| folder.sync()))?;
+        for (path, key) in changed_folders {
+            was_deleted(key, self.0.open_folder(path).and_then(|folder| folder.sync()))?;
         }
         Ok(())
     }

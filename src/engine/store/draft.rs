@@ -20,7 +20,7 @@ pub trait ObjectSpool: Send + Sync + fmt::Debug {
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), StoreError>;
 
     /// Commits the contents as an object, as [`crate::store::Store::create`] does.
-    fn create(self: Box<Self>) -> Result<(), StoreError>;
+    fn commit(self: Box<Self>) -> Result<(), StoreError>;
 }
 
 /// Any thread may write to a draft, and each byte is written once.
@@ -40,7 +40,7 @@ enum DraftBody {
 impl ObjectDraft {
     /// Begins the object `key`. If it must be buffered in memory, reserves `expected_bytes`.
     pub(crate) fn begin(client: &Client, key: ObjectKey, expected_bytes: usize) -> Self {
-        let spool = client.store().blocking().and_then(|store| store.create_spool(&key));
+        let spool = client.store().as_blocking().and_then(|store| store.create_spool(&key));
         // Untouched memory costs nothing.
         let body = spool.map_or_else(
             || DraftBody::Memory(Mutex::new(buffer_pool::take(expected_bytes))),
@@ -61,9 +61,9 @@ impl ObjectDraft {
                     (body.lock().unwrap_or_else(PoisonError::into_inner), offset as usize);
                 let len = body.len().max(start);
                 body.resize(len, 0);
-                let (inside, beyond) = bytes.split_at(bytes.len().min(len - start));
-                body[start..start + inside.len()].copy_from_slice(inside);
-                body.extend_from_slice(beyond);
+                let (overlapping, appended) = bytes.split_at(bytes.len().min(len - start));
+                body[start..start + overlapping.len()].copy_from_slice(overlapping);
+                body.extend_from_slice(appended);
             }
         }
         self.written_bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
@@ -79,8 +79,10 @@ impl ObjectDraft {
         }
         Ok(match self.body {
             DraftBody::Spool(spool) => {
-                let (own, key) = (client.clone(), self.key.clone());
-                client.spawn_create(&self.key, len as usize, move || create_spooled(&own, &key, spool, len))
+                let (thread_client, key) = (client.clone(), self.key.clone());
+                client.spawn_create(&self.key, len as usize, move || {
+                    create_spooled(&thread_client, &key, spool, len)
+                })
             }
             DraftBody::Memory(body) => {
                 let body = body.into_inner().unwrap_or_else(PoisonError::into_inner);
@@ -98,13 +100,13 @@ fn create_spooled(
     len: u64,
 ) -> Result<(), StoreError> {
     let Some((layout, sidecar_key)) = client.sidecar_layout_of(key, len).zip(sidecar::key_of(key)) else {
-        return spool.create();
+        return spool.commit();
     };
     let sidecar = ObjectDraft::begin(client, sidecar_key, layout.file_bytes() as usize);
     let written =
         file::write(layout, |at, buffer| spool.read_at(at, buffer), |at, bytes| sidecar.write_at(at, bytes));
     let sidecar = written.map(|()| sidecar);
-    spool.create()?;
+    spool.commit()?;
     client.warn_if_unprotected(
         sidecar.and_then(|sidecar| sidecar.create_in_background(client, layout.file_bytes())?.wait()),
     );

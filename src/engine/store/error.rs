@@ -75,7 +75,7 @@ pub enum StoreError {
     /// The object's path is occupied by an entry that the store did not create.
     #[error("{location}: refusing to use {key}: {why}")]
     Refused { location: String, key: String, why: &'static str },
-    #[error("{}", describe(location, key, action, source.kind()))]
+    #[error("{}", describe_io_error(location, key, action, source.kind()))]
     Io { location: String, key: String, action: &'static str, source: io::Error },
     #[error(
         "{location}: {key} is in cold storage ({class}) and must be warmed up before it can be read; \
@@ -88,7 +88,7 @@ pub enum StoreError {
         key: String,
         action: &'static str,
         /// The delay that the store requested, if any.
-        with_partial_body: Option<Duration>,
+        retry_after: Option<Duration>,
     },
     #[error("{location}: {why}")]
     Credentials { location: String, why: String },
@@ -159,16 +159,17 @@ fn quote_server_message(message: &str) -> String {
 /// Suggests the home-relative form of an SFTP address, which is how restic interprets it.
 fn sftp_home_hint(location: &str) -> String {
     let parts = location.strip_prefix("sftp://").and_then(|rest| rest.split_once('/'));
-    let advice = |(machine, path): (&str, &str)| {
+    let hint = |(machine, path): (&str, &str)| {
         format!("; for a path in the account's home directory, use sftp://{machine}/~/{path}")
     };
-    parts.filter(|(_, path)| !path.starts_with('~')).map(advice).unwrap_or_default()
+    parts.filter(|(_, path)| !path.starts_with('~')).map(hint).unwrap_or_default()
 }
 
 /// How to get the permission that is missing.
 fn permission_hint(location: &str) -> String {
     if location.starts_with("ssh://") {
-        return "use a key whose line in authorized_keys has a role that allows this (`lifeboat man ssh`)".into();
+        return "use a key whose line in authorized_keys has a role that allows this (`lifeboat man ssh`)"
+            .into();
     }
     if location.starts_with("sftp://") {
         return "check on the server that the directory belongs to this account".into();
@@ -192,8 +193,8 @@ fn permission_hint(location: &str) -> String {
 }
 
 /// Names the store if it could not be reached, and the operation if the store itself failed.
-fn describe(location: &str, key: &str, action: &str, why: io::ErrorKind) -> String {
-    match why {
+fn describe_io_error(location: &str, key: &str, action: &str, kind: io::ErrorKind) -> String {
+    match kind {
         io::ErrorKind::ConnectionRefused
         | io::ErrorKind::HostUnreachable
         | io::ErrorKind::NetworkUnreachable
@@ -266,7 +267,7 @@ impl StoreError {
             StoreError::Service { is_transient, .. } => return *is_transient,
             _ => return false,
         };
-        let by_number = source.raw_os_error().map(Errno::from_raw_os_error);
+        let errno = source.raw_os_error().map(Errno::from_raw_os_error);
         matches!(
             source.kind(),
             io::ErrorKind::Interrupted
@@ -281,16 +282,13 @@ impl StoreError {
                 | io::ErrorKind::HostUnreachable
                 | io::ErrorKind::AddrNotAvailable
                 | io::ErrorKind::BrokenPipe
-        ) || matches!(
-            by_number,
-            Some(Errno::STALE | Errno::NFILE | Errno::MFILE | Errno::NOMEM | Errno::BUSY)
-        )
+        ) || matches!(errno, Some(Errno::STALE | Errno::NFILE | Errno::MFILE | Errno::NOMEM | Errno::BUSY))
     }
 
     /// Attaches the bytes received so far to a transient read error, so that the read can be resumed.
     pub(crate) fn with_partial_body(self, received: Bytes, announced_bytes: u64) -> Self {
-        let is_part = !received.is_empty() && (received.len() as u64) < announced_bytes;
-        if is_part && self.is_transient() {
+        let is_partial = !received.is_empty() && (received.len() as u64) < announced_bytes;
+        if is_partial && self.is_transient() {
             StoreError::PartialRead(Box::new(PartialRead { cause: self, received, announced_bytes }))
         } else {
             self

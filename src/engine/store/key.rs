@@ -75,8 +75,9 @@ impl fmt::Debug for ObjectKey {
 
 /// True for a file or folder that a file manager, a NAS or a network file system leaves behind.
 pub fn is_junk_file(name: &str) -> bool {
-    let windows = ["Thumbs.db", "Thumbs.db:encryptable", "ehthumbs.db", "ehthumbs_vista.db", "desktop.ini"];
-    is_junk_folder(name) || windows.iter().any(|known| name.eq_ignore_ascii_case(known))
+    let windows_names =
+        ["Thumbs.db", "Thumbs.db:encryptable", "ehthumbs.db", "ehthumbs_vista.db", "desktop.ini"];
+    is_junk_folder(name) || windows_names.iter().any(|known| name.eq_ignore_ascii_case(known))
 }
 
 /// Like [`is_junk_file`], but excludes names that could be host names.
@@ -84,9 +85,9 @@ pub(crate) fn is_junk_folder(name: &str) -> bool {
     const NAMES: &str = ".DS_Store .AppleDouble .AppleDB .AppleDesktop .localized .fseventsd .Spotlight-V100 \
         .TemporaryItems .DocumentRevisions-V100 .VolumeIcon.icns .apdisk .metadata_never_index __MACOSX \
         .directory .hidden .stfolder .stignore .dropbox @eaDir @Recycle @Recently-Snapshot";
-    let beginnings = ["._", ".Trash", ".@__", ".nfs", ".fuse_hidden", ".smbdelete"];
+    let prefixes = ["._", ".Trash", ".@__", ".nfs", ".fuse_hidden", ".smbdelete"];
     name.starts_with(['.', '@', '_'])
-        && (NAMES.split(' ').any(|known| name == known) || beginnings.iter().any(|one| name.starts_with(one)))
+        && (NAMES.split(' ').any(|known| name == known) || prefixes.iter().any(|one| name.starts_with(one)))
 }
 
 /// Checks the argument of `list`: empty, or a key followed by `/`.
@@ -114,12 +115,12 @@ fn validation_error(name: &str) -> Option<&'static str> {
 }
 
 fn segment_error(segment: &str) -> Option<&'static str> {
-    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._@:+-".contains(&byte);
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._@:+-".contains(&byte);
     match segment {
         "" => Some("it has an empty segment"),
         "." | ".." => Some("it has a '.' or '..' segment"),
         _ if segment.len() > SEGMENT_MAX_BYTES => Some("a segment is longer than 255 bytes"),
-        _ if !segment.bytes().all(allowed) => Some("it may contain only A-Z a-z 0-9 . _ @ : + - and /"),
+        _ if !segment.bytes().all(is_allowed) => Some("it may contain only A-Z a-z 0-9 . _ @ : + - and /"),
         _ => None,
     }
 }

@@ -114,7 +114,7 @@ pub struct KindProperties {
     /// Such objects are nearly all of a repository's size, and are read only on request.
     pub is_bulk: bool,
     pub locking: LockCoverage,
-    pub rank: CopyOrder,
+    pub copy_order: CopyOrder,
 }
 
 impl ObjectKind {
@@ -122,12 +122,12 @@ impl ObjectKind {
         if key == Self::Config.prefix() || key == CONFIG_SPARE {
             return Self::Config;
         }
-        let fits = |kind: &&Self| **kind != Self::Config && key.starts_with(kind.prefix());
-        Self::ALL.iter().find(fits).copied().unwrap_or(Self::Foreign)
+        let matches_key = |kind: &&Self| **kind != Self::Config && key.starts_with(kind.prefix());
+        Self::ALL.iter().find(matches_key).copied().unwrap_or(Self::Foreign)
     }
 
     pub const fn properties(self) -> KindProperties {
-        let plain = KindProperties {
+        let defaults = KindProperties {
             is_data: false,
             is_temporary: false,
             is_contested: false,
@@ -136,44 +136,50 @@ impl ObjectKind {
             may_use_reserve: false,
             is_bulk: false,
             locking: LockCoverage::Always,
-            rank: CopyOrder::Records,
+            copy_order: CopyOrder::Records,
         };
-        let sealed = KindProperties { sidecar: Some(SidecarKind::Parity), ..plain };
-        let vital = KindProperties { is_contested: true, has_spare: true, may_use_reserve: true, ..plain };
-        let unlocked = KindProperties { is_contested: true, locking: LockCoverage::Never, ..plain };
+        let sealed = KindProperties { sidecar: Some(SidecarKind::Parity), ..defaults };
+        let critical =
+            KindProperties { is_contested: true, has_spare: true, may_use_reserve: true, ..defaults };
+        let unlocked = KindProperties { is_contested: true, locking: LockCoverage::Never, ..defaults };
         match self {
-            Self::Config => KindProperties { rank: CopyOrder::Config, may_use_reserve: false, ..vital },
-            Self::Generation | Self::Slot => vital,
-            Self::Pack => {
-                KindProperties { is_data: true, is_bulk: true, rank: CopyOrder::Contents, ..sealed }
+            Self::Config => {
+                KindProperties { copy_order: CopyOrder::Config, may_use_reserve: false, ..critical }
             }
-            Self::Segment => KindProperties { rank: CopyOrder::Index, ..sealed },
+            Self::Generation | Self::Slot => critical,
+            Self::Pack => {
+                KindProperties { is_data: true, is_bulk: true, copy_order: CopyOrder::Contents, ..sealed }
+            }
+            Self::Segment => KindProperties { copy_order: CopyOrder::Index, ..sealed },
             Self::Snapshot => KindProperties {
                 is_data: true,
-                rank: CopyOrder::Commit,
+                copy_order: CopyOrder::Commit,
                 sidecar: Some(SidecarKind::Spare),
-                ..plain
+                ..defaults
             },
             Self::Session => KindProperties { is_temporary: true, is_contested: false, ..unlocked },
-            Self::Epoch => KindProperties { locking: LockCoverage::IfAllowed, ..vital },
+            Self::Epoch => KindProperties { locking: LockCoverage::IfAllowed, ..critical },
             Self::Decision => {
-                KindProperties { is_contested: false, locking: LockCoverage::IfAllowed, ..vital }
+                KindProperties { is_contested: false, locking: LockCoverage::IfAllowed, ..critical }
             }
             Self::HostNote => KindProperties { locking: LockCoverage::IfAllowed, ..sealed },
             Self::Evidence | Self::Runbook => KindProperties { is_contested: true, ..sealed },
             Self::Log => KindProperties { is_data: true, is_bulk: true, ..sealed },
             Self::Probe => KindProperties { is_temporary: true, may_use_reserve: true, ..unlocked },
-            Self::Barrier => KindProperties { rank: CopyOrder::Commit, ..unlocked },
+            Self::Barrier => KindProperties { copy_order: CopyOrder::Commit, ..unlocked },
             Self::EarlyClaim => KindProperties { is_temporary: true, ..unlocked },
             // The original is locked, and `repair` regenerates the sidecar from it.
-            Self::Parity => {
-                KindProperties { is_contested: false, is_bulk: true, rank: CopyOrder::Sidecar, ..unlocked }
-            }
+            Self::Parity => KindProperties {
+                is_contested: false,
+                is_bulk: true,
+                copy_order: CopyOrder::Sidecar,
+                ..unlocked
+            },
             // Optional for readers, and `prune` regenerates it.
             Self::Lookup => KindProperties {
                 is_temporary: true,
                 is_contested: false,
-                rank: CopyOrder::Sidecar,
+                copy_order: CopyOrder::Sidecar,
                 ..unlocked
             },
             Self::Aside | Self::Foreign => unlocked,
@@ -191,7 +197,7 @@ impl ObjectKind {
     }
 
     /// The kinds that Object Lock covers. Listing their folders finds each object once.
-    pub(crate) fn locked() -> impl Iterator<Item = Self> {
+    pub(crate) fn locked_kinds() -> impl Iterator<Item = Self> {
         let is_listed =
             |kind: &Self| *kind != Self::Generation && kind.properties().locking != LockCoverage::Never;
         Self::ALL.iter().copied().filter(is_listed)

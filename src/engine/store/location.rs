@@ -15,7 +15,7 @@ use crate::store::s3::options::S3Options;
 use crate::store::ssh::address::SshAddress;
 use crate::store::url_hints;
 
-const S3: &str = "s3://";
+const S3_SCHEME: &str = "s3://";
 
 pub enum StoreLocation {
     Directory(PathBuf),
@@ -37,8 +37,9 @@ pub enum Scheme {
 
 impl Scheme {
     pub fn of(address: &str) -> Self {
-        let all = [(S3, Scheme::S3), ("sftp:", Scheme::Sftp), ("ssh://", Scheme::Serve)];
-        all.into_iter()
+        let schemes = [(S3_SCHEME, Scheme::S3), ("sftp:", Scheme::Sftp), ("ssh://", Scheme::Serve)];
+        schemes
+            .into_iter()
             .find(|(start, _)| address.starts_with(start))
             .map_or(Scheme::Directory, |(_, scheme)| scheme)
     }
@@ -66,7 +67,7 @@ pub struct AccessKey {
     /// The heading of its section in a file of credentials.
     pub profile: String,
     /// The lines of that section; `None` if this process has only temporary credentials.
-    pub lines: Option<SecretText>,
+    pub credentials_text: Option<SecretText>,
 }
 
 impl StoreLocation {
@@ -83,9 +84,13 @@ impl StoreLocation {
 
     /// The access key that this process uses for the location, if it needs one. The lookup runs on the runtime of
     /// `client`.
-    pub fn access_key(self, tuning: &StoreOptions, client: &Client) -> Result<Option<AccessKey>, StoreError> {
+    pub fn access_key(
+        self,
+        store_options: &StoreOptions,
+        client: &Client,
+    ) -> Result<Option<AccessKey>, StoreError> {
         let options = match self {
-            StoreLocation::S3(options) => tuning.apply_to(*options),
+            StoreLocation::S3(options) => store_options.apply_to(*options),
             StoreLocation::Directory(_) | StoreLocation::Ssh(_) => return Ok(None),
         };
         let (location, profile) =
@@ -93,19 +98,19 @@ impl StoreLocation {
         Ok(Some(AccessKey {
             location,
             profile,
-            lines: client.block_on(S3Store::new(options, false).long_term_key())?,
+            credentials_text: client.block_on(S3Store::new(options, false).long_term_key())?,
         }))
     }
 }
 
 /// `None` if `url` is not an S3 URL; the error says what is wrong with it.
 pub fn bucket(url: &str) -> Option<Result<S3Options, String>> {
-    url.strip_prefix(S3).map(S3Options::parse)
+    url.strip_prefix(S3_SCHEME).map(S3Options::parse)
 }
 
 /// The options in a bucket's address, with names and values as they are written.
 pub fn bucket_options(url: &str) -> impl Iterator<Item = (&str, &str)> {
-    let options = url.strip_prefix(S3).and_then(|rest| rest.split_once('?')).unwrap_or_default().1;
+    let options = url.strip_prefix(S3_SCHEME).and_then(|rest| rest.split_once('?')).unwrap_or_default().1;
     options.split('&').filter_map(|option| option.split_once('='))
 }
 
@@ -125,18 +130,21 @@ pub fn parse(url: &str) -> Result<StoreLocation, StoreError> {
     let location = password::redact(url);
     match parsed {
         // The reason may quote any part of the address.
-        Err(_) if location != url => {
-            parse(&location).and(Err(StoreError::Unsupported { location, why: "the address must not contain a password".into() }))
-        }
+        Err(_) if location != url => parse(&location).and(Err(StoreError::Unsupported {
+            location,
+            why: "the address must not contain a password".into(),
+        })),
         parsed => parsed.map_err(|why| StoreError::Unsupported { location, why }),
     }
 }
 
 /// Whether two addresses evidently name the same store.
-pub fn is_same(one: &str, other: &str) -> bool {
-    let real = |path: PathBuf| path.canonicalize().unwrap_or(path);
-    match (parse(one), parse(other)) {
-        (Ok(StoreLocation::Directory(one)), Ok(StoreLocation::Directory(other))) => real(one) == real(other),
+pub fn is_same(left: &str, right: &str) -> bool {
+    let canonical = |path: PathBuf| path.canonicalize().unwrap_or(path);
+    match (parse(left), parse(right)) {
+        (Ok(StoreLocation::Directory(one)), Ok(StoreLocation::Directory(other))) => {
+            canonical(one) == canonical(other)
+        }
         (Ok(StoreLocation::S3(one)), Ok(StoreLocation::S3(other))) => {
             (one.endpoint, one.bucket, one.prefix) == (other.endpoint, other.bucket, other.prefix)
         }

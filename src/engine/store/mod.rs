@@ -130,7 +130,7 @@ pub trait Store: Send + Sync + fmt::Debug {
 
     /// The names of the folders right below `prefix`, perhaps with some that are empty; `None` if that is no
     /// faster than listing all objects.
-    fn folders<'a>(&'a self, _prefix: &'a str) -> Option<StoreFuture<'a, BTreeSet<String>>> {
+    fn list_folders<'a>(&'a self, _prefix: &'a str) -> Option<StoreFuture<'a, BTreeSet<String>>> {
         None
     }
 
@@ -152,16 +152,16 @@ pub trait Store: Send + Sync + fmt::Debug {
     /// Whether a `create` has shown that racing writers on other machines may all succeed, although a repeated
     /// one is refused. Wrappers forward this call.
     fn lacks_exclusive_create(&self) -> bool {
-        self.blocking().is_some_and(BlockingStore::blocking_lacks_exclusive_create)
+        self.as_blocking().is_some_and(BlockingStore::blocking_lacks_exclusive_create)
     }
 
     /// What is known so far about a server that is reached over SSH. Wrappers forward this call.
-    fn server(&self) -> Option<ServerCapabilities> {
+    fn server_capabilities(&self) -> Option<ServerCapabilities> {
         None
     }
 
     /// The blocking interface, if the store has one: threads that may block use it and need no runtime.
-    fn blocking(&self) -> Option<&dyn BlockingStore> {
+    fn as_blocking(&self) -> Option<&dyn BlockingStore> {
         None
     }
 
@@ -176,7 +176,7 @@ pub trait Store: Send + Sync + fmt::Debug {
     }
 
     /// Archive classes, if the store has them. Wrappers forward this call.
-    fn archive(&self) -> Option<&dyn ColdStorage> {
+    fn cold_storage(&self) -> Option<&dyn ColdStorage> {
         None
     }
 }
@@ -244,7 +244,7 @@ impl<B: BlockingStore + Clone + 'static> Store for B {
         run_blocking(move || store.blocking_delete(&key))
     }
 
-    fn blocking(&self) -> Option<&dyn BlockingStore> {
+    fn as_blocking(&self) -> Option<&dyn BlockingStore> {
         Some(self)
     }
 }
@@ -284,42 +284,44 @@ pub fn check_url(url: &str) -> Result<Option<PathBuf>, StoreError> {
 ///
 /// A network backend is wrapped by [`remote::wrap`]. A directory's errors are not worth retrying, so it keeps
 /// its blocking interface and is wrapped only if there is a bandwidth limit.
-pub fn open(url: &str, create: bool, tuning: &StoreOptions) -> Result<Arc<dyn Store>, StoreError> {
+pub fn open(url: &str, create: bool, store_options: &StoreOptions) -> Result<Arc<dyn Store>, StoreError> {
     match location::parse(url)? {
         StoreLocation::Directory(path) => {
             let open = if create { DirectoryStore::create } else { DirectoryStore::open };
             let store: Arc<dyn Store> = Arc::new(open(path)?);
-            Ok(if tuning.limits_bandwidth() { wrap(store, tuning) } else { store })
+            Ok(if store_options.limits_bandwidth() { wrap(store, store_options) } else { store })
         }
         StoreLocation::S3(options) => Ok(wrap(
-            Arc::new(S3Store::new(tuning.apply_to(*options), create).with_counters(&tuning.counters)),
-            tuning,
+            Arc::new(
+                S3Store::new(store_options.apply_to(*options), create).with_counters(&store_options.counters),
+            ),
+            store_options,
         )),
-        StoreLocation::Ssh(address) => Ok(wrap(open_ssh(*address, create, tuning), tuning)),
+        StoreLocation::Ssh(address) => Ok(wrap(open_ssh(*address, create, store_options), store_options)),
     }
 }
 
-fn open_ssh(address: SshAddress, create: bool, tuning: &StoreOptions) -> Arc<dyn Store> {
+fn open_ssh(address: SshAddress, create: bool, store_options: &StoreOptions) -> Arc<dyn Store> {
     match address.protocol {
-        SshProtocol::Sftp => Arc::new(SftpStore::new(address, &tuning.ssh, create)),
-        SshProtocol::Serve => Arc::new(ServedStore::new(address, &tuning.ssh, create)),
+        SshProtocol::Sftp => Arc::new(SftpStore::new(address, &store_options.ssh, create)),
+        SshProtocol::Serve => Arc::new(ServedStore::new(address, &store_options.ssh, create)),
     }
 }
 
-/// The store that `url` names as it was at `time`, read-only. Messages show the time as `shown`.
+/// The store that `url` names as it was at `time`, read-only. Messages show the time as `time_text`.
 pub(crate) fn open_as_of(
     url: &str,
     time: Timestamp,
-    shown: &str,
-    tuning: &StoreOptions,
+    time_text: &str,
+    store_options: &StoreOptions,
 ) -> Result<Arc<dyn Store>, StoreError> {
     let backend: Arc<dyn Store> = match location::parse(url)? {
         StoreLocation::Directory(path) => Arc::new(DirectoryStore::open(path)?),
-        StoreLocation::S3(options) => Arc::new(S3Store::new(tuning.apply_to(*options), false)),
-        StoreLocation::Ssh(address) => open_ssh(*address, false, tuning),
+        StoreLocation::S3(options) => Arc::new(S3Store::new(store_options.apply_to(*options), false)),
+        StoreLocation::Ssh(address) => open_ssh(*address, false, store_options),
     };
-    let past = AsOfStore::new(backend, time, shown.to_owned())?;
-    Ok(wrap(Arc::new(past), tuning))
+    let view = AsOfStore::new(backend, time, time_text.to_owned())?;
+    Ok(wrap(Arc::new(view), store_options))
 }
 
 #[cfg(test)]

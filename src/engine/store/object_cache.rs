@@ -18,14 +18,14 @@ pub(crate) struct ObjectCache(Arc<Mutex<CachedObjects>>);
 #[derive(Debug, Default)]
 struct CachedObjects {
     objects: HashMap<ObjectKey, Bytes>,
-    bytes: usize,
+    total_bytes: usize,
     /// The kinds that are cached, unless all are.
-    only: Option<&'static [ObjectKind]>,
+    kind_filter: Option<&'static [ObjectKind]>,
 }
 
 impl ObjectCache {
-    pub(crate) fn of_kinds(kinds: &'static [ObjectKind]) -> Self {
-        Self(Arc::new(Mutex::new(CachedObjects { only: Some(kinds), ..CachedObjects::default() })))
+    pub(crate) fn for_kinds(kinds: &'static [ObjectKind]) -> Self {
+        Self(Arc::new(Mutex::new(CachedObjects { kind_filter: Some(kinds), ..CachedObjects::default() })))
     }
 
     pub(crate) fn get(&self, key: &ObjectKey) -> Option<Bytes> {
@@ -35,10 +35,10 @@ impl ObjectCache {
     /// Caches a verified `body`, if there is enough room.
     pub(crate) fn insert(&self, key: &ObjectKey, body: &Bytes) {
         let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if cached.bytes + body.len() <= MAX_BYTES
-            && cached.only.is_none_or(|kinds| kinds.contains(&key.kind()))
+        if cached.total_bytes + body.len() <= MAX_BYTES
+            && cached.kind_filter.is_none_or(|kinds| kinds.contains(&key.kind()))
         {
-            cached.bytes += body.len();
+            cached.total_bytes += body.len();
             cached.objects.insert(key.clone(), body.clone());
         }
     }

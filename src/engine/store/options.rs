@@ -20,21 +20,21 @@ pub struct StoreOptions {
     pub schedule: Option<BandwidthSchedule>,
     pub connections_max: usize,
     /// How long one attempt may take, in addition to the expected transfer time.
-    pub attempt_limit: Duration,
+    pub attempt_timeout: Duration,
     /// Attempts per operation, including the first. By default only `retry_deadline` ends them.
-    pub attempts: u32,
+    pub attempts_max: u32,
     /// No retry starts later than this after the first attempt, except the first few.
     pub retry_deadline: Duration,
     /// How long to retry a store that has never responded: it may be misspelled, or down.
-    pub first_answer_limit: Duration,
+    pub first_response_timeout: Duration,
     /// The upper bound of the first wait between two attempts; it doubles each time.
-    pub first_wait: Duration,
+    pub initial_backoff: Duration,
     /// Called with a message while a store keeps the user waiting.
-    pub notice: Option<NoticeCallback>,
+    pub on_notice: Option<NoticeCallback>,
     /// Certificates to trust if the URL names none (AWS_CA_BUNDLE).
     pub ca_bundle: Option<PathBuf>,
     /// The directory in which `kit open` has left the certificates for each bucket.
-    pub certificates: Option<PathBuf>,
+    pub certificates_dir: Option<PathBuf>,
     /// The directory that caches each bucket's detected capabilities.
     pub capabilities_dir: Option<PathBuf>,
     /// Whether to use the proxy set in the environment.
@@ -43,7 +43,7 @@ pub struct StoreOptions {
     pub counters: Arc<StoreCounters>,
     /// How much parity new objects get; by default, that depends on the store.
     pub parity: Option<ParityRatio>,
-    pub observer: Option<RepairObserver>,
+    pub repair_observer: Option<RepairObserver>,
 }
 
 impl Default for StoreOptions {
@@ -53,20 +53,20 @@ impl Default for StoreOptions {
             download_bytes_per_second: None,
             schedule: None,
             connections_max: 32,
-            attempt_limit: Duration::from_secs(60),
-            attempts: u32::MAX,
+            attempt_timeout: Duration::from_secs(60),
+            attempts_max: u32::MAX,
             retry_deadline: Duration::from_secs(900),
-            first_answer_limit: Duration::from_secs(30),
-            first_wait: Duration::from_millis(100),
-            notice: None,
+            first_response_timeout: Duration::from_secs(30),
+            initial_backoff: Duration::from_millis(100),
+            on_notice: None,
             ca_bundle: None,
-            certificates: None,
+            certificates_dir: None,
             capabilities_dir: None,
             uses_proxy: false,
             ssh: SshOptions::default(),
             counters: Arc::default(),
             parity: None,
-            observer: None,
+            repair_observer: None,
         }
     }
 }
@@ -77,20 +77,22 @@ impl StoreOptions {
     }
 
     /// The limits that apply now.
-    pub(crate) fn rates(&self) -> RateLimits {
-        let timed = self.schedule.as_ref().map(|timetable| (timetable.0)()).unwrap_or_default();
-        let limit = |timed: Option<u64>, usual: Option<u64>| timed.or(usual).filter(|rate| *rate > 0);
+    pub(crate) fn current_rate_limits(&self) -> RateLimits {
+        let scheduled = self.schedule.as_ref().map(|timetable| (timetable.0)()).unwrap_or_default();
+        let limit = |scheduled: Option<u64>, default_rate: Option<u64>| {
+            scheduled.or(default_rate).filter(|rate| *rate > 0)
+        };
         RateLimits {
-            upload: limit(timed.upload, self.upload_bytes_per_second),
-            download: limit(timed.download, self.download_bytes_per_second),
+            upload: limit(scheduled.upload, self.upload_bytes_per_second),
+            download: limit(scheduled.download, self.download_bytes_per_second),
         }
     }
 
     /// Merges the environment's settings into the options parsed from a URL.
     pub fn apply_to(&self, mut options: S3Options) -> S3Options {
         options.ca_bundle = options.ca_bundle.or_else(|| self.ca_bundle.clone());
-        let from_kit = self.certificates.as_ref().map(|dir| dir.join(options.file_name()));
-        if let Some(file) = from_kit
+        let kit_bundle = self.certificates_dir.as_ref().map(|dir| dir.join(options.file_name()));
+        if let Some(file) = kit_bundle
             .filter(|file| file.exists() && !options.ca_bundle.as_ref().is_some_and(|own| own.exists()))
         {
             options.ca_bundle = Some(file);

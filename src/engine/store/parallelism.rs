@@ -13,12 +13,12 @@ const REQUESTS_MAX: usize = 32;
 
 impl Client {
     pub fn is_remote(&self) -> bool {
-        self.store().blocking().is_none()
+        self.store().as_blocking().is_none()
     }
 
-    /// The number of threads for `count` requests.
-    pub fn concurrency(&self, count: usize) -> usize {
-        if self.is_remote() { count.min(REQUESTS_MAX) } else { 1 }
+    /// The number of threads for `request_count` requests.
+    pub fn concurrency(&self, request_count: usize) -> usize {
+        if self.is_remote() { request_count.min(REQUESTS_MAX) } else { 1 }
     }
 
     /// Calls both functions, at the same time if that saves a round trip.
@@ -26,15 +26,15 @@ impl Client {
         if self.is_remote() { process::run_concurrently(first, second) } else { (first(), second()) }
     }
 
-    /// See [`crate::store::Store::folders`].
-    pub(crate) fn folders(&self, prefix: &str) -> Option<Result<BTreeSet<String>, StoreError>> {
-        Some(self.block_on(self.store().folders(prefix)?))
+    /// See [`crate::store::Store::list_folders`].
+    pub(crate) fn list_folders(&self, prefix: &str) -> Option<Result<BTreeSet<String>, StoreError>> {
+        Some(self.block_on(self.store().list_folders(prefix)?))
     }
 
     /// Deletes `keys`, in any order. If a batch fails, its keys are deleted one by one: not every server
     /// supports batches, and the error then names the object.
     pub(super) fn delete_all(&self, keys: &[ObjectKey]) -> Result<(), StoreError> {
-        if let Some(store) = self.store().blocking() {
+        if let Some(store) = self.store().as_blocking() {
             return store.blocking_delete_batch(keys);
         }
         for batch in keys.chunks(DELETE_BATCH_MAX) {

@@ -25,7 +25,7 @@ pub struct ObjectGrant {
     pub name: &'static str,
     pub action: ObjectAction,
     /// Key patterns; a trailing `*` matches any suffix.
-    pub keys: Vec<String>,
+    pub key_patterns: Vec<String>,
 }
 
 impl ObjectGrant {
@@ -35,6 +35,6 @@ impl ObjectGrant {
             None => key == pattern,
         };
         (self.action == action || (self.action, action) == (ObjectAction::ReadVersions, ObjectAction::Read))
-            && self.keys.iter().any(matches)
+            && self.key_patterns.iter().any(matches)
     }
 }

@@ -37,8 +37,8 @@ pub(super) enum PrefetchResponse {
 /// Dropping it does not cancel the request, which may be renewing shared credentials.
 #[derive(Debug)]
 pub(super) struct PrefetchTask {
-    read: PrefetchRequest,
-    since: Instant,
+    request: PrefetchRequest,
+    started_at: Instant,
     pub(super) task: JoinHandle<Result<PrefetchResponse, StoreError>>,
 }
 
@@ -47,14 +47,14 @@ pub(super) struct PrefetchTask {
 pub(super) struct Prefetch(Arc<Mutex<Vec<PrefetchTask>>>);
 
 impl Prefetch {
-    fn started(&self) -> MutexGuard<'_, Vec<PrefetchTask>> {
+    fn tasks(&self) -> MutexGuard<'_, Vec<PrefetchTask>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn start(&self, runtime: &Runtime, store: Arc<dyn Store>, read: PrefetchRequest) {
-        let asked = read.clone();
+    pub(super) fn start(&self, runtime: &Runtime, store: Arc<dyn Store>, request: PrefetchRequest) {
+        let task_request = request.clone();
         let task = runtime.spawn(async move {
-            Ok(match &asked {
+            Ok(match &task_request {
                 PrefetchRequest::Get(key, max_bytes) => {
                     PrefetchResponse::Body(store.get_bounded(key, *max_bytes).await?)
                 }
@@ -62,28 +62,28 @@ impl Prefetch {
                 PrefetchRequest::List(prefix) => PrefetchResponse::Listing(store.list(prefix).await?),
             })
         });
-        let mut started = self.started();
-        started.retain(|other| other.read != read);
-        started.push(PrefetchTask { read, since: Instant::now(), task });
+        let mut tasks = self.tasks();
+        tasks.retain(|other| other.request != request);
+        tasks.push(PrefetchTask { request, started_at: Instant::now(), task });
     }
 
-    pub(super) fn take(&self, read: &PrefetchRequest) -> Option<PrefetchTask> {
-        let mut started = self.started();
-        started.retain(|one| one.since.elapsed() < AGE_MAX);
-        let at = started.iter().position(|one| one.read == *read)?;
-        Some(started.swap_remove(at))
+    pub(super) fn take(&self, request: &PrefetchRequest) -> Option<PrefetchTask> {
+        let mut tasks = self.tasks();
+        tasks.retain(|one| one.started_at.elapsed() < AGE_MAX);
+        let index = tasks.iter().position(|one| one.request == *request)?;
+        Some(tasks.swap_remove(index))
     }
 
     /// Discards responses that a write or deletion of `key` makes stale.
     pub(super) fn invalidate(&self, key: &ObjectKey) {
-        self.started().retain(|one| match &one.read {
+        self.tasks().retain(|one| match &one.request {
             PrefetchRequest::Get(other, _) | PrefetchRequest::Stat(other) => other != key,
             PrefetchRequest::List(prefix) => !key.as_str().starts_with(prefix),
         });
     }
 
     pub(super) fn clear(&self) {
-        self.started().clear();
+        self.tasks().clear();
     }
 }
 
@@ -101,8 +101,8 @@ mod tests {
         let listed_after = |between: &dyn Fn(&Client, &Prefetch)| {
             let store = MemoryStore::new();
             let client = Client::new(wrap(Arc::new(store.clone()), &StoreOptions::default())).unwrap();
-            client.start(PrefetchRequest::List("a/".into()));
-            while !client.prefetch.started().iter().all(|one| one.task.is_finished()) {
+            client.start_prefetch(PrefetchRequest::List("a/".into()));
+            while !client.prefetch.tasks().iter().all(|one| one.task.is_finished()) {
                 std::thread::yield_now();
             }
             store.overwrite(&key("a/theirs"), "x");
@@ -120,6 +120,6 @@ mod tests {
         );
         assert_eq!(listed_after(&|client, _| client.delete(&key("a/none")).unwrap()), 1);
         assert_eq!(listed_after(&|client, _| drop(client.stat(&key("b/none")))), 1);
-        assert_eq!(listed_after(&|_, prefetch| prefetch.started()[0].since -= AGE_MAX), 1);
+        assert_eq!(listed_after(&|_, prefetch| prefetch.tasks()[0].started_at -= AGE_MAX), 1);
     }
 }

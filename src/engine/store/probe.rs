@@ -50,21 +50,21 @@ pub fn probe(client: &Client) -> Result<Vec<PropertyResult>, StoreError> {
     let key = unused_key(client)?;
     let body: Bytes = (0..BODY_BYTES).map(|n| (n % 251) as u8).collect::<Vec<u8>>().into();
     client.create(&key, body.clone())?;
-    let tried = check_all(client, &key, &body);
+    let results = check_all(client, &key, &body);
     client.delete(&key)?;
-    tried
+    results
 }
 
 fn check_all(client: &Client, key: &ObjectKey, body: &Bytes) -> Result<Vec<PropertyResult>, StoreError> {
     let is_exclusive = client.has_exclusive_create(key, body)?;
-    let fault = (!is_exclusive).then_some("an existing object was overwritten");
+    let failure = (!is_exclusive).then_some("an existing object was overwritten");
     Ok(vec![
         PropertyResult {
             property: StoreProperty::ReadAfterWrite,
             failure: check_read_after_write(client, key, body)?,
         },
         PropertyResult { property: StoreProperty::Ranges, failure: check_ranges(client, key, body)? },
-        PropertyResult { property: StoreProperty::ExclusiveCreate, failure: fault },
+        PropertyResult { property: StoreProperty::ExclusiveCreate, failure },
         PropertyResult { property: StoreProperty::Deletes, failure: check_deletes(client, key)? },
     ])
 }
@@ -93,8 +93,8 @@ fn check_read_after_write(
         return Ok(Some("the data read differs from the data written"));
     }
     let is_listed = client.list(&format!("{}/", key.split().0))?.iter().any(|meta| meta.key == *key);
-    let is_known = client.stat(key)?.size == BODY_BYTES;
-    Ok((!is_listed || !is_known).then_some("a new object is not listed immediately"))
+    let has_correct_size = client.stat(key)?.size == BODY_BYTES;
+    Ok((!is_listed || !has_correct_size).then_some("a new object is not listed immediately"))
 }
 
 fn check_ranges(client: &Client, key: &ObjectKey, body: &Bytes) -> Result<Option<&'static str>, StoreError> {

@@ -31,7 +31,7 @@ impl Client {
     /// Like [`Client::with_cache`], for objects of these `kinds` alone.
     pub(crate) fn with_cache_for(&self, kinds: &'static [ObjectKind]) -> Client {
         let mut client = self.clone();
-        client.cache = Some(ObjectCache::of_kinds(kinds));
+        client.cache = Some(ObjectCache::for_kinds(kinds));
         client
     }
 
@@ -78,24 +78,24 @@ pub fn get_verified<T, E>(
     max_bytes: u64,
     decode: impl Fn(&Bytes) -> Result<T, E>,
 ) -> Result<T, VerifiedReadError<E>> {
-    if let Some(Ok(known)) = client.cached(key).map(|body| decode(&body)) {
-        return Ok(known);
+    if let Some(Ok(cached)) = client.cached(key).map(|body| decode(&body)) {
+        return Ok(cached);
     }
     let is_damage = |error: &VerifiedReadError<E>| matches!(error, VerifiedReadError::Damaged(_));
-    let read = with_refetch(is_damage, || {
+    let result = with_refetch(is_damage, || {
         let body = client.get_bounded(key, max_bytes).map_err(VerifiedReadError::Store)?;
         let decoded = decode(&body).map_err(VerifiedReadError::Damaged)?;
         client.add_to_cache(key, &body);
         Ok(decoded)
     });
     if matches!(
-        read,
+        result,
         Err(VerifiedReadError::Damaged(_) | VerifiedReadError::Store(StoreError::TooLarge { .. }))
     ) && let Some(good) = client.read_repair(key, max_bytes, &|body| decode(body).is_ok())
     {
         return decode(&good.body).map_err(VerifiedReadError::Damaged);
     }
-    let is_damaged = match &read {
+    let is_damaged = match &result {
         Ok(_) => false,
         Err(VerifiedReadError::Store(StoreError::NotFound { .. })) => client.repair_tracker().is_lost(key),
         Err(VerifiedReadError::Store(error)) => error.kind() == ErrorKind::Damage,
@@ -107,19 +107,19 @@ pub fn get_verified<T, E>(
             Ok(repaired)
         }
         Some(Err(error)) if !error.affects_one_object() => Err(VerifiedReadError::Store(error)),
-        _ => read,
+        _ => result,
     }
 }
 
 /// Reads the whole object until two consecutive reads agree, for callers that cannot verify it.
 pub(crate) fn get_stable(client: &Client, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
-    let mut before = client.get_bounded(key, max_bytes)?;
+    let mut previous = client.get_bounded(key, max_bytes)?;
     for _ in 0..REREADS_MAX {
-        let now = client.get_bounded(key, max_bytes)?;
-        if now == before {
-            return Ok(now);
+        let current = client.get_bounded(key, max_bytes)?;
+        if current == previous {
+            return Ok(current);
         }
-        before = now;
+        previous = current;
     }
     Err(StoreError::Io {
         location: client.location(),

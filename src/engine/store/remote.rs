@@ -43,24 +43,24 @@ const SLOWEST_BYTES_PER_SECOND: u64 = 64 << 10;
 /// Cap on the size used to calculate a read's time limit.
 const READ_MAX_BYTES: u64 = 64 << 20;
 /// Time limit multiplier for listings, which take many requests.
-const LISTING_FACTOR: u32 = 10;
+const LIST_TIMEOUT_FACTOR: u32 = 10;
 /// How long a store may be silent before the user is notified.
-const SILENCE_MAX: Duration = Duration::from_secs(3);
+const SLOW_NOTICE_DELAY: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 pub(crate) struct RemoteStore {
     inner: Arc<dyn Store>,
-    tuning: StoreOptions,
+    options: StoreOptions,
     clock: Arc<dyn AsyncClock>,
     random: Random,
-    connections: ConcurrencyLimiter,
-    upload: Bandwidth,
-    download: Bandwidth,
-    has_answered: AtomicBool,
+    limiter: ConcurrencyLimiter,
+    upload_bandwidth: Bandwidth,
+    download_bandwidth: Bandwidth,
+    has_responded: AtomicBool,
     /// Set once the store has accepted the credentials of a request.
-    has_accepted: AtomicBool,
+    has_authenticated: AtomicBool,
     /// Set once the user was notified of an interrupted download.
-    has_resumed: AtomicBool,
+    has_notified_resume: AtomicBool,
     has_notified: AtomicBool,
 }
 
@@ -71,89 +71,89 @@ struct RequestSpec {
     sent_bytes: u64,
     /// Bytes charged to the download limit in advance, so that concurrent reads share the bandwidth.
     expected_bytes: u64,
-    limit: Duration,
+    timeout: Duration,
 }
 
 /// The result of reading back an object after a write.
 enum ReadBack {
-    Ours,
+    Identical,
     Different,
     Missing,
 }
 
 impl RemoteStore {
-    fn new(inner: Arc<dyn Store>, tuning: StoreOptions, clock: Arc<dyn AsyncClock>, random: Random) -> Self {
-        let counters = Arc::clone(&tuning.counters);
+    fn new(inner: Arc<dyn Store>, options: StoreOptions, clock: Arc<dyn AsyncClock>, random: Random) -> Self {
+        let counters = Arc::clone(&options.counters);
         Self {
             inner,
-            connections: ConcurrencyLimiter::new(tuning.connections_max, Arc::clone(&clock), counters),
-            upload: Bandwidth::new(Arc::clone(&clock)),
-            download: Bandwidth::new(Arc::clone(&clock)),
-            tuning,
+            limiter: ConcurrencyLimiter::new(options.connections_max, Arc::clone(&clock), counters),
+            upload_bandwidth: Bandwidth::new(Arc::clone(&clock)),
+            download_bandwidth: Bandwidth::new(Arc::clone(&clock)),
+            options,
             clock,
             random,
-            has_answered: AtomicBool::new(false),
-            has_accepted: AtomicBool::new(false),
-            has_resumed: AtomicBool::new(false),
+            has_responded: AtomicBool::new(false),
+            has_authenticated: AtomicBool::new(false),
+            has_notified_resume: AtomicBool::new(false),
             has_notified: AtomicBool::new(false),
         }
     }
 
     /// Describes a request that transfers at most `bytes`.
-    fn spec(&self, action: StoreOperation, key: impl ToString, bytes: u64) -> RequestSpec {
-        let factor = if action == StoreOperation::List { LISTING_FACTOR } else { 1 };
-        let for_bytes = Duration::from_secs(bytes / SLOWEST_BYTES_PER_SECOND);
-        let limit = self.tuning.attempt_limit.saturating_mul(factor).saturating_add(for_bytes);
-        RequestSpec { action, key: key.to_string(), sent_bytes: 0, expected_bytes: 0, limit }
+    fn request_spec(&self, action: StoreOperation, key: impl ToString, bytes: u64) -> RequestSpec {
+        let factor = if action == StoreOperation::List { LIST_TIMEOUT_FACTOR } else { 1 };
+        let transfer_time = Duration::from_secs(bytes / SLOWEST_BYTES_PER_SECOND);
+        let timeout = self.options.attempt_timeout.saturating_mul(factor).saturating_add(transfer_time);
+        RequestSpec { action, key: key.to_string(), sent_bytes: 0, expected_bytes: 0, timeout }
     }
 
     /// Describes a read. `bytes` is unverified, so it is capped when calculating the time limit.
     fn read_spec(&self, action: StoreOperation, key: &ObjectKey, bytes: u64) -> RequestSpec {
-        self.spec(action, key, bytes.min(READ_MAX_BYTES))
+        self.request_spec(action, key, bytes.min(READ_MAX_BYTES))
     }
 
     fn write_spec(&self, action: StoreOperation, key: &ObjectKey, body: &Bytes) -> RequestSpec {
         let sent_bytes = body.len() as u64;
-        RequestSpec { sent_bytes, ..self.spec(action, key, sent_bytes) }
+        RequestSpec { sent_bytes, ..self.request_spec(action, key, sent_bytes) }
     }
 
     /// Makes one attempt; `received` returns the size of the result in bytes.
     async fn attempt<T>(
         &self,
         spec: &RequestSpec,
-        tries: &RetryState<'_>,
+        retry_state: &RetryState<'_>,
         operation: StoreFuture<'_, T>,
         received: fn(&T) -> u64,
     ) -> Result<T, StoreError> {
-        let rates = self.tuning.rates();
+        let rates = self.options.current_rate_limits();
         if let Some(rate) = rates.upload.filter(|_| spec.sent_bytes > 0) {
-            self.upload.take(spec.sent_bytes, rate).await;
+            self.upload_bandwidth.take(spec.sent_bytes, rate).await;
         }
         if let Some(rate) = rates.download {
-            self.download.take(spec.expected_bytes, rate).await;
+            self.download_bandwidth.take(spec.expected_bytes, rate).await;
         }
-        let connection = self.connections.acquire().await;
+        let permit = self.limiter.acquire().await;
         if let Some(preparing) = self.inner.prepare() {
             preparing.await?;
         }
-        let limit = tries.limit(spec);
-        let result = with_timeout(&*self.clock, limit, operation).await.unwrap_or_else(|| {
-            let why = format!("no response within {} s", limit.as_secs_f32().ceil());
+        let timeout = retry_state.attempt_timeout(spec);
+        let result = with_timeout(&*self.clock, timeout, operation).await.unwrap_or_else(|| {
+            let why = format!("no response within {} s", timeout.as_secs_f32().ceil());
             let source = io::Error::new(io::ErrorKind::TimedOut, why);
             let (location, key) = (self.location(), spec.key.clone());
             Err(StoreError::Io { location, key, action: spec.action.as_str(), source })
         });
         if let Some(rate) = rates.download {
-            self.download.charge(result.as_ref().map_or(0, received), rate);
+            self.download_bandwidth.charge(result.as_ref().map_or(0, received), rate);
         }
         if !matches!(result, Err(StoreError::Io { .. } | StoreError::Expired { .. })) {
-            self.has_answered.store(true, Ordering::Relaxed);
+            self.has_responded.store(true, Ordering::Relaxed);
         }
         if !result.as_ref().is_err_and(StoreError::is_transient) {
-            self.has_accepted.store(true, Ordering::Relaxed);
+            self.has_authenticated.store(true, Ordering::Relaxed);
             self.has_notified.store(false, Ordering::Relaxed);
         }
-        connection.release(&result);
+        permit.release(&result);
         result
     }
 
@@ -165,11 +165,11 @@ impl RemoteStore {
         operation: impl Fn() -> StoreFuture<'a, T> + Send + 'a,
     ) -> StoreFuture<'a, T> {
         self.notify_if_slow(Box::pin(async move {
-            let mut tries = RetryState::begin(self);
+            let mut retry_state = RetryState::begin(self);
             loop {
-                let begun = operation();
-                match self.attempt(&spec, &tries, begun, received).await {
-                    Err(error) if tries.wait_for_retry(&error).await => {}
+                let request = operation();
+                match self.attempt(&spec, &retry_state, request, received).await {
+                    Err(error) if retry_state.wait_for_retry(&error).await => {}
                     result => return result,
                 }
             }
@@ -178,14 +178,14 @@ impl RemoteStore {
 
     /// Runs `work`, and notifies the user if the store's first response is slow to arrive.
     fn notify_if_slow<'a, T: Send + 'a>(&'a self, mut work: StoreFuture<'a, T>) -> StoreFuture<'a, T> {
-        if self.has_answered.load(Ordering::Relaxed) {
+        if self.has_responded.load(Ordering::Relaxed) {
             return work;
         }
         Box::pin(async move {
-            if let Some(done) = with_timeout(&*self.clock, SILENCE_MAX, work.as_mut()).await {
-                return done;
+            if let Some(result) = with_timeout(&*self.clock, SLOW_NOTICE_DELAY, work.as_mut()).await {
+                return result;
             }
-            if !self.has_answered.load(Ordering::Relaxed) {
+            if !self.has_responded.load(Ordering::Relaxed) {
                 self.notify(|| format!("waiting for {}, which has not responded yet", self.location()));
             }
             work.await
@@ -195,7 +195,7 @@ impl RemoteStore {
     /// Notifies the user, at most once until the store responds again.
     fn notify(&self, text: impl FnOnce() -> String) {
         if let Some(notice) =
-            self.tuning.notice.as_ref().filter(|_| !self.has_notified.swap(true, Ordering::Relaxed))
+            self.options.on_notice.as_ref().filter(|_| !self.has_notified.swap(true, Ordering::Relaxed))
         {
             (notice.0)(&text());
         }
@@ -206,19 +206,19 @@ impl RemoteStore {
         &self,
         key: &ObjectKey,
         body: &Bytes,
-        tries: &mut RetryState<'_>,
+        retry_state: &mut RetryState<'_>,
     ) -> Result<ReadBack, StoreError> {
         let size = body.len() as u64;
-        let spec = self.spec(StoreOperation::Get, key, size);
-        let mut before: Option<Bytes> = None;
+        let spec = self.request_spec(StoreOperation::Get, key, size);
+        let mut previous: Option<Bytes> = None;
         for _ in 0..READ_BACKS_MAX {
-            let read = self.attempt(&spec, tries, self.inner.get_bounded(key, size), length).await;
-            let error = match read {
-                Ok(found) if found == *body => return Ok(ReadBack::Ours),
+            let result = self.attempt(&spec, retry_state, self.inner.get_bounded(key, size), body_len).await;
+            let error = match result {
+                Ok(found) if found == *body => return Ok(ReadBack::Identical),
                 // Damage in transit must not be mistaken for another writer's object.
-                Ok(found) if before.as_ref() == Some(&found) => return Ok(ReadBack::Different),
+                Ok(found) if previous.as_ref() == Some(&found) => return Ok(ReadBack::Different),
                 Ok(found) => {
-                    before = Some(found);
+                    previous = Some(found);
                     continue;
                 }
                 Err(StoreError::TooLarge { .. }) => return Ok(ReadBack::Different),
@@ -232,7 +232,7 @@ impl RemoteStore {
                 }
                 Err(error) => error,
             };
-            if !tries.wait_for_retry(&error).await {
+            if !retry_state.wait_for_retry(&error).await {
                 return Err(error);
             }
         }
@@ -248,14 +248,14 @@ impl RemoteStore {
     async fn confirm_by_listing(&self, key: &ObjectKey, size: u64) -> Result<ReadBack, StoreError> {
         let listed = self.inner.list(&format!("{}/", key.split().0)).await?;
         Ok(match listed.iter().find(|meta| meta.key == *key) {
-            Some(meta) if meta.size == size => ReadBack::Ours,
+            Some(meta) if meta.size == size => ReadBack::Identical,
             Some(_) => ReadBack::Different,
             None => ReadBack::Missing,
         })
     }
 }
 
-fn length(body: &Bytes) -> u64 {
+fn body_len(body: &Bytes) -> u64 {
     body.len() as u64
 }
 
@@ -268,8 +268,8 @@ impl Store for RemoteStore {
         self.inner.location()
     }
 
-    fn server(&self) -> Option<ServerCapabilities> {
-        self.inner.server()
+    fn server_capabilities(&self) -> Option<ServerCapabilities> {
+        self.inner.server_capabilities()
     }
 
     fn lacks_exclusive_create(&self) -> bool {
@@ -280,26 +280,26 @@ impl Store for RemoteStore {
         self.inner.vault().map(|_| self as &dyn Vault)
     }
 
-    fn archive(&self) -> Option<&dyn ColdStorage> {
-        self.inner.archive().map(|_| self as &dyn ColdStorage)
+    fn cold_storage(&self) -> Option<&dyn ColdStorage> {
+        self.inner.cold_storage().map(|_| self as &dyn ColdStorage)
     }
 
     fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
         let spec = self.write_spec(StoreOperation::Create, key, &body);
         self.notify_if_slow(Box::pin(async move {
-            let mut tries = RetryState::begin(self);
+            let mut retry_state = RetryState::begin(self);
             let mut ambiguous_failure: Option<StoreError> = None;
             loop {
-                let begun = self.inner.create(key, body.clone());
-                let Err(mut error) = self.attempt(&spec, &tries, begun, no_bytes).await else {
+                let request = self.inner.create(key, body.clone());
+                let Err(mut error) = self.attempt(&spec, &retry_state, request, no_bytes).await else {
                     return Ok(());
                 };
                 if let (StoreError::AlreadyExists { .. }, Some(earlier_error)) =
                     (&error, ambiguous_failure.take())
                 {
-                    match self.read_back(key, &body, &mut tries).await? {
-                        ReadBack::Ours => {
-                            self.tuning.counters.update(|counts| counts.lost_acknowledgements += 1);
+                    match self.read_back(key, &body, &mut retry_state).await? {
+                        ReadBack::Identical => {
+                            self.options.counters.update(|counts| counts.lost_acknowledgements += 1);
                             return Ok(());
                         }
                         ReadBack::Different => return Err(error),
@@ -307,7 +307,7 @@ impl Store for RemoteStore {
                         ReadBack::Missing => error = earlier_error,
                     }
                 }
-                if !tries.wait_for_retry(&error).await {
+                if !retry_state.wait_for_retry(&error).await {
                     return Err(error);
                 }
                 // A write that failed with a transient error may have been carried out.
@@ -323,8 +323,8 @@ impl Store for RemoteStore {
     }
 
     fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
-        let whole = move || self.inner.get_bounded(key, max_bytes);
-        self.read_whole(key, max_bytes, whole, move |range| self.inner.get_range(key, range))
+        let get_object = move || self.inner.get_bounded(key, max_bytes);
+        self.read_object(key, max_bytes, get_object, move |range| self.inner.get_range(key, range))
     }
 
     fn get_range<'a>(&'a self, key: &'a ObjectKey, range: Range<u64>) -> StoreFuture<'a, Bytes> {
@@ -332,47 +332,52 @@ impl Store for RemoteStore {
     }
 
     fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
-        self.with_retries(self.spec(StoreOperation::Stat, key, 0), no_bytes, move || self.inner.stat(key))
+        self.with_retries(self.request_spec(StoreOperation::Stat, key, 0), no_bytes, move || {
+            self.inner.stat(key)
+        })
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
-        self.with_retries(self.spec(StoreOperation::List, prefix, 0), no_bytes, move || {
+        self.with_retries(self.request_spec(StoreOperation::List, prefix, 0), no_bytes, move || {
             self.inner.list(prefix)
         })
     }
 
     /// Not retried: the caller falls back to the whole listing, which is.
-    fn folders<'a>(&'a self, prefix: &'a str) -> Option<StoreFuture<'a, BTreeSet<String>>> {
-        let (spec, listing) = (self.spec(StoreOperation::List, prefix, 0), self.inner.folders(prefix)?);
+    fn list_folders<'a>(&'a self, prefix: &'a str) -> Option<StoreFuture<'a, BTreeSet<String>>> {
+        let (spec, listing) =
+            (self.request_spec(StoreOperation::List, prefix, 0), self.inner.list_folders(prefix)?);
         Some(Box::pin(async move { self.attempt(&spec, &RetryState::begin(self), listing, no_bytes).await }))
     }
 
     fn delete<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ()> {
-        self.with_retries(self.spec(StoreOperation::Delete, key, 0), no_bytes, move || self.inner.delete(key))
+        self.with_retries(self.request_spec(StoreOperation::Delete, key, 0), no_bytes, move || {
+            self.inner.delete(key)
+        })
     }
 
     /// Not retried: the caller falls back to single deletions, which are.
     fn delete_batch<'a>(&'a self, keys: &'a [ObjectKey]) -> Option<StoreFuture<'a, ()>> {
         let (spec, deleting) =
-            (self.spec(StoreOperation::Delete, "objects", 0), self.inner.delete_batch(keys)?);
+            (self.request_spec(StoreOperation::Delete, "objects", 0), self.inner.delete_batch(keys)?);
         Some(Box::pin(async move { self.attempt(&spec, &RetryState::begin(self), deleting, no_bytes).await }))
     }
 }
 
-pub fn wrap(backend: Arc<dyn Store>, tuning: &StoreOptions) -> Arc<dyn Store> {
+pub fn wrap(backend: Arc<dyn Store>, options: &StoreOptions) -> Arc<dyn Store> {
     let random = Random::seeded(RandomState::new().hash_one(0u8));
-    Arc::new(RemoteStore::new(backend, tuning.clone(), Arc::new(RealClock(Instant::now())), random))
+    Arc::new(RemoteStore::new(backend, options.clone(), Arc::new(RealClock(Instant::now())), random))
 }
 
 /// Like [`wrap`], with another clock and seed.
 #[cfg(test)]
 pub(crate) fn wrap_with(
     backend: Arc<dyn Store>,
-    tuning: &StoreOptions,
+    options: &StoreOptions,
     clock: Arc<dyn AsyncClock>,
     random: Random,
 ) -> Arc<dyn Store> {
-    Arc::new(RemoteStore::new(backend, tuning.clone(), clock, random))
+    Arc::new(RemoteStore::new(backend, options.clone(), clock, random))
 }
 
 #[cfg(test)]

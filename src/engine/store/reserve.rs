@@ -18,9 +18,9 @@ use crate::sys::space;
 use crate::sys::target::shared::SharingPolicy;
 use crate::sys::target::{TargetDir, TargetRoot};
 
-pub(crate) const NAME: &str = "reserve";
+pub(crate) const FILE_NAME: &str = "reserve";
 /// Enough for the lists of 30,000 packs.
-pub(crate) const BYTES: usize = 1 << 20;
+pub(crate) const SIZE_BYTES: usize = 1 << 20;
 /// Free space needed to create the reserve, as a multiple of its size, so it does not refill the disk.
 const FREE_SPACE_FACTOR: u64 = 4;
 /// The directory in `tmp/` that holds the empty placeholder directories.
@@ -45,7 +45,7 @@ pub(crate) fn is_usable_by(key: &ObjectKey) -> bool {
 
 /// Deletes the reserve, if there is one.
 pub(crate) fn release(root: &TargetRoot) {
-    let _ = root.dir(&[RESERVED_SEGMENT.as_bytes()]).and_then(|tmp| tmp.unlink(NAME.as_bytes()));
+    let _ = root.dir(&[RESERVED_SEGMENT.as_bytes()]).and_then(|tmp| tmp.unlink(FILE_NAME.as_bytes()));
     if let Ok(placeholders) = root.dir(&[RESERVED_SEGMENT.as_bytes(), PLACEHOLDER_DIR]) {
         // Highest first, so that the remaining numbers are contiguous.
         for number in (1..=PLACEHOLDERS_MAX).rev() {
@@ -69,25 +69,25 @@ pub(crate) fn must_fill_before(key: &ObjectKey) -> bool {
 /// without it, so failures are ignored.
 pub(crate) fn fill(root: &TargetRoot, location: &str, sharing: &SharingPolicy, minimum: ReserveMinimum) {
     let Ok(tmp) = root.dir(&[RESERVED_SEGMENT.as_bytes()]) else { return };
-    let is_ample = space::free(Path::new(location)).is_ok_and(|free| {
-        free.bytes >= FREE_SPACE_FACTOR * BYTES as u64 + 2 * PLACEHOLDERS_MAX * free.block_bytes
-            && free.inodes.is_none_or(|inodes| inodes >= 2 * PLACEHOLDERS_MAX)
+    let has_ample_space = space::free(Path::new(location)).is_ok_and(|free| {
+        free.free_bytes >= FREE_SPACE_FACTOR * SIZE_BYTES as u64 + 2 * PLACEHOLDERS_MAX * free.block_bytes
+            && free.free_inodes.is_none_or(|inodes| inodes >= 2 * PLACEHOLDERS_MAX)
     });
     let has_placeholder = |number: u64| {
         root.dir(&[RESERVED_SEGMENT.as_bytes(), PLACEHOLDER_DIR, number.to_string().as_bytes()]).is_ok()
     };
-    let count = match minimum {
-        ReserveMinimum::Nothing if !is_ample => return,
-        ReserveMinimum::ForOnePrune if !is_ample => PLACEHOLDERS_MIN,
+    let placeholder_count = match minimum {
+        ReserveMinimum::Nothing if !has_ample_space => return,
+        ReserveMinimum::ForOnePrune if !has_ample_space => PLACEHOLDERS_MIN,
         _ => PLACEHOLDERS_MAX,
     };
-    if !tmp.handle().stat_child(NAME.as_bytes()).is_ok_and(|stat| stat.size >= BYTES as u64) {
+    if !tmp.handle().stat_child(FILE_NAME.as_bytes()).is_ok_and(|stat| stat.size >= SIZE_BYTES as u64) {
         create_reserve_file(&tmp, sharing);
     }
-    if !has_placeholder(count)
+    if !has_placeholder(placeholder_count)
         && let Ok(placeholders) = sharing.ensure_dir(&tmp, PLACEHOLDER_DIR)
     {
-        let _ = (1..=count).try_for_each(|number| {
+        let _ = (1..=placeholder_count).try_for_each(|number| {
             sharing.ensure_dir(&placeholders, number.to_string().as_bytes()).map(drop)
         });
     }
@@ -95,9 +95,9 @@ pub(crate) fn fill(root: &TargetRoot, location: &str, sharing: &SharingPolicy, m
 
 fn create_reserve_file(tmp: &TargetDir, sharing: &SharingPolicy) {
     // Use random bytes, because some file systems allocate no space for zeros.
-    let mut bytes = vec![0; BYTES];
-    let _ = tmp.unlink(NAME.as_bytes());
-    let Ok(mut file) = tmp.create_file(NAME.as_bytes()) else { return };
+    let mut bytes = vec![0; SIZE_BYTES];
+    let _ = tmp.unlink(FILE_NAME.as_bytes());
+    let Ok(mut file) = tmp.create_file(FILE_NAME.as_bytes()) else { return };
     sharing.apply(&file, tmp);
     // A part of the reserve is better than none.
     let _ = SystemRandom::new().fill(&mut bytes).map(|()| file.write_all(&bytes));
@@ -107,5 +107,5 @@ fn create_reserve_file(tmp: &TargetDir, sharing: &SharingPolicy) {
 /// Whether the directory `location` can take `bytes`, and still leave room to create the reserve. True if unknown.
 pub(crate) fn leaves_room(location: &Path, bytes: u64) -> bool {
     !space::free(location)
-        .is_ok_and(|free| free.bytes < bytes.saturating_add(FREE_SPACE_FACTOR * BYTES as u64))
+        .is_ok_and(|free| free.free_bytes < bytes.saturating_add(FREE_SPACE_FACTOR * SIZE_BYTES as u64))
 }

@@ -11,7 +11,7 @@ use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 
 /// A range that fails is read again in parts of the largest of these sizes that divides it.
-const STEPS_BYTES: [u64; 3] = [1 << 20, 64 << 10, SECTOR_BYTES as u64];
+const PART_SIZES_BYTES: [u64; 3] = [1 << 20, 64 << 10, SECTOR_BYTES as u64];
 
 impl Client {
     /// Fills `buffer` from `offset` in the object `key`, with zeros for all that is missing or unreadable.
@@ -52,18 +52,19 @@ impl Client {
 
     fn read_in_parts(&self, key: &ObjectKey, offset: u64, buffer: &mut [u8]) -> Result<bool, StoreError> {
         let end = offset + buffer.len() as u64;
-        let Some(step) = STEPS_BYTES.into_iter().find(|step| (offset / step + 1) * step < end) else {
+        let Some(step) = PART_SIZES_BYTES.into_iter().find(|step| (offset / step + 1) * step < end) else {
             return Ok(false);
         };
-        let (mut at, mut has_read, mut is_in_dead_stretch) = (offset, false, false);
-        while at < end {
-            let next = end.min((at / step + 1) * step);
+        let (mut position, mut has_read, mut is_in_bad_region) = (offset, false, false);
+        while position < end {
+            let part_end = end.min((position / step + 1) * step);
             // In a long run of bad sectors, try only one read per 64 KiB.
-            let is_dead = is_in_dead_stretch && !self.read_around_errors(key, next - 1, &mut [0])?;
-            let part = &mut buffer[(at - offset) as usize..(next - offset) as usize];
-            let is_read = !is_dead && self.read_around_errors(key, at, part)?;
-            is_in_dead_stretch = !is_read && next - at == STEPS_BYTES[1];
-            (at, has_read) = (next, has_read || is_read);
+            let is_still_unreadable =
+                is_in_bad_region && !self.read_around_errors(key, part_end - 1, &mut [0])?;
+            let part = &mut buffer[(position - offset) as usize..(part_end - offset) as usize];
+            let is_read = !is_still_unreadable && self.read_around_errors(key, position, part)?;
+            is_in_bad_region = !is_read && part_end - position == PART_SIZES_BYTES[1];
+            (position, has_read) = (part_end, has_read || is_read);
         }
         Ok(has_read)
     }

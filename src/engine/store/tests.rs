@@ -416,7 +416,8 @@ fn a_full_disk_is_told_leaves_nothing_behind_and_keeps_what_was_acknowledged() {
         let error = client.create(&key(name), body.clone()).unwrap_err();
         assert!(matches!(error, StoreError::Full { .. }), "{error:?}");
         let message = error.to_string();
-        for part in ["no space left", name, mount.0.path().to_str().unwrap(), "no acknowledged write was lost"]
+        for part in
+            ["no space left", name, mount.0.path().to_str().unwrap(), "no acknowledged write was lost"]
         {
             assert!(message.contains(part), "{message}");
         }

@@ -21,9 +21,7 @@ pub fn explain(text: &str) -> Option<String> {
     let is_drive =
         matches!(text.as_bytes(), [letter, b':', b'/' | b'\\', ..] if letter.is_ascii_alphabetic());
     if text.starts_with("\\\\") || is_drive {
-        return Some(
-            "this is a Windows path; mount the share, and specify its mount point".into(),
-        );
+        return Some("this is a Windows path; mount the share, and specify its mount point".into());
     }
     if text.starts_with('~') {
         return Some(
@@ -31,16 +29,16 @@ pub fn explain(text: &str) -> Option<String> {
                 .into(),
         );
     }
-    let first = text.split('/').next().unwrap_or_default();
-    if let Some((scheme, _)) = first.split_once(':') {
+    let first_component = text.split('/').next().unwrap_or_default();
+    if let Some((scheme, _)) = first_component.split_once(':') {
         let rest = &text[scheme.len() + 1..];
         return Some(scheme_hint(scheme, rest).unwrap_or_else(|| sftp_hint(text)));
     }
-    let rest = text[first.len()..].strip_prefix("//");
+    let rest = text[first_component.len()..].strip_prefix("//");
     match rest {
         // `s3//bucket`: the colon was forgotten.
-        Some(rest) => scheme_hint(first, rest),
-        None if S3_HOSTS.iter().any(|end| first.ends_with(end)) => Some(s3_hint(text)),
+        Some(rest) => scheme_hint(first_component, rest),
+        None if S3_HOSTS.iter().any(|end| first_component.ends_with(end)) => Some(s3_hint(text)),
         None => None,
     }
 }
@@ -90,11 +88,11 @@ fn s3_hint(rest: &str) -> String {
     let (scheme, address) = rest.split_once("://").unwrap_or(("", rest));
     let address = address.trim_start_matches('/');
     let server = host(address);
-    let names_server = !scheme.is_empty()
+    let has_server = !scheme.is_empty()
         || server.contains(':')
         || server.starts_with("s3.")
         || S3_HOSTS.iter().any(|end| server.ends_with(end));
-    if !names_server {
+    if !has_server {
         return format!(
             "for an S3 bucket, use s3://{}",
             if address.is_empty() { "BUCKET/PREFIX" } else { address }

@@ -44,8 +44,8 @@ impl LockMode {
 
     /// Parses a mode name, ignoring case.
     pub(crate) fn parse(word: &str) -> Option<Self> {
-        let is = |mode: &LockMode| word.eq_ignore_ascii_case(mode.as_str());
-        [LockMode::Governance, LockMode::Compliance].into_iter().find(is)
+        let matches_word = |mode: &LockMode| word.eq_ignore_ascii_case(mode.as_str());
+        [LockMode::Governance, LockMode::Compliance].into_iter().find(matches_word)
     }
 }
 
@@ -79,9 +79,9 @@ impl LockPolicy {
 
     /// The retention of an object written or renewed at `now`: in whole seconds, rounded up.
     pub(crate) fn retention_at(&self, now: Timestamp) -> ObjectRetention {
-        let whole = i64::from(self.duration.subsec_nanos() > 0 || now.nanos > 0);
+        let round_up = i64::from(self.duration.subsec_nanos() > 0 || now.nanos > 0);
         let length = i64::try_from(self.duration.as_secs()).unwrap_or(i64::MAX);
-        let seconds = now.seconds.saturating_add(length).saturating_add(whole);
+        let seconds = now.seconds.saturating_add(length).saturating_add(round_up);
         ObjectRetention { mode: self.mode, until: Timestamp { seconds, nanos: 0 } }
     }
 }
@@ -113,7 +113,7 @@ pub struct ObjectVersion {
     pub modified: Timestamp,
     /// Whether this is the current version, which a plain read sees.
     pub is_latest: bool,
-    pub is_marker: bool,
+    pub is_delete_marker: bool,
     /// The store's hash or tag of the contents, if known.
     pub etag: Option<String>,
 }
@@ -129,7 +129,7 @@ pub struct BucketProtection {
 
 /// Versions and retention of one store; replicas have one each.
 pub trait Vault: Send + Sync + fmt::Debug {
-    fn policy(&self) -> Option<LockPolicy>;
+    fn lock_policy(&self) -> Option<LockPolicy>;
 
     /// Locks new objects by the `policy` in the repository's config, or by the URL's if that is stricter.
     fn set_recorded_lock(&self, policy: LockPolicy);
@@ -162,7 +162,7 @@ pub trait Vault: Send + Sync + fmt::Debug {
     ) -> StoreFuture<'a, Option<ObjectRetention>>;
 
     /// Sets the retention of the current version. `Locked` if its existing retention is longer.
-    fn retain<'a>(&'a self, key: &'a ObjectKey, retention: ObjectRetention) -> StoreFuture<'a, ()>;
+    fn set_retention<'a>(&'a self, key: &'a ObjectKey, retention: ObjectRetention) -> StoreFuture<'a, ()>;
 
     /// Deletes one version or marker permanently. `Locked` if its retention forbids that.
     fn delete_version<'a>(&'a self, key: &'a ObjectKey, id: &'a VersionId) -> StoreFuture<'a, ()>;
@@ -174,10 +174,10 @@ pub trait Vault: Send + Sync + fmt::Debug {
 /// Lets a wrapper forward a request to the vault of `store`; `Unsupported` if there is no vault.
 pub(crate) fn with_vault<'a, T: Send + 'a>(
     store: &'a dyn Store,
-    ask: impl FnOnce(&'a dyn Vault) -> StoreFuture<'a, T>,
+    operation: impl FnOnce(&'a dyn Vault) -> StoreFuture<'a, T>,
 ) -> StoreFuture<'a, T> {
     match store.vault() {
-        Some(vault) => ask(vault),
+        Some(vault) => operation(vault),
         None => {
             let why = "this operation requires an S3 bucket with versioning".into();
             Box::pin(ready(Err(StoreError::Unsupported { location: store.location(), why })))

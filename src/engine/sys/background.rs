@@ -17,8 +17,8 @@ impl BackgroundTask {
     /// run, until the timeout has passed since its start.
     pub fn run(&self, interval: Duration, timeout: Duration, work: impl FnOnce() + Send + 'static) {
         let mut latest = lock(&self.0);
-        let is_over = |ended: &Receiver<()>| ended.try_recv() == Err(TryRecvError::Disconnected);
-        if latest.as_ref().is_none_or(|(began, ended)| is_over(ended) && began.elapsed() >= interval) {
+        let has_ended = |ended: &Receiver<()>| ended.try_recv() == Err(TryRecvError::Disconnected);
+        if latest.as_ref().is_none_or(|(began, ended)| has_ended(ended) && began.elapsed() >= interval) {
             let (running, ended) = bounded(0);
             // Without a thread the work is left undone, and a later caller tries again.
             let _ = thread::Builder::new().spawn(move || {
@@ -27,8 +27,8 @@ impl BackgroundTask {
             });
             *latest = Some((Instant::now(), ended));
         }
-        let Some((began, ended)) = latest.clone() else { return };
+        let Some((started_at, ended)) = latest.clone() else { return };
         drop(latest);
-        let _ = ended.recv_deadline(began + timeout);
+        let _ = ended.recv_deadline(started_at + timeout);
     }
 }

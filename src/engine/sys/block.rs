@@ -60,13 +60,13 @@ impl BlockDevice {
     }
 
     fn open(path: &Path, options: &OpenOptions) -> SysResult<Self> {
-        let failed = |error: io::Error| SysError::at("open", path, error);
-        let mut file = options.open(path).map_err(failed)?;
-        if !file.metadata().map_err(failed)?.file_type().is_block_device() {
-            return Err(failed(io::Error::new(io::ErrorKind::InvalidInput, "it is not a block device")));
+        let open_error = |error: io::Error| SysError::at("open", path, error);
+        let mut file = options.open(path).map_err(open_error)?;
+        if !file.metadata().map_err(open_error)?.file_type().is_block_device() {
+            return Err(open_error(io::Error::new(io::ErrorKind::InvalidInput, "it is not a block device")));
         }
-        let size_bytes = file.seek(SeekFrom::End(0)).map_err(failed)?;
-        let stat = Stat::of_fd(&file).map_err(failed)?;
+        let size_bytes = file.seek(SeekFrom::End(0)).map_err(open_error)?;
+        let stat = Stat::of_fd(&file).map_err(open_error)?;
         Ok(Self { file, disk: describe(path, stat.rdev, size_bytes), stat })
     }
 
@@ -75,12 +75,12 @@ impl BlockDevice {
     }
 
     /// Reads `len` bytes at `offset`, both multiples of the sector size.
-    pub(crate) fn read_direct(&self, offset: u64, len: usize, into: &mut AlignedBuffer) -> SysResult<()> {
-        self.read(offset, &mut into.bytes[into.start..][..len])
+    pub(crate) fn read_direct(&self, offset: u64, len: usize, buffer: &mut AlignedBuffer) -> SysResult<()> {
+        self.read(offset, &mut buffer.bytes[buffer.start..][..len])
     }
 
-    pub(crate) fn read(&self, offset: u64, into: &mut [u8]) -> SysResult<()> {
-        self.file.read_exact_at(into, offset).map_err(self.failed("read"))
+    pub(crate) fn read(&self, offset: u64, buffer: &mut [u8]) -> SysResult<()> {
+        self.file.read_exact_at(buffer, offset).map_err(self.failed("read"))
     }
 
     pub(crate) fn write(&self, offset: u64, bytes: &[u8]) -> SysResult<()> {
@@ -110,7 +110,7 @@ impl BlockDevice {
     pub(crate) fn changed_sectors(&self) -> Option<u64> {
         // What others have written may still be in the page cache. A read-only device has nothing to sync.
         let _ = self.file.sync_all();
-        let counts = fs::read_to_string(sys_directory(self.stat.rdev).join("stat")).ok()?;
+        let counts = fs::read_to_string(sysfs_dir(self.stat.rdev).join("stat")).ok()?;
         // The fields are in the kernel's Documentation/block/stat.rst.
         let field = |at: usize| counts.split_whitespace().nth(at)?.parse::<u64>().ok();
         Some(field(6)?.wrapping_add(field(13).unwrap_or(0)))
@@ -120,28 +120,29 @@ impl BlockDevice {
     pub(crate) fn writers(&self) -> Vec<String> {
         let number = rustix::fs::makedev(self.stat.rdev.0, self.stat.rdev.1);
         // A descriptor's link has the mode in which it was opened.
-        let writes = |descriptor: PathBuf| {
+        let is_write_descriptor = |descriptor: PathBuf| {
             fs::read_link(&descriptor).is_ok_and(|target| target.starts_with("/dev"))
                 && fs::symlink_metadata(&descriptor).is_ok_and(|link| link.mode() & 0o200 != 0)
                 && fs::metadata(&descriptor)
                     .is_ok_and(|it| it.file_type().is_block_device() && it.rdev() == number)
         };
-        let is_writer = |holder: &OtherProcess| holder.descriptors().any(|entry| writes(entry.path()));
+        let is_writer =
+            |holder: &OtherProcess| holder.descriptors().any(|entry| is_write_descriptor(entry.path()));
         let name = |holder: OtherProcess| format!("{} (process {})", holder.program, holder.pid);
         other_processes().into_iter().filter(is_writer).map(name).collect()
     }
 }
 
-fn sys_directory((major, minor): (u32, u32)) -> PathBuf {
+fn sysfs_dir((major, minor): (u32, u32)) -> PathBuf {
     format!("/sys/dev/block/{major}:{minor}").into()
 }
 
-/// Describes the device `number` at `path`. For a partition, only the name and size are known.
-fn describe(path: &Path, number: (u32, u32), size_bytes: u64) -> DiskInfo {
-    let directory = fs::canonicalize(sys_directory(number)).unwrap_or_default();
+/// Describes the device `device_number` at `path`. For a partition, only the name and size are known.
+fn describe(path: &Path, device_number: (u32, u32), size_bytes: u64) -> DiskInfo {
+    let directory = fs::canonicalize(sysfs_dir(device_number)).unwrap_or_default();
     let name = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned()).to_string_lossy().into_owned();
     let is_read_only = fs::read_to_string(directory.join("ro")).is_ok_and(|text| text.trim() != "0");
-    let plain = DiskInfo { name: name.clone(), sector_bytes: 512, is_read_only, ..DiskInfo::default() };
-    DiskInfo { path, size_bytes, ..disk::disk(&name).unwrap_or(plain) }
+    let fallback = DiskInfo { name: name.clone(), sector_bytes: 512, is_read_only, ..DiskInfo::default() };
+    DiskInfo { path, size_bytes, ..disk::disk(&name).unwrap_or(fallback) }
 }

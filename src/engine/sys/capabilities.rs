@@ -14,8 +14,8 @@ use std::os::fd::{AsFd, IntoRawFd as _};
 
 use rustix::io::Errno;
 
-const TMPFS: u32 = 0x0102_1994;
-const BTRFS: u32 = 0x9123_683e;
+const TMPFS_MAGIC: u32 = 0x0102_1994;
+const BTRFS_MAGIC: u32 = 0x9123_683e;
 
 /// The guarantees that one file system gives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,16 +36,16 @@ enum FsFamily {
 impl FsCapabilities {
     /// The capabilities of the file system that holds the open file or directory.
     pub(crate) fn of(file: impl AsFd) -> Self {
-        Self::of_type(type_of(file))
+        Self::from_magic(fs_magic(file))
     }
 
     /// The numbers are those of statfs(2).
-    fn of_type(magic: u32) -> Self {
+    fn from_magic(magic: u32) -> Self {
         Self(match magic {
             // ext2 to ext4, XFS, btrfs, ZFS, F2FS
-            0xef53 | 0x5846_5342 | BTRFS | 0x2fc1_2fc1 | 0xf2f5_2010 => FsFamily::Native,
+            0xef53 | 0x5846_5342 | BTRFS_MAGIC | 0x2fc1_2fc1 | 0xf2f5_2010 => FsFamily::Native,
             // bcachefs, tmpfs, ramfs, overlay
-            0xca45_1a4e | TMPFS | 0x8584_58f6 | 0x794c_7630 => FsFamily::Native,
+            0xca45_1a4e | TMPFS_MAGIC | 0x8584_58f6 | 0x794c_7630 => FsFamily::Native,
             // FAT, exFAT, NTFS by both drivers, HFS+, UDF
             0x4d44 | 0x2011_bab0 | 0x5346_544e | 0x7366_746e | 0x482b | 0x1501_3346 => FsFamily::Foreign,
             0x6573_5546 => FsFamily::Fuse,
@@ -86,13 +86,13 @@ impl FsCapabilities {
 
     /// Whether `error`, from making a hard link, only means that the file system does not support them. Some FUSE
     /// libraries, such as rclone's, return an I/O error.
-    pub(crate) fn lacks_links(self, error: Errno) -> bool {
+    pub(crate) fn is_link_unsupported(self, error: Errno) -> bool {
         error == Errno::PERM || is_unsupported(error) || (error == Errno::IO && self.0 == FsFamily::Fuse)
     }
 
     /// Whether `error`, from setting the mode or owner of a file that we are allowed to change, only means that the
     /// file system does not support modes or owners.
-    pub(crate) fn lacks_permissions(self, error: &io::Error) -> bool {
+    pub(crate) fn is_mode_or_owner_unsupported(self, error: &io::Error) -> bool {
         let is_refusal = |errno| errno == Errno::PERM || is_unsupported(errno);
         !self.keeps_metadata() && Errno::from_io_error(error).is_some_and(is_refusal)
     }
@@ -100,16 +100,16 @@ impl FsCapabilities {
 
 // The field's type differs between architectures; the numbers have 32 bits on all.
 #[allow(clippy::unnecessary_cast)]
-fn type_of(file: impl AsFd) -> u32 {
+fn fs_magic(file: impl AsFd) -> u32 {
     rustix::fs::fstatfs(file).map_or(0, |found| found.f_type as u32)
 }
 
 pub(crate) fn is_on_btrfs(file: impl AsFd) -> bool {
-    type_of(file) == BTRFS
+    fs_magic(file) == BTRFS_MAGIC
 }
 
 pub(crate) fn is_in_memory(file: impl AsFd) -> bool {
-    type_of(file) == TMPFS
+    fs_magic(file) == TMPFS_MAGIC
 }
 
 /// Whether `error` is one of those that file systems return for an unsupported operation.
@@ -149,14 +149,15 @@ mod tests {
     #[test]
     fn a_file_system_that_is_not_known_is_relied_on_for_nothing_that_could_lose_data() {
         let proc = FsCapabilities::of(File::open("/proc").unwrap());
-        for habits in [proc, FsCapabilities::of_type(0)] {
+        for habits in [proc, FsCapabilities::from_magic(0)] {
             assert!(!habits.tracks_changes() && !habits.keeps_metadata() && !habits.has_distinct_names());
             assert!(habits.reports_errors_late());
         }
         let refusal = io::Error::from(Errno::PERM);
         assert!(
-            proc.lacks_permissions(&refusal) && !FsCapabilities::of_type(0xef53).lacks_permissions(&refusal)
+            proc.is_mode_or_owner_unsupported(&refusal)
+                && !FsCapabilities::from_magic(0xef53).is_mode_or_owner_unsupported(&refusal)
         );
-        assert!(!proc.lacks_permissions(&Errno::IO.into()));
+        assert!(!proc.is_mode_or_owner_unsupported(&Errno::IO.into()));
     }
 }

@@ -45,7 +45,7 @@ impl ExitReason {
         self == ExitReason::Exited(0)
     }
 
-    pub(super) fn of(status: ExitStatus) -> Self {
+    pub(super) fn from_status(status: ExitStatus) -> Self {
         match (status.code(), status.signal()) {
             (Some(code), _) => ExitReason::Exited(code),
             (None, signal) => ExitReason::Killed(signal.unwrap_or(0)),
@@ -68,12 +68,12 @@ pub struct ChildEnvironment {
     pub directory: Option<PathBuf>,
     pub variables: Vec<(OsString, OsString)>,
     /// Variables that the program must not inherit.
-    pub removed: Vec<OsString>,
+    pub removed_variables: Vec<OsString>,
 }
 
 impl ChildEnvironment {
     pub(super) fn apply(&self, command: &mut Command) {
-        for name in &self.removed {
+        for name in &self.removed_variables {
             command.env_remove(name);
         }
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
@@ -106,15 +106,15 @@ impl OutputCapture {
 
     pub(super) fn start(mut input: impl Read + Send + 'static, max_bytes: usize, end: KeptEnd) -> Self {
         let state = Arc::new(Mutex::new((Vec::new(), false)));
-        let (ending, ended) = mpsc::channel();
+        let (end_sender, ended) = mpsc::channel();
         let shared = Arc::clone(&state);
         thread::spawn(move || {
-            let _ending: mpsc::Sender<()> = ending;
+            let _end_sender: mpsc::Sender<()> = end_sender;
             let mut buffer = [0; 8192];
             loop {
                 match input.read(&mut buffer) {
                     Ok(0) => return,
-                    Ok(count) => keep(&mut lock(&shared), &buffer[..count], max_bytes, end),
+                    Ok(count) => append_bounded(&mut lock(&shared), &buffer[..count], max_bytes, end),
                     Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                     Err(_) => return,
                 }
@@ -138,16 +138,16 @@ impl OutputCapture {
     }
 }
 
-fn keep(kept: &mut (Vec<u8>, bool), new: &[u8], max_bytes: usize, end: KeptEnd) {
-    let (bytes, is_truncated) = kept;
+fn append_bounded(captured: &mut (Vec<u8>, bool), chunk: &[u8], max_bytes: usize, end: KeptEnd) {
+    let (bytes, is_truncated) = captured;
     match end {
         KeptEnd::Head => {
-            let room = max_bytes.saturating_sub(bytes.len()).min(new.len());
-            bytes.extend_from_slice(&new[..room]);
-            *is_truncated |= room < new.len();
+            let room = max_bytes.saturating_sub(bytes.len()).min(chunk.len());
+            bytes.extend_from_slice(&chunk[..room]);
+            *is_truncated |= room < chunk.len();
         }
         KeptEnd::Tail => {
-            bytes.extend_from_slice(new);
+            bytes.extend_from_slice(chunk);
             let excess = bytes.len().saturating_sub(max_bytes);
             bytes.drain(..excess);
             *is_truncated |= excess > 0;
@@ -172,7 +172,7 @@ mod tests {
         let environment = ChildEnvironment {
             directory: Some("/".into()),
             variables: vec![("WHAT".into(), "this".into())],
-            removed: vec!["PATH".into()],
+            removed_variables: vec!["PATH".into()],
         };
         let script = "[ \"$(pwd) $WHAT\" = '/ this' ] && ! /usr/bin/env | /usr/bin/grep -q ^PATH= && exit 4";
         assert_eq!(sh(script, &environment, &Interrupt::default()), ExitReason::Exited(4));

@@ -24,50 +24,50 @@ use crate::sys::error::{SysError, SysResult};
 /// The longest time between two checks of the interrupt and the clock.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The time between SIGTERM and SIGKILL.
-const GRACE: Duration = Duration::from_secs(5);
+const KILL_GRACE: Duration = Duration::from_secs(5);
 /// The shorter grace period after an interrupt, when the user is waiting.
 const INTERRUPTED_GRACE: Duration = Duration::from_secs(1);
 const LINE_MAX_BYTES: usize = 16 << 20;
 /// Bytes read at a time.
-const READ_BYTES: usize = 64 << 10;
+const READ_BUFFER_BYTES: usize = 64 << 10;
 
 #[derive(Debug)]
 pub struct ChildSession {
     child: Child,
     stdin: Option<ChildStdin>,
     stdout: ChildStdout,
-    tail: Option<OutputCapture>,
+    stderr_capture: Option<OutputCapture>,
     program: String,
     deadline: Option<Instant>,
     interrupt: Interrupt,
-    /// Output that was read but not passed on yet, starting at `at`.
+    /// Output that was read but not passed on yet, starting at `read_position`.
     buffer: Vec<u8>,
-    at: usize,
+    read_position: usize,
     exit: Option<ExitReason>,
 }
 
 impl ChildSession {
     /// Starts the program of `invocation`; its time limit applies to the whole session.
     pub fn start(invocation: &Invocation, interrupt: &Interrupt) -> SysResult<Self> {
-        let failed = |error| SysError::new("run", invocation.program.as_bytes(), error);
+        let run_error = |error| SysError::new("run", invocation.program.as_bytes(), error);
         let mut command = invocation.command(&ChildInput::Nothing);
         command.stdin(Stdio::piped());
-        let mut child = command.spawn().map_err(failed)?;
-        let tail = child.stderr.take().map(OutputCapture::tail);
+        let mut child = command.spawn().map_err(run_error)?;
+        let stderr_capture = child.stderr.take().map(OutputCapture::tail);
         let stdin = child.stdin.take();
         let Some(stdout) = child.stdout.take() else {
-            return Err(failed(io::Error::other("it has no standard output")));
+            return Err(run_error(io::Error::other("it has no standard output")));
         };
         Ok(Self {
             child,
             stdin,
             stdout,
-            tail,
+            stderr_capture,
             program: invocation.program.to_string_lossy().into_owned(),
-            deadline: invocation.time_limit.map(|limit| Instant::now() + limit),
+            deadline: invocation.timeout.map(|limit| Instant::now() + limit),
             interrupt: interrupt.clone(),
             buffer: Vec::new(),
-            at: 0,
+            read_position: 0,
             exit: None,
         })
     }
@@ -85,7 +85,7 @@ impl ChildSession {
         };
         match stdin.write_all(text.as_bytes()).and_then(|()| stdin.flush()) {
             // The program has exited. Report its standard error rather than the broken pipe.
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Err(self.ended_early()),
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Err(self.early_exit_error()),
             other => other,
         }
     }
@@ -96,26 +96,26 @@ impl ChildSession {
 
     /// The next output line, without the line feed. End of output is an error.
     pub fn next_line(&mut self) -> io::Result<String> {
-        let mut searched = self.at;
+        let mut search_start = self.read_position;
         loop {
-            if let Some(len) = self.buffer[searched..].iter().position(|byte| *byte == b'\n') {
-                let end = searched + len;
-                let line = String::from_utf8_lossy(&self.buffer[self.at..end]).into_owned();
-                self.at = end + 1;
+            if let Some(len) = self.buffer[search_start..].iter().position(|byte| *byte == b'\n') {
+                let end = search_start + len;
+                let line = String::from_utf8_lossy(&self.buffer[self.read_position..end]).into_owned();
+                self.read_position = end + 1;
                 return Ok(line);
             }
-            if self.buffer.len() - self.at > LINE_MAX_BYTES {
+            if self.buffer.len() - self.read_position > LINE_MAX_BYTES {
                 return Err(io::Error::other(format!("{} printed a line that is too long", self.program)));
             }
-            self.buffer.drain(..self.at);
-            self.at = 0;
-            searched = self.buffer.len();
+            self.buffer.drain(..self.read_position);
+            self.read_position = 0;
+            search_start = self.buffer.len();
             self.wait_for_output()?;
-            self.buffer.resize(searched + READ_BYTES, 0);
-            let read = self.stdout.read(&mut self.buffer[searched..]);
-            self.buffer.truncate(searched + *read.as_ref().unwrap_or(&0));
+            self.buffer.resize(search_start + READ_BUFFER_BYTES, 0);
+            let read = self.stdout.read(&mut self.buffer[search_start..]);
+            self.buffer.truncate(search_start + *read.as_ref().unwrap_or(&0));
             if read? == 0 {
-                return Err(self.ended_early());
+                return Err(self.early_exit_error());
             }
         }
     }
@@ -128,7 +128,7 @@ impl ChildSession {
 
     /// The tail of standard error; complete once standard output has been read to the end.
     pub fn stderr_tail(&mut self) -> String {
-        self.tail.take().map(OutputCapture::text).unwrap_or_default()
+        self.stderr_capture.take().map(OutputCapture::text).unwrap_or_default()
     }
 
     fn wait_for_output(&mut self) -> io::Result<()> {
@@ -145,23 +145,23 @@ impl ChildSession {
         }
     }
 
-    fn ended_early(&mut self) -> io::Error {
-        match self.end() {
-            Ok(()) => self.failure("exited too early"),
+    fn early_exit_error(&mut self) -> io::Error {
+        match self.wait_for_success() {
+            Ok(()) => self.error_with_stderr("exited too early"),
             Err(error) => error,
         }
     }
 
-    fn failure(&mut self, what: &str) -> io::Error {
+    fn error_with_stderr(&mut self, message: &str) -> io::Error {
         let stderr = self.stderr_tail();
         io::Error::other(match stderr.trim() {
-            "" => format!("{} {what}", self.program),
-            stderr => format!("{} {what}: {stderr}", self.program),
+            "" => format!("{} {message}", self.program),
+            stderr => format!("{} {message}: {stderr}", self.program),
         })
     }
 
     /// Waits for the program to exit; any result but success is an error.
-    fn end(&mut self) -> io::Result<()> {
+    fn wait_for_success(&mut self) -> io::Result<()> {
         self.close_stdin();
         let exit = match self.exit {
             Some(exit) => exit,
@@ -171,14 +171,14 @@ impl ChildSession {
                 exit
             }
         };
-        if exit.is_success() { Ok(()) } else { Err(self.failure(&exit.to_string())) }
+        if exit.is_success() { Ok(()) } else { Err(self.error_with_stderr(&exit.to_string())) }
     }
 
     /// Polls until the program exits or times out. Its output has ended, so the wait is usually short.
     fn wait(&mut self) -> io::Result<ExitReason> {
         loop {
             if let Some(status) = self.child.try_wait()? {
-                return Ok(ExitReason::of(status));
+                return Ok(ExitReason::from_status(status));
             }
             if self.interrupt.is_set() || self.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 return Err(io::Error::other(format!("{} did not exit", self.program)));
@@ -189,33 +189,33 @@ impl ChildSession {
 }
 
 impl Read for ChildSession {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        if into.is_empty() {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if buffer.is_empty() {
             return Ok(0);
         }
-        if self.at < self.buffer.len() {
-            let len = into.len().min(self.buffer.len() - self.at);
-            into[..len].copy_from_slice(&self.buffer[self.at..self.at + len]);
-            self.at += len;
+        if self.read_position < self.buffer.len() {
+            let len = buffer.len().min(self.buffer.len() - self.read_position);
+            buffer[..len].copy_from_slice(&self.buffer[self.read_position..self.read_position + len]);
+            self.read_position += len;
             return Ok(len);
         }
         self.wait_for_output()?;
-        match self.stdout.read(into)? {
-            0 => self.end().map(|()| 0),
+        match self.stdout.read(buffer)? {
+            0 => self.wait_for_success().map(|()| 0),
             len => Ok(len),
         }
     }
 }
 
 /// Waits a moment for output, or for its end; an interrupt is an error.
-fn is_readable(from: BorrowedFd<'_>, interrupt: &Interrupt) -> io::Result<bool> {
+fn is_readable(fd: BorrowedFd<'_>, interrupt: &Interrupt) -> io::Result<bool> {
     if interrupt.is_set() {
         return Err(io::Error::other("interrupted"));
     }
-    let mut fds = [PollFd::from_borrowed_fd(from, PollFlags::IN)];
+    let mut fds = [PollFd::from_borrowed_fd(fd, PollFlags::IN)];
     // `POLL_INTERVAL` is under a second, so it fits in `tv_nsec`.
-    let limit = rustix::time::Timespec { tv_sec: 0, tv_nsec: POLL_INTERVAL.subsec_nanos().into() };
-    match poll(&mut fds, Some(&limit)) {
+    let timeout = rustix::time::Timespec { tv_sec: 0, tv_nsec: POLL_INTERVAL.subsec_nanos().into() };
+    match poll(&mut fds, Some(&timeout)) {
         Ok(ready) => Ok(ready > 0),
         Err(rustix::io::Errno::INTR) => Ok(false),
         Err(error) => Err(error.into()),
@@ -238,9 +238,9 @@ impl InterruptibleStdin {
 }
 
 impl Read for InterruptibleStdin {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while !is_readable(self.input.as_fd(), &self.interrupt)? {}
-        self.input.read(into)
+        self.input.read(buffer)
     }
 }
 
@@ -253,9 +253,9 @@ impl Drop for ChildSession {
         let group = Pid::from_child(&self.child);
         // Fails only if the group has already exited.
         let _ = kill_process_group(group, Signal::TERM);
-        let asked = Instant::now();
-        let grace = if self.interrupt.is_set() { INTERRUPTED_GRACE } else { GRACE };
-        while asked.elapsed() < grace && matches!(self.child.try_wait(), Ok(None)) {
+        let terminated_at = Instant::now();
+        let grace = if self.interrupt.is_set() { INTERRUPTED_GRACE } else { KILL_GRACE };
+        while terminated_at.elapsed() < grace && matches!(self.child.try_wait(), Ok(None)) {
             thread::sleep(Duration::from_millis(5));
         }
         let _ = kill_process_group(group, Signal::KILL);

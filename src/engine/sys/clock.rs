@@ -24,9 +24,9 @@ impl Clock for SystemClock {
 
 /// The seconds since the boot for which this machine has been awake, and those for which it was suspended.
 pub fn awake_and_asleep_seconds() -> (i64, i64) {
-    let [awake, up] =
+    let [awake, uptime] =
         [ClockId::Monotonic, ClockId::Boottime].map(|id| rustix::time::clock_gettime(id).tv_sec);
-    (awake, up - awake)
+    (awake, uptime - awake)
 }
 
 #[cfg(test)]

@@ -26,9 +26,9 @@ use crate::sys::quote;
 /// Default maximum bytes of standard output to keep.
 const OUTPUT_MAX_BYTES: usize = 1 << 20;
 /// The time between SIGTERM and SIGKILL.
-const GRACE: Duration = Duration::from_secs(5);
+const KILL_GRACE: Duration = Duration::from_secs(5);
 /// Minimum and maximum interval for polling a running program.
-const POLL: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(20));
+const POLL_INTERVAL_RANGE: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(20));
 
 /// A program to run, as data that can be shown before it runs.
 #[derive(Clone, Debug, Default)]
@@ -43,7 +43,7 @@ pub struct Invocation {
     /// The uid and gid to run as, without supplementary groups; ours if `None`.
     pub user: Option<(u32, u32)>,
     /// `None` lets the program run indefinitely.
-    pub time_limit: Option<Duration>,
+    pub timeout: Option<Duration>,
     /// Maximum bytes of standard output to keep (default `OUTPUT_MAX_BYTES`). The rest is discarded.
     pub output_max_bytes: Option<usize>,
     /// The program inherits our standard output and error, so nothing is captured.
@@ -93,7 +93,7 @@ impl CommandOutput {
 
     /// The result as a phrase to follow the program's name: "exited with status 3: no such table".
     pub fn describe(&self) -> String {
-        let what = match self.kill_reason {
+        let outcome = match self.kill_reason {
             Some(KillReason::TimedOut) => {
                 format!("exceeded its time limit and was stopped after {:.1} s", self.elapsed.as_secs_f64())
             }
@@ -101,8 +101,8 @@ impl CommandOutput {
             None => self.exit.to_string(),
         };
         match self.stderr_tail.trim() {
-            "" => what,
-            tail => format!("{what}: {tail}"),
+            "" => outcome,
+            tail => format!("{outcome}: {tail}"),
         }
     }
 }
@@ -125,19 +125,19 @@ impl Invocation {
         Self::new("/bin/sh", ["-c", script])
     }
 
-    pub fn with_timeout(mut self, limit: Duration) -> Self {
-        self.time_limit = Some(limit);
+    pub fn with_timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = Some(timeout);
         self
     }
 
-    pub fn variable(mut self, name: impl Into<OsString>, value: impl Into<OsString>) -> Self {
+    pub fn with_env(mut self, name: impl Into<OsString>, value: impl Into<OsString>) -> Self {
         self.environment.variables.push((name.into(), value.into()));
         self
     }
 
     /// Removes repository and store credentials from the environment, for user-configured programs.
     pub fn without_secrets(mut self) -> Self {
-        self.environment.removed.extend(SECRET_VARIABLES.iter().map(OsString::from));
+        self.environment.removed_variables.extend(SECRET_VARIABLES.iter().map(OsString::from));
         self
     }
 
@@ -160,32 +160,33 @@ impl Invocation {
         interrupt: Option<&Interrupt>,
         reader: Option<OutputReader<'_>>,
     ) -> SysResult<CommandOutput> {
-        let failed = |error| SysError::new("run", self.program.as_bytes(), error);
-        let begun = Instant::now();
-        let mut child = self.command(&input).spawn().map_err(failed)?;
-        let kept = self.output_max_bytes.unwrap_or(OUTPUT_MAX_BYTES);
-        let reading = reader.and_then(|reader| Some((reader, child.stdout.take()?)));
-        let stdout = child.stdout.take().map(|pipe| OutputCapture::start(pipe, kept, KeptEnd::Head));
+        let run_error = |error| SysError::new("run", self.program.as_bytes(), error);
+        let started_at = Instant::now();
+        let mut child = self.command(&input).spawn().map_err(run_error)?;
+        let max_stdout_bytes = self.output_max_bytes.unwrap_or(OUTPUT_MAX_BYTES);
+        let reader_and_pipe = reader.and_then(|reader| Some((reader, child.stdout.take()?)));
+        let stdout =
+            child.stdout.take().map(|pipe| OutputCapture::start(pipe, max_stdout_bytes, KeptEnd::Head));
         let stderr = child.stderr.take().map(OutputCapture::tail);
         let stdin = child.stdin.take();
-        let (waited, fed) = thread::scope(|scope| {
+        let (wait_result, stdin_result) = thread::scope(|scope| {
             let group = Pid::from_child(&child);
-            if let Some((reader, mut pipe)) = reading {
+            if let Some((reader, mut pipe)) = reader_and_pipe {
                 scope.spawn(move || {
                     reader(&mut pipe);
                     // The program's status tells whether its output was complete.
                     let _ = io::copy(&mut pipe, &mut io::sink());
                 });
             }
-            let feeding = scope.spawn(move || feed(stdin, input, group));
-            let waited = self.wait(&mut child, begun, interrupt, || feeding.is_finished());
-            (waited, feeding.join())
+            let stdin_writer = scope.spawn(move || write_stdin(stdin, input, group));
+            let wait_result = self.wait(&mut child, started_at, interrupt, || stdin_writer.is_finished());
+            (wait_result, stdin_writer.join())
         });
-        let (exit, kill_reason) = waited.map_err(failed)?;
-        let elapsed = begun.elapsed();
+        let (exit, kill_reason) = wait_result.map_err(run_error)?;
+        let elapsed = started_at.elapsed();
         let (stdout, is_stdout_truncated) = stdout.map(OutputCapture::bytes).unwrap_or_default();
         let stderr_tail = stderr.map(OutputCapture::text).unwrap_or_default();
-        match fed {
+        match stdin_result {
             Ok(Ok(())) => {}
             Ok(Err(error)) => return Err(SysError::new("read the input of", self.program.as_bytes(), error)),
             Err(panic) => std::panic::resume_unwind(panic),
@@ -215,25 +216,28 @@ impl Invocation {
     fn wait(
         &self,
         child: &mut Child,
-        begun: Instant,
+        started_at: Instant,
         interrupt: Option<&Interrupt>,
-        is_fed: impl Fn() -> bool,
+        is_stdin_done: impl Fn() -> bool,
     ) -> io::Result<(ExitReason, Option<KillReason>)> {
         let mut kill_reason: Option<(KillReason, Instant)> = None;
-        let mut pause = POLL.0;
+        let mut poll_interval = POLL_INTERVAL_RANGE.0;
         let group = Pid::from_child(child);
         loop {
             if let Some(status) = child.try_wait()? {
-                let ended = Instant::now();
-                while kill_reason.is_none() && !is_fed() && ended.elapsed() < OUTPUT_GRACE {
-                    thread::sleep(POLL.0);
+                let exited_at = Instant::now();
+                while kill_reason.is_none() && !is_stdin_done() && exited_at.elapsed() < OUTPUT_GRACE {
+                    thread::sleep(POLL_INTERVAL_RANGE.0);
                 }
-                if kill_reason.is_some() || !is_fed() {
+                if kill_reason.is_some() || !is_stdin_done() {
                     // Kill what is left of the group, which may be holding the input pipe open without
                     // reading. An error means the group is already gone.
                     let _ = kill_process_group(group, Signal::KILL);
                 }
-                return Ok((ExitReason::of(status), kill_reason.map(|(kill_reason, _)| kill_reason)));
+                return Ok((
+                    ExitReason::from_status(status),
+                    kill_reason.map(|(kill_reason, _)| kill_reason),
+                ));
             }
             match kill_reason {
                 None if interrupt.is_some_and(Interrupt::is_set) => {
@@ -241,23 +245,23 @@ impl Invocation {
                     // Fails if the program has just exited, which the next poll will detect.
                     let _ = kill_process_group(group, Signal::TERM);
                 }
-                None if self.time_limit.is_some_and(|limit| begun.elapsed() >= limit) => {
+                None if self.timeout.is_some_and(|limit| started_at.elapsed() >= limit) => {
                     kill_reason = Some((KillReason::TimedOut, Instant::now()));
                     let _ = kill_process_group(group, Signal::TERM);
                 }
-                Some((_, since)) if since.elapsed() >= GRACE => {
+                Some((_, since)) if since.elapsed() >= KILL_GRACE => {
                     let _ = kill_process_group(group, Signal::KILL);
                 }
                 _ => {}
             }
-            thread::sleep(pause);
-            pause = (pause * 2).min(POLL.1);
+            thread::sleep(poll_interval);
+            poll_interval = (poll_interval * 2).min(POLL_INTERVAL_RANGE.1);
         }
     }
 }
 
 /// Writes the input. A program may close its standard input before the end.
-fn feed(stdin: Option<ChildStdin>, input: ChildInput<'_>, group: Pid) -> io::Result<()> {
+fn write_stdin(stdin: Option<ChildStdin>, input: ChildInput<'_>, group: Pid) -> io::Result<()> {
     let Some(mut stdin) = stdin else { return Ok(()) };
     let is_broken_pipe = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
     match input {
@@ -344,14 +348,14 @@ mod tests {
         let script = "(sleep 3; echo late >> \"$MARK\") & sleep 1000";
         let begun = Instant::now();
         let finished = Invocation::shell(script)
-            .variable("MARK", mark.path())
+            .with_env("MARK", mark.path())
             .with_timeout(Duration::from_millis(100))
             .run(ChildInput::Nothing, None)
             .unwrap();
         assert_eq!(finished.kill_reason, Some(KillReason::TimedOut));
         assert!(finished.describe().contains("time limit") && begun.elapsed() < Duration::from_secs(30));
         // The child that would have written belongs to the group, and is gone.
-        let group = Invocation::shell("sleep 3.5; cat \"$MARK\"").variable("MARK", mark.path());
+        let group = Invocation::shell("sleep 3.5; cat \"$MARK\"").with_env("MARK", mark.path());
         assert_eq!(group.run(ChildInput::Nothing, None).unwrap().text(), "");
     }
 
@@ -387,7 +391,7 @@ mod tests {
 
     #[test]
     fn a_clean_environment_holds_only_what_is_given() {
-        let mut invocation = Invocation::new("/usr/bin/env", [""; 0]).variable("ONLY", "this");
+        let mut invocation = Invocation::new("/usr/bin/env", [""; 0]).with_env("ONLY", "this");
         invocation.clean_environment = true;
         assert_eq!(invocation.run(ChildInput::Nothing, None).unwrap().text(), "ONLY=this\n");
     }

@@ -31,7 +31,7 @@ struct DirHandleInner {
     fd: OwnedFd,
     path: SharedPath,
     /// Guards the descriptor's shared read position. True if it needs rewinding.
-    reading: Mutex<bool>,
+    needs_rewind: Mutex<bool>,
     capabilities: OnceLock<FsCapabilities>,
 }
 
@@ -98,7 +98,7 @@ impl DirHandle {
         Self(Arc::new(DirHandleInner {
             fd,
             path: dir_path,
-            reading: Mutex::new(false),
+            needs_rewind: Mutex::new(false),
             capabilities: OnceLock::new(),
         }))
     }
@@ -172,8 +172,8 @@ impl DirHandle {
 
     fn read_unsorted(&self) -> io::Result<Vec<DirName>> {
         // A poisoned lock only means that another reader panicked; the position is reset here.
-        let mut has_moved = self.0.reading.lock().unwrap_or_else(PoisonError::into_inner);
-        if std::mem::replace(&mut *has_moved, true) {
+        let mut needs_rewind = self.0.needs_rewind.lock().unwrap_or_else(PoisonError::into_inner);
+        if std::mem::replace(&mut *needs_rewind, true) {
             rustix::fs::seek(&self.0.fd, SeekFrom::Start(0))?;
         }
         let mut buffer = Vec::with_capacity(NAMES_BUFFER_BYTES);
@@ -268,10 +268,10 @@ pub(crate) fn scan(dir: &DirHandle) -> SysResult<DirListing> {
     let mut order: Vec<usize> = (0..names.len()).collect();
     order.sort_unstable_by_key(|at| names[*at].ino);
     let (mut entries, mut errors) = (vec![None; names.len()], Vec::new());
-    for at in order {
-        let (name, kind, ino) = (std::mem::take(&mut names[at].name), names[at].kind, names[at].ino);
+    for index in order {
+        let (name, kind, ino) = (std::mem::take(&mut names[index].name), names[index].kind, names[index].ino);
         match Stat::of_child(dir, &name) {
-            Ok(stat) => entries[at] = Some(StatEntry { name, stat }),
+            Ok(stat) => entries[index] = Some(StatEntry { name, stat }),
             Err(error) => errors.push(StatFailure { name, kind, ino, error }),
         }
     }

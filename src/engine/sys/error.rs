@@ -59,24 +59,24 @@ impl SysError {
 /// Formats `path` for display. Control characters, backslashes and invalid UTF-8 are escaped as `\xNN`, `\n`,
 /// `\t`, `\r` or `\\`, so that two different paths never look alike.
 pub fn show_path(path: &[u8]) -> String {
-    let mut shown = String::with_capacity(path.len());
+    let mut escaped = String::with_capacity(path.len());
     for chunk in path.utf8_chunks() {
         for character in chunk.valid().chars() {
             match character {
-                '\\' => shown.push_str("\\\\"),
-                '\n' => shown.push_str("\\n"),
-                '\r' => shown.push_str("\\r"),
-                '\t' => shown.push_str("\\t"),
-                _ if is_printable(character) => shown.push(character),
+                '\\' => escaped.push_str("\\\\"),
+                '\n' => escaped.push_str("\\n"),
+                '\r' => escaped.push_str("\\r"),
+                '\t' => escaped.push_str("\\t"),
+                _ if is_printable(character) => escaped.push(character),
                 _ => {
                     let mut bytes = [0; 4];
-                    push_hex(&mut shown, character.encode_utf8(&mut bytes).as_bytes());
+                    push_hex(&mut escaped, character.encode_utf8(&mut bytes).as_bytes());
                 }
             }
         }
-        push_hex(&mut shown, chunk.invalid());
+        push_hex(&mut escaped, chunk.invalid());
     }
-    shown
+    escaped
 }
 
 /// Whether the character is neither a control character nor one that rearranges or hides the text around it.
@@ -87,10 +87,10 @@ pub fn is_printable(character: char) -> bool {
     !character.is_control() && !is_invisible
 }
 
-fn push_hex(shown: &mut String, bytes: &[u8]) {
+fn push_hex(escaped: &mut String, bytes: &[u8]) {
     for byte in bytes {
         // Writing to a String cannot fail.
-        let _ = write!(shown, "\\x{byte:02x}");
+        let _ = write!(escaped, "\\x{byte:02x}");
     }
 }
 

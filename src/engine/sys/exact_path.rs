@@ -13,7 +13,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::sys::error::show_path;
 
-const ESCAPED: &str = "escaped:";
+const ESCAPED_PREFIX: &str = "escaped:";
 
 /// A path that is stored as text, and read back with the same bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,7 +26,7 @@ impl ExactPath {
     }
 
     pub fn encode(&self) -> String {
-        let plain = self.0.to_str().filter(|text| !text.starts_with(ESCAPED));
+        let plain = self.0.to_str().filter(|text| !text.starts_with(ESCAPED_PREFIX));
         plain.map_or_else(|| escape(&self.0), str::to_owned)
     }
 }
@@ -41,18 +41,18 @@ pub fn path_of(bytes: impl Into<Vec<u8>>) -> PathBuf {
 
 /// `path` in the `escaped:` form, which can be printed and typed.
 pub(crate) fn escape(path: &Path) -> String {
-    format!("{ESCAPED}{}", show_path(bytes_of(path)))
+    format!("{ESCAPED_PREFIX}{}", show_path(bytes_of(path)))
 }
 
 /// The path in `text`, if that has the `escaped:` form.
 pub(crate) fn unescape(text: &str) -> Option<PathBuf> {
-    text.strip_prefix(ESCAPED).map(parse_escaped)
+    text.strip_prefix(ESCAPED_PREFIX).map(parse_escaped)
 }
 
 /// The inverse of [`show_path`]. A backslash that starts no escape sequence is literal.
-pub fn parse_escaped(shown: &str) -> PathBuf {
+pub fn parse_escaped(escaped: &str) -> PathBuf {
     let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    let (mut path, mut rest) = (Vec::with_capacity(shown.len()), shown.as_bytes());
+    let (mut path, mut rest) = (Vec::with_capacity(escaped.len()), escaped.as_bytes());
     loop {
         let (byte, len) = match rest {
             [] => return path_of(path),

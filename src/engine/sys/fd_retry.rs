@@ -8,7 +8,7 @@ use crate::sys::error::SysResult;
 /// Longest wait for a descriptor.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 /// Pause between two attempts.
-const PAUSE: Duration = Duration::from_millis(5);
+const RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Calls `open`, retrying while the system has no free descriptor.
 pub(crate) fn with_fd_retry<T>(mut open: impl FnMut() -> SysResult<T>) -> SysResult<T> {
@@ -16,8 +16,8 @@ pub(crate) fn with_fd_retry<T>(mut open: impl FnMut() -> SysResult<T>) -> SysRes
     loop {
         match open() {
             Err(error) if error.is_out_of_descriptors() && waited < WAIT_MAX => {
-                thread::sleep(PAUSE);
-                waited += PAUSE;
+                thread::sleep(RETRY_INTERVAL);
+                waited += RETRY_INTERVAL;
             }
             result => return result,
         }

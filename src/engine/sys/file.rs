@@ -21,11 +21,11 @@ const MEMORY_MAX_BYTES: u64 = 512 << 20;
 
 /// Whether `file` is a regular one that begins with the given bytes.
 pub(crate) fn begins_with(file: &Path, magic: &[u8]) -> bool {
-    let mut start = vec![0; magic.len()];
+    let mut prefix = vec![0; magic.len()];
     // Opening a pipe would wait for a writer.
     file.is_file()
-        && File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok()
-        && start == magic
+        && File::open(file).and_then(|mut file| file.read_exact(&mut prefix)).is_ok()
+        && prefix == magic
 }
 
 /// Replaces `path` with these bytes (mode 0600). A crash leaves either the old or the new file.
@@ -77,13 +77,13 @@ pub fn sync_file_system(path: &Path) -> SysResult<()> {
 /// The file name `STEM.EXTENSION`. If that is too long for a file system, a hash replaces the stem's end.
 pub fn bounded_file_name(stem: &str, extension: &str) -> String {
     const NAME_MAX_BYTES: usize = 255;
-    const KEPT_BYTES: usize = 100;
-    let whole = format!("{stem}.{extension}");
-    if whole.len() <= NAME_MAX_BYTES {
-        return whole;
+    const STEM_PREFIX_BYTES: usize = 100;
+    let full_name = format!("{stem}.{extension}");
+    if full_name.len() <= NAME_MAX_BYTES {
+        return full_name;
     }
-    let kept: String = stem.chars().take_while(char::is_ascii).take(KEPT_BYTES).collect();
-    format!("{kept}+{}.{extension}", blake3::hash(stem.as_bytes()).to_hex())
+    let stem_prefix: String = stem.chars().take_while(char::is_ascii).take(STEM_PREFIX_BYTES).collect();
+    format!("{stem_prefix}+{}.{extension}", blake3::hash(stem.as_bytes()).to_hex())
 }
 
 fn parent_of(path: &Path) -> &Path {
@@ -118,7 +118,7 @@ fn create_temp_file(path: &Path) -> io::Result<(File, PathBuf)> {
 /// keep their mode. `path` must belong to us and not be world-writable, and no component may have been
 /// planted by another user.
 pub fn create_private_dir(path: &Path) -> SysResult<()> {
-    let make = || {
+    let create = || {
         let mut prefix = PathBuf::new();
         let mut is_world_writable = false;
         for part in std::path::absolute(path)?.components() {
@@ -126,19 +126,18 @@ pub fn create_private_dir(path: &Path) -> SysResult<()> {
             is_world_writable = ensure_component(&prefix, is_world_writable)?;
         }
         if is_world_writable || fs::metadata(&prefix)?.uid() != rustix::process::geteuid().as_raw() {
-            let text =
-                if is_world_writable { "it is world-writable" } else { "it belongs to another user" };
+            let text = if is_world_writable { "it is world-writable" } else { "it belongs to another user" };
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, text));
         }
         Ok(())
     };
-    make().map_err(|error| SysError::at("use the private directory", path, error))
+    create().map_err(|error| SysError::at("use the private directory", path, error))
 }
 
 /// Creates one directory of a path if it is missing; returns whether it is world-writable. If its parent is
 /// world-writable, it must belong to us or root.
 fn ensure_component(prefix: &Path, is_world_writable: bool) -> io::Result<bool> {
-    let found = match fs::symlink_metadata(prefix) {
+    let metadata = match fs::symlink_metadata(prefix) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             match DirBuilder::new().mode(0o700).create(prefix) {
                 Ok(()) => return Ok(false),
@@ -149,15 +148,15 @@ fn ensure_component(prefix: &Path, is_world_writable: bool) -> io::Result<bool> 
         }
         found => found?,
     };
-    if (is_world_writable || found.is_symlink()) && !is_trusted(found.uid()) {
+    if (is_world_writable || metadata.is_symlink()) && !is_trusted(metadata.uid()) {
         let text = format!("{} belongs to another user", show_path(prefix.as_os_str().as_encoded_bytes()));
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, text));
     }
-    let found = if found.is_symlink() { fs::metadata(prefix)? } else { found };
-    if !found.is_dir() {
+    let metadata = if metadata.is_symlink() { fs::metadata(prefix)? } else { metadata };
+    if !metadata.is_dir() {
         return Err(io::Error::from_raw_os_error(libc::ENOTDIR));
     }
-    Ok(found.mode() & 0o002 != 0)
+    Ok(metadata.mode() & 0o002 != 0)
 }
 
 /// Whether files of the user `uid` are as trustworthy as our own.
@@ -166,17 +165,17 @@ fn is_trusted(uid: u32) -> bool {
 }
 
 /// Opens one of our own files. It must be regular, owned by us or root, and not writable by others.
-pub(crate) fn open_own(path: &Path) -> SysResult<File> {
+pub(crate) fn open_owned_file(path: &Path) -> SysResult<File> {
     open_trusted(path).map_err(|error| SysError::at("open", path, error))
 }
 
 fn open_trusted(path: &Path) -> io::Result<File> {
     let file = OpenOptions::new().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
-    let found = file.metadata()?;
-    if !found.is_file() {
+    let metadata = file.metadata()?;
+    if !metadata.is_file() {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file"));
     }
-    if !is_trusted(found.uid()) || found.mode() & 0o022 != 0 {
+    if !is_trusted(metadata.uid()) || metadata.mode() & 0o022 != 0 {
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, "it is writable by another user"));
     }
     Ok(file)
@@ -186,8 +185,8 @@ fn open_trusted(path: &Path) -> io::Result<File> {
 pub fn read_bounded(path: &Path, max_bytes: u64) -> SysResult<Vec<u8>> {
     let read = || {
         let file = File::open(path)?;
-        let expected = file.metadata()?.len().min(max_bytes);
-        let mut bytes = Vec::with_capacity(usize::try_from(expected).unwrap_or(0).min(16 << 20));
+        let expected_len = file.metadata()?.len().min(max_bytes);
+        let mut bytes = Vec::with_capacity(usize::try_from(expected_len).unwrap_or(0).min(16 << 20));
         file.take(max_bytes.saturating_add(1)).read_to_end(&mut bytes)?;
         if bytes.len() as u64 > max_bytes {
             let text = format!("it is longer than {max_bytes} bytes");
@@ -225,8 +224,9 @@ pub fn read_text(path: &Path, max_bytes: u64) -> SysResult<String> {
 /// Certificates in PEM, however they were saved or pasted. Comments between them may be in any encoding.
 pub fn read_pem(path: &Path, max_bytes: u64) -> SysResult<Vec<u8>> {
     let bytes = read_bounded(path, max_bytes)?;
-    let flush = |plain: &[u8]| text_decode::strip_indentation(&String::from_utf8_lossy(plain)).into_bytes();
-    Ok(text_decode::bytes(&bytes).map(|plain| flush(&plain)).unwrap_or(bytes))
+    let unindent =
+        |decoded: &[u8]| text_decode::strip_indentation(&String::from_utf8_lossy(decoded)).into_bytes();
+    Ok(text_decode::bytes(&bytes).map(|plain| unindent(&plain)).unwrap_or(bytes))
 }
 
 /// The absolute form of `path`; unchanged if the working directory is unknown.
@@ -253,7 +253,7 @@ pub(crate) enum MappedFile {
 }
 
 impl MappedFile {
-    /// Copies and maps `path`; an error if it exceeds `max_bytes`, or [`open_own`] refuses it.
+    /// Copies and maps `path`; an error if it exceeds `max_bytes`, or [`open_owned_file`] refuses it.
     pub(crate) fn open(path: &Path, max_bytes: u64) -> SysResult<Self> {
         Self::map(path, max_bytes).map_err(|error| SysError::at("map", path, error))
     }
@@ -291,11 +291,11 @@ impl MappedFile {
 /// Reads once, appending at most `max_bytes` to `buffer`. Returns the number of bytes read.
 pub fn read_append(file: &File, buffer: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
     buffer.reserve(max_bytes);
-    let room = &mut buffer.spare_capacity_mut()[..max_bytes];
-    let got = rustix::io::retry_on_intr(|| Ok(rustix::io::read(file, &mut *room)?.0.len()))?;
+    let spare_capacity = &mut buffer.spare_capacity_mut()[..max_bytes];
+    let read_len = rustix::io::retry_on_intr(|| Ok(rustix::io::read(file, &mut *spare_capacity)?.0.len()))?;
     // SAFETY: the read has initialised that many bytes after the end.
-    unsafe { buffer.set_len(buffer.len() + got) };
-    Ok(got)
+    unsafe { buffer.set_len(buffer.len() + read_len) };
+    Ok(read_len)
 }
 
 /// An unlinked copy of `file`, on the same file system as its `path`.

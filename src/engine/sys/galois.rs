@@ -32,9 +32,9 @@ impl Avx2 {
         unsafe { butterflies::<IS_INVERSE>(lower, upper, factor) }
     }
 
-    pub(crate) fn add(self, total: &mut [GaloisLane], more: &[GaloisLane]) {
+    pub(crate) fn add(self, total: &mut [GaloisLane], addend: &[GaloisLane]) {
         // SAFETY: the processor has AVX2.
-        unsafe { add(total, more) }
+        unsafe { add(total, addend) }
     }
 }
 
@@ -51,13 +51,13 @@ fn store(halves: Halves) -> GaloisLane {
 }
 
 #[target_feature(enable = "avx2")]
-fn sum(one: Halves, other: Halves) -> Halves {
-    [_mm256_xor_si256(one[0], other[0]), _mm256_xor_si256(one[1], other[1])]
+fn sum(left: Halves, right: Halves) -> Halves {
+    [_mm256_xor_si256(left[0], right[0]), _mm256_xor_si256(left[1], right[1])]
 }
 
 #[target_feature(enable = "avx2")]
-fn add(total: &mut [GaloisLane], more: &[GaloisLane]) {
-    for (total, more) in total.iter_mut().zip(more) {
+fn add(total: &mut [GaloisLane], addend: &[GaloisLane]) {
+    for (total, more) in total.iter_mut().zip(addend) {
         *total = store(sum(load(*total), load(*more)));
     }
 }
@@ -81,18 +81,18 @@ fn butterflies<const IS_INVERSE: bool>(
             let values = _mm256_and_si256(bytes, _mm256_set1_epi8(0x0f));
             [_mm256_shuffle_epi8(tables[nibble][0], values), _mm256_shuffle_epi8(tables[nibble][1], values)]
         };
-        let of_low = sum(look_up(0, low), look_up(1, _mm256_srli_epi64::<4>(low)));
-        sum(of_low, sum(look_up(2, high), look_up(3, _mm256_srli_epi64::<4>(high))))
+        let low_product = sum(look_up(0, low), look_up(1, _mm256_srli_epi64::<4>(low)));
+        sum(low_product, sum(look_up(2, high), look_up(3, _mm256_srli_epi64::<4>(high))))
     };
     for (lower, upper) in lower.iter_mut().zip(upper) {
-        let (mut one, mut other) = (load(*lower), load(*upper));
+        let (mut lower_halves, mut upper_halves) = (load(*lower), load(*upper));
         if IS_INVERSE {
-            other = sum(other, one);
-            one = sum(one, product(other));
+            upper_halves = sum(upper_halves, lower_halves);
+            lower_halves = sum(lower_halves, product(upper_halves));
         } else {
-            one = sum(one, product(other));
-            other = sum(other, one);
+            lower_halves = sum(lower_halves, product(upper_halves));
+            upper_halves = sum(upper_halves, lower_halves);
         }
-        (*lower, *upper) = (store(one), store(other));
+        (*lower, *upper) = (store(lower_halves), store(upper_halves));
     }
 }

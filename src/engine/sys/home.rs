@@ -15,19 +15,20 @@ use crate::sys::process;
 pub struct HomeDir(Option<PathBuf>);
 
 impl HomeDir {
-    /// `variable` is the value of `HOME`.
-    pub fn new(variable: Option<&OsStr>) -> Self {
-        Self(variable.map(PathBuf::from))
+    /// `home_env` is the value of `HOME`.
+    pub fn new(home_env: Option<&OsStr>) -> Self {
+        Self(home_env.map(PathBuf::from))
     }
 
     /// The directory that the first component of a path expands to, if it is `~`, `~USER`, `$HOME` or `${HOME}`.
-    pub(crate) fn lookup(&self, first: &str) -> Option<PathBuf> {
-        let of = |user: &str| account(user).filter(|it| !it.home.is_empty()).map(|it| PathBuf::from(it.home));
-        match first {
+    pub(crate) fn lookup(&self, first_component: &str) -> Option<PathBuf> {
+        let home_of =
+            |user: &str| account(user).filter(|it| !it.home.is_empty()).map(|it| PathBuf::from(it.home));
+        match first_component {
             "~" | "$HOME" | "${HOME}" => {
-                self.0.clone().or_else(|| of(&OwnerCache::new().user_name(process::own_ids().0)?))
+                self.0.clone().or_else(|| home_of(&OwnerCache::new().user_name(process::uid_and_gid().0)?))
             }
-            _ => of(first.strip_prefix('~')?),
+            _ => home_of(first_component.strip_prefix('~')?),
         }
     }
 
@@ -53,8 +54,8 @@ impl HomeDir {
     /// that name.
     pub fn resolve_setting(&self, path: &Path, base: &Path) -> PathBuf {
         let literal = base.join(path);
-        let is_meant = |_: &PathBuf| path.starts_with("~") || literal.symlink_metadata().is_err();
-        self.expand(path).filter(is_meant).unwrap_or(literal)
+        let should_expand = |_: &PathBuf| path.starts_with("~") || literal.symlink_metadata().is_err();
+        self.expand(path).filter(should_expand).unwrap_or(literal)
     }
 
     /// Like `Self::resolve_setting`, for the address of a repository, which may be a URL.
@@ -81,7 +82,7 @@ pub fn unknown_user(path: &str) -> Option<&str> {
 }
 
 /// The first component of `path` that looks like an unexpanded placeholder: `~`, `$USER`, `${user}` or `%APPDATA%`.
-pub fn placeholder(path: &str) -> Option<&str> {
+pub fn find_placeholder(path: &str) -> Option<&str> {
     let is_variable = |name: &str| {
         name.starts_with(|c: char| c.is_ascii_uppercase())
             && name.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_')
@@ -100,7 +101,7 @@ mod tests {
     use std::path::Path;
     use std::process::Command;
 
-    use super::{HomeDir, placeholder};
+    use super::{HomeDir, find_placeholder};
 
     #[test]
     fn paths_are_expanded_as_a_shell_does() {
@@ -128,10 +129,10 @@ mod tests {
     #[test]
     fn variables_are_told_from_names_with_a_dollar() {
         for path in ["/a/$USER/b", "/b/repo-$HOSTNAME", "${x}", "%APPDATA%/x", "/a/~/b", "/$(hostname)"] {
-            assert!(placeholder(path).is_some(), "{path}");
+            assert!(find_placeholder(path).is_some(), "{path}");
         }
         for path in ["/$RECYCLE.BIN", "~$*", "a~", "A$1.class", "5%", "c$"] {
-            assert_eq!(placeholder(path), None, "{path}");
+            assert_eq!(find_placeholder(path), None, "{path}");
         }
     }
 }

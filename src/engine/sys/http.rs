@@ -3,7 +3,7 @@
 //! For webhooks, status pages and checks; repositories have their own client (`store::s3`). There are always
 //! limits for connecting, for the whole request, and for the size of the response. A URL may be a secret, as
 //! for many webhooks, so errors only contain its scheme, host and port. After a failure,
-//! `HttpError::is_in_doubt` says whether the request may have been processed.
+//! `HttpError::may_have_been_processed` says whether the request may have been processed.
 //!
 //! Left out: persistent connections, compression, cookies, and redirects unless the caller requests them.
 
@@ -42,7 +42,7 @@ pub struct HttpOptions {
     pub proxy: Option<String>,
     /// How many redirects are followed, for requests without a body. All headers except `authorization` are
     /// sent along, to other hosts too: use 0 if a header or the URL is secret.
-    pub redirects: u32,
+    pub redirects_max: u32,
 }
 
 impl Default for HttpOptions {
@@ -53,7 +53,7 @@ impl Default for HttpOptions {
             response_max_bytes: 1 << 20,
             ca_file: None,
             proxy: None,
-            redirects: 0,
+            redirects_max: 0,
         }
     }
 }
@@ -137,48 +137,48 @@ impl HttpResponse {
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
     /// The request or the options are invalid.
-    #[error("cannot send the request to {place}: {why}")]
-    Request { place: String, why: String },
+    #[error("cannot send the request to {origin}: {why}")]
+    InvalidRequest { origin: String, why: String },
     /// The certificate file cannot be used.
     #[error("cannot load certificates from {}: {why}", show_path(path.as_os_str().as_encoded_bytes()))]
     Certificates { path: PathBuf, why: String },
-    #[error("cannot resolve the host of {place}: {why}")]
-    Resolve { place: String, why: String },
-    #[error("cannot connect to {place}: {why}")]
-    Connect { place: String, why: String },
+    #[error("cannot resolve the host of {origin}: {why}")]
+    Resolve { origin: String, why: String },
+    #[error("cannot connect to {origin}: {why}")]
+    Connect { origin: String, why: String },
     /// The connection cannot be trusted.
-    #[error("cannot open a TLS connection to {place}: {why}")]
-    Tls { place: String, why: String },
-    #[error("{place} {}", late(*.is_connected, *.limit))]
+    #[error("cannot open a TLS connection to {origin}: {why}")]
+    Tls { origin: String, why: String },
+    #[error("{origin} {}", timeout_message(*.is_connected, *.timeout))]
     Timeout {
-        place: String,
-        limit: Duration,
+        origin: String,
+        timeout: Duration,
         /// Whether the connection was established, and only the response is missing.
         is_connected: bool,
     },
     /// The connection ended before a response came, or the response is invalid.
-    #[error("{place} accepted the request but sent no valid response: {why}")]
-    Lost {
-        place: String,
+    #[error("{origin} accepted the request but sent no valid response: {why}")]
+    ConnectionLost {
+        origin: String,
         /// How the connection ended, or what came instead of a response.
         why: String,
     },
 }
 
-fn late(is_connected: bool, limit: Duration) -> String {
-    let what = if is_connected { "did not respond" } else { "cannot be reached" };
-    format!("{what} within {} s", limit.as_secs_f64())
+fn timeout_message(is_connected: bool, timeout: Duration) -> String {
+    let problem = if is_connected { "did not respond" } else { "cannot be reached" };
+    format!("{problem} within {} s", timeout.as_secs_f64())
 }
 
 impl HttpError {
     /// Whether the request may have been received and processed.
-    pub fn is_in_doubt(&self) -> bool {
-        matches!(self, HttpError::Lost { .. } | HttpError::Timeout { is_connected: true, .. })
+    pub fn may_have_been_processed(&self) -> bool {
+        matches!(self, HttpError::ConnectionLost { .. } | HttpError::Timeout { is_connected: true, .. })
     }
 
     pub fn kind(&self) -> ErrorKind {
         match self {
-            HttpError::Request { .. } | HttpError::Certificates { .. } => ErrorKind::Usage,
+            HttpError::InvalidRequest { .. } | HttpError::Certificates { .. } => ErrorKind::Usage,
             _ => ErrorKind::Failed,
         }
     }
@@ -201,26 +201,27 @@ impl fmt::Debug for HttpClient {
 impl HttpClient {
     pub fn new(options: HttpOptions) -> Result<Self, HttpError> {
         let proxy = options.proxy.as_deref().map(|url| {
-            Proxy::new(url).map_err(|_| HttpError::Request {
-                place: origin_of(url),
+            Proxy::new(url).map_err(|_| HttpError::InvalidRequest {
+                origin: origin_of(url),
                 why: "the proxy's URL must be http://HOST:PORT".into(),
             })
         });
         let proxy = proxy.transpose()?;
-        Ok(Self { roots: roots(options.ca_file.as_deref())?, proxy, options })
+        Ok(Self { roots: root_certificates(options.ca_file.as_deref())?, proxy, options })
     }
 
     /// Sends the request once. A response with an error status is not an error here.
     pub fn send(&self, request: &HttpRequest) -> Result<HttpResponse, HttpError> {
-        let place = origin_of(&request.url);
-        let wrong = |why: String| HttpError::Request { place: place.clone(), why };
-        let uri: Uri = request.url.parse().map_err(|_| wrong("its URL is invalid".into()))?;
+        let origin = origin_of(&request.url);
+        let invalid_request = |why: String| HttpError::InvalidRequest { origin: origin.clone(), why };
+        let uri: Uri = request.url.parse().map_err(|_| invalid_request("its URL is invalid".into()))?;
         if !matches!(uri.scheme_str(), Some("http" | "https")) {
-            return Err(wrong("its URL must begin with http:// or https://".into()));
+            return Err(invalid_request("its URL must begin with http:// or https://".into()));
         }
-        let method = Method::from_bytes(request.method.as_bytes())
-            .map_err(|_| wrong(format!("`{}` is not a valid HTTP method", show_path(request.method.as_bytes()))))?;
-        let bare = request.body.is_empty()
+        let method = Method::from_bytes(request.method.as_bytes()).map_err(|_| {
+            invalid_request(format!("`{}` is not a valid HTTP method", show_path(request.method.as_bytes())))
+        })?;
+        let is_bodyless = request.body.is_empty()
             && matches!(
                 method,
                 Method::GET | Method::HEAD | Method::DELETE | Method::OPTIONS | Method::TRACE
@@ -230,33 +231,34 @@ impl HttpClient {
             builder = builder.header(name, value);
         }
         // The library quotes the header, whose value may be secret, so its message is not used.
-        let invalid_header = |_| wrong("a header contains invalid characters".into());
+        let invalid_header = |_| invalid_request("a header contains invalid characters".into());
         let is_connected = Arc::new(AtomicBool::new(false));
-        let agent = self.agent(&is_connected, if bare { self.options.redirects } else { 0 });
-        let sent = if bare {
+        let agent = self.agent(&is_connected, if is_bodyless { self.options.redirects_max } else { 0 });
+        let result = if is_bodyless {
             run(&agent, builder.body(()).map_err(invalid_header)?)
         } else {
             run(&agent, builder.body(request.body.as_slice()).map_err(invalid_header)?)
         };
-        let response = sent
-            .map_err(|error| self.convert_error(error, place.clone(), is_connected.load(Ordering::SeqCst)))?;
+        let response = result.map_err(|error| {
+            self.convert_error(error, origin.clone(), is_connected.load(Ordering::SeqCst))
+        })?;
         Ok(read_response(response, self.options.response_max_bytes))
     }
 
     /// A client for one request, which records when the connection is established.
-    fn agent(&self, is_connected: &Arc<AtomicBool>, redirects: u32) -> Agent {
-        let ring = Arc::new(rustls::crypto::ring::default_provider());
+    fn agent(&self, is_connected: &Arc<AtomicBool>, redirects_max: u32) -> Agent {
+        let crypto_provider = Arc::new(rustls::crypto::ring::default_provider());
         let tls = TlsConfig::builder()
             .provider(TlsProvider::Rustls)
             .root_certs(self.roots.clone())
-            .unversioned_rustls_crypto_provider(ring)
+            .unversioned_rustls_crypto_provider(crypto_provider)
             .build();
         let config = Config::builder()
             .tls_config(tls)
             // Never uses the proxy from the environment.
             .proxy(self.proxy.clone())
             .http_status_as_error(false)
-            .max_redirects(redirects)
+            .max_redirects(redirects_max)
             .max_idle_connections(0)
             .user_agent(concat!("lifeboat/", env!("CARGO_PKG_VERSION")))
             .timeout_resolve(Some(self.options.connect_timeout))
@@ -267,33 +269,33 @@ impl HttpClient {
         Agent::with_parts(config, connector, DnsResolver::default())
     }
 
-    fn convert_error(&self, error: Error, place: String, is_connected: bool) -> HttpError {
+    fn convert_error(&self, error: Error, origin: String, is_connected: bool) -> HttpError {
         if let Some(why) = tls_failure_reason(&error) {
-            return HttpError::Tls { place, why };
+            return HttpError::Tls { origin, why };
         }
         let why = error.to_string();
         match error {
             Error::Timeout(_) => {
-                let limit =
+                let timeout =
                     if is_connected { self.options.total_timeout } else { self.options.connect_timeout };
-                HttpError::Timeout { place, limit: limit.min(self.options.total_timeout), is_connected }
+                HttpError::Timeout { origin, timeout: timeout.min(self.options.total_timeout), is_connected }
             }
-            Error::HostNotFound => HttpError::Resolve { place, why: "the name has no address".into() },
+            Error::HostNotFound => HttpError::Resolve { origin, why: "the name has no address".into() },
             Error::Other(inner) if inner.is::<ResolveError>() => {
-                HttpError::Resolve { place, why: inner.to_string() }
+                HttpError::Resolve { origin, why: inner.to_string() }
             }
-            Error::Io(error) if !is_connected => HttpError::Connect { place, why: error.to_string() },
-            Error::ConnectionFailed => HttpError::Connect { place, why: "no address is reachable".into() },
+            Error::Io(error) if !is_connected => HttpError::Connect { origin, why: error.to_string() },
+            Error::ConnectionFailed => HttpError::Connect { origin, why: "no address is reachable".into() },
             Error::ConnectProxyFailed(_) => {
-                HttpError::Connect { place, why: "the proxy refuses to connect".into() }
+                HttpError::Connect { origin, why: "the proxy refuses to connect".into() }
             }
-            Error::Io(error) => HttpError::Lost { place, why: error.to_string() },
+            Error::Io(error) => HttpError::ConnectionLost { origin, why: error.to_string() },
             Error::BadUri(_) | Error::Http(_) | Error::InvalidProxyUrl => {
-                HttpError::Request { place, why: "the URL or a header cannot be used".into() }
+                HttpError::InvalidRequest { origin, why: "the URL or a header cannot be used".into() }
             }
-            Error::Protocol(_) if !is_connected => HttpError::Request { place, why },
-            _ if is_connected => HttpError::Lost { place, why },
-            _ => HttpError::Connect { place, why },
+            Error::Protocol(_) if !is_connected => HttpError::InvalidRequest { origin, why },
+            _ if is_connected => HttpError::ConnectionLost { origin, why },
+            _ => HttpError::Connect { origin, why },
         }
     }
 }
@@ -327,36 +329,36 @@ fn origin_of(url: &str) -> String {
 }
 
 /// The certificates that the machine trusts, and those of `ca_file`.
-fn roots(ca_file: Option<&Path>) -> Result<RootCerts, HttpError> {
-    static MACHINE: OnceLock<Vec<Certificate<'static>>> = OnceLock::new();
-    let mut trusted = MACHINE.get_or_init(|| {
+fn root_certificates(ca_file: Option<&Path>) -> Result<RootCerts, HttpError> {
+    static SYSTEM_ROOTS: OnceLock<Vec<Certificate<'static>>> = OnceLock::new();
+    let mut trusted = SYSTEM_ROOTS.get_or_init(|| {
         // Unreadable files only mean fewer trusted certificates; then a handshake may fail and say so.
-        let found = rustls_native_certs::load_native_certs().certs;
-        found.iter().map(|one| Certificate::from_der(one).to_owned()).collect()
+        let native_certs = rustls_native_certs::load_native_certs().certs;
+        native_certs.iter().map(|one| Certificate::from_der(one).to_owned()).collect()
     });
-    let with_more: Vec<Certificate<'static>>;
+    let extended_roots: Vec<Certificate<'static>>;
     if let Some(path) = ca_file {
-        with_more = trusted.iter().cloned().chain(certificates(path)?).collect();
-        trusted = &with_more;
+        extended_roots = trusted.iter().cloned().chain(read_certificates(path)?).collect();
+        trusted = &extended_roots;
     }
     Ok(RootCerts::new_with_certs(trusted))
 }
 
-fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, HttpError> {
-    let failed = |why: String| HttpError::Certificates { path: path.to_owned(), why };
-    let read = |error: SysError| failed(error.source.to_string());
-    let bytes = read_pem(path, CERTIFICATES_MAX_BYTES).map_err(read)?;
-    let mut found = Vec::new();
+fn read_certificates(path: &Path) -> Result<Vec<Certificate<'static>>, HttpError> {
+    let certificate_error = |why: String| HttpError::Certificates { path: path.to_owned(), why };
+    let read_error = |error: SysError| certificate_error(error.source.to_string());
+    let bytes = read_pem(path, CERTIFICATES_MAX_BYTES).map_err(read_error)?;
+    let mut certificates = Vec::new();
     for item in parse_pem(&bytes) {
-        match item.map_err(|_| failed("the file is not valid PEM".into()))? {
-            PemItem::Certificate(one) => found.push(one),
+        match item.map_err(|_| certificate_error("the file is not valid PEM".into()))? {
+            PemItem::Certificate(one) => certificates.push(one),
             _ => continue,
         }
     }
-    if found.is_empty() {
-        Err(failed("the file contains no certificate (it must be PEM)".into()))
+    if certificates.is_empty() {
+        Err(certificate_error("the file contains no certificate (it must be PEM)".into()))
     } else {
-        Ok(found)
+        Ok(certificates)
     }
 }
 
@@ -399,8 +401,13 @@ struct DnsResolver(DefaultResolver);
 struct ResolveError(io::Error);
 
 impl Resolver for DnsResolver {
-    fn resolve(&self, uri: &Uri, config: &Config, limit: NextTimeout) -> Result<ResolvedSocketAddrs, Error> {
-        self.0.resolve(uri, config, limit).map_err(|error| match error {
+    fn resolve(
+        &self,
+        uri: &Uri,
+        config: &Config,
+        timeout: NextTimeout,
+    ) -> Result<ResolvedSocketAddrs, Error> {
+        self.0.resolve(uri, config, timeout).map_err(|error| match error {
             Error::Io(error) => Error::Other(Box::new(ResolveError(error))),
             error => error,
         })

@@ -39,9 +39,9 @@ pub struct Journal {
     file: File,
     path: PathBuf,
     /// Length of the durable part, in bytes.
-    length: u64,
-    next: u64,
-    last: LineHash,
+    durable_len: u64,
+    next_sequence: u64,
+    last_hash: LineHash,
     /// True if nothing more can be written.
     is_broken: bool,
 }
@@ -76,7 +76,7 @@ pub struct JournalContents {
     /// Length of an incomplete last line, which was never acknowledged.
     pub incomplete_bytes: u64,
     /// Length of the complete lines, in bytes.
-    length: u64,
+    complete_len: u64,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -84,12 +84,12 @@ pub enum JournalError {
     #[error("the journal {} is being written by another process", display_path(path))]
     Busy { path: PathBuf },
     /// A line was changed.
-    #[error("the journal {place} was altered or damaged: line {line} {what}")]
+    #[error("the journal {location} was altered or damaged: line {line} {problem}")]
     Altered {
-        place: String,
+        location: String,
         /// The line, counted from 1.
         line: u64,
-        what: &'static str,
+        problem: &'static str,
     },
     /// The body cannot be serialised, or is too long.
     #[error("cannot append to the journal {}: {why}", display_path(path))]
@@ -131,29 +131,36 @@ impl Journal {
     /// Creates a new journal (mode 0600); there must be no file at `path`. Durable when it returns.
     pub fn create(path: &Path) -> Result<Self, JournalError> {
         let file = OpenOptions::new().read(true).append(true).create_new(true).mode(0o600).open(path);
-        let file = file.map_err(|error| sys("create the journal", path, error))?;
+        let file = file.map_err(|error| sys_error("create the journal", path, error))?;
         lock(&file, path)?;
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
         sync_dir(parent.unwrap_or(Path::new("."))).map_err(JournalError::Sys)?;
-        Ok(Self { file, path: path.to_owned(), length: 0, next: 0, last: initial_hash(), is_broken: false })
+        Ok(Self {
+            file,
+            path: path.to_owned(),
+            durable_len: 0,
+            next_sequence: 0,
+            last_hash: initial_hash(),
+            is_broken: false,
+        })
     }
 
     /// Opens a journal for appending: verifies it, and removes an incomplete last line.
     pub fn open(path: &Path) -> Result<(Self, JournalContents), JournalError> {
         let file = OpenOptions::new().read(true).append(true).open(path);
-        let mut file = file.map_err(|error| sys("open the journal", path, error))?;
+        let mut file = file.map_err(|error| sys_error("open the journal", path, error))?;
         lock(&file, path)?;
         let contents = verify(&read_all(&mut file, path)?, &display_path(path))?;
         if contents.incomplete_bytes > 0 {
-            let cut = file.set_len(contents.length).and_then(|()| file.sync_all());
-            cut.map_err(|error| sys("repair the journal", path, error))?;
+            let truncated = file.set_len(contents.complete_len).and_then(|()| file.sync_all());
+            truncated.map_err(|error| sys_error("repair the journal", path, error))?;
         }
         let journal = Self {
             file,
             path: path.to_owned(),
-            length: contents.length,
-            next: contents.records.len() as u64,
-            last: contents.head,
+            durable_len: contents.complete_len,
+            next_sequence: contents.records.len() as u64,
+            last_hash: contents.head,
             is_broken: false,
         };
         Ok((journal, contents))
@@ -162,50 +169,51 @@ impl Journal {
     /// Adds a line, and returns its number once it is durable. After an error, nothing was added; if that
     /// cannot be guaranteed, later calls fail too.
     pub fn append<T: Serialize>(&mut self, time: Timestamp, body: &T) -> Result<u64, JournalError> {
-        let refused = |why: String| JournalError::Body { path: self.path.clone(), why };
+        let body_error = |why: String| JournalError::Body { path: self.path.clone(), why };
         if self.is_broken {
-            return Err(refused("an earlier line could not be written completely".into()));
+            return Err(body_error("an earlier line could not be written completely".into()));
         }
-        let prev = hex::encode(&self.last);
-        let unhashed = UnhashedLine { seq: self.next, prev: &prev, time, body };
-        let mut line = serde_json::to_vec(&unhashed).map_err(|error| refused(error.to_string()))?;
+        let prev = hex::encode(&self.last_hash);
+        let unhashed = UnhashedLine { seq: self.next_sequence, prev: &prev, time, body };
+        let mut line = serde_json::to_vec(&unhashed).map_err(|error| body_error(error.to_string()))?;
         // Remove the closing brace, which is added back after the hash.
         line.pop();
         let hash = *blake3::hash(&line).as_bytes();
         line.extend_from_slice(format!("{HASH_FIELD}{}\"}}\n", hex::encode(&hash)).as_bytes());
-        if line.len() > JOURNAL_LINE_MAX_BYTES || self.length + line.len() as u64 > JOURNAL_MAX_BYTES {
-            return Err(refused(format!("a line of {} bytes is too long", line.len())));
+        if line.len() > JOURNAL_LINE_MAX_BYTES || self.durable_len + line.len() as u64 > JOURNAL_MAX_BYTES {
+            return Err(body_error(format!("a line of {} bytes is too long", line.len())));
         }
         if let Err(error) = self.file.write_all(&line).and_then(|()| self.file.sync_data()) {
-            let undone = self.file.set_len(self.length).and_then(|()| self.file.sync_data());
-            self.is_broken = undone.is_err();
-            return Err(sys("write the journal", &self.path, error));
+            let rolled_back = self.file.set_len(self.durable_len).and_then(|()| self.file.sync_data());
+            self.is_broken = rolled_back.is_err();
+            return Err(sys_error("write the journal", &self.path, error));
         }
-        self.length += line.len() as u64;
-        self.last = hash;
-        self.next += 1;
-        Ok(self.next - 1)
+        self.durable_len += line.len() as u64;
+        self.last_hash = hash;
+        self.next_sequence += 1;
+        Ok(self.next_sequence - 1)
     }
 
     /// The last line's hash, which covers the whole journal.
     pub fn head(&self) -> [u8; HASH_BYTES] {
-        self.last
+        self.last_hash
     }
 }
 
 /// Reads and verifies a journal that may be growing at the same time.
 pub fn read(path: &Path) -> Result<JournalContents, JournalError> {
-    let mut file = File::open(path).map_err(|error| sys("open the journal", path, error))?;
+    let mut file = File::open(path).map_err(|error| sys_error("open the journal", path, error))?;
     verify(&read_all(&mut file, path)?, &display_path(path))
 }
 
-/// Verifies a journal's bytes; `place` names it in errors.
-pub fn verify(bytes: &[u8], place: &str) -> Result<JournalContents, JournalError> {
+/// Verifies a journal's bytes; `location` names it in errors.
+pub fn verify(bytes: &[u8], location: &str) -> Result<JournalContents, JournalError> {
     let mut contents =
-        JournalContents { records: Vec::new(), head: initial_hash(), incomplete_bytes: 0, length: 0 };
+        JournalContents { records: Vec::new(), head: initial_hash(), incomplete_bytes: 0, complete_len: 0 };
     for line in bytes.split_inclusive(|byte| *byte == b'\n') {
-        let number = contents.records.len() as u64;
-        let altered = |what| JournalError::Altered { place: place.to_owned(), line: number + 1, what };
+        let sequence = contents.records.len() as u64;
+        let altered =
+            |what| JournalError::Altered { location: location.to_owned(), line: sequence + 1, problem: what };
         let Some(text) = line.strip_suffix(b"\n") else {
             contents.incomplete_bytes = line.len() as u64;
             break;
@@ -213,33 +221,38 @@ pub fn verify(bytes: &[u8], place: &str) -> Result<JournalContents, JournalError
         if text.len() > JOURNAL_LINE_MAX_BYTES {
             return Err(altered("is too long"));
         }
-        let (record, hash) = parse(text, &contents.head, number).map_err(altered)?;
+        let (record, hash) = parse(text, &contents.head, sequence).map_err(altered)?;
         contents.records.push(record);
         contents.head = hash;
-        contents.length += line.len() as u64;
+        contents.complete_len += line.len() as u64;
     }
     Ok(contents)
 }
 
-fn parse(text: &[u8], previous: &LineHash, number: u64) -> Result<(JournalRecord, LineHash), &'static str> {
+fn parse(
+    text: &[u8],
+    previous_hash: &LineHash,
+    sequence: u64,
+) -> Result<(JournalRecord, LineHash), &'static str> {
     let split = text.len().checked_sub(HASH_FIELD_BYTES).ok_or("is too short")?;
     let (hashed, field) = text.split_at(split);
-    let recorded = field.strip_prefix(HASH_FIELD.as_bytes()).and_then(|rest| rest.strip_suffix(b"\"}"));
-    let recorded =
-        recorded.and_then(|digits| std::str::from_utf8(digits).ok()).and_then(hex::decode::<HASH_BYTES>);
+    let recorded_hash = field.strip_prefix(HASH_FIELD.as_bytes()).and_then(|rest| rest.strip_suffix(b"\"}"));
+    let recorded_hash =
+        recorded_hash.and_then(|digits| std::str::from_utf8(digits).ok()).and_then(hex::decode::<HASH_BYTES>);
     let hash = *blake3::hash(hashed).as_bytes();
-    match recorded {
+    match recorded_hash {
         Some(recorded) if recorded == hash => {}
         Some(_) => return Err("does not match its hash"),
         None => return Err("does not end in a hash"),
     }
     let mut object = hashed.to_vec();
     object.push(b'}');
-    let line: JournalLine<'_> = serde_json::from_slice(&object).map_err(|_| "is not a valid journal record")?;
-    if line.seq != number {
+    let line: JournalLine<'_> =
+        serde_json::from_slice(&object).map_err(|_| "is not a valid journal record")?;
+    if line.seq != sequence {
         return Err("has the wrong sequence number: lines were dropped, added or moved");
     }
-    if hex::decode::<HASH_BYTES>(line.prev).as_ref() != Some(previous) {
+    if hex::decode::<HASH_BYTES>(line.prev).as_ref() != Some(previous_hash) {
         return Err("does not match the hash of the previous line");
     }
     Ok((JournalRecord { sequence: line.seq, time: line.time, body: line.body.to_owned() }, hash))
@@ -254,20 +267,20 @@ fn lock(file: &File, path: &Path) -> Result<(), JournalError> {
     match file.try_lock() {
         Ok(()) => Ok(()),
         Err(TryLockError::WouldBlock) => Err(JournalError::Busy { path: path.to_owned() }),
-        Err(TryLockError::Error(error)) => Err(sys("lock the journal", path, error)),
+        Err(TryLockError::Error(error)) => Err(sys_error("lock the journal", path, error)),
     }
 }
 
 fn read_all(file: &mut File, path: &Path) -> Result<Vec<u8>, JournalError> {
-    let failed = |error| sys("read the journal", path, error);
+    let failed = |error| sys_error("read the journal", path, error);
     let mut bytes = Vec::new();
     file.seek(SeekFrom::Start(0)).map_err(failed)?;
     file.take(JOURNAL_MAX_BYTES + 1).read_to_end(&mut bytes).map_err(failed)?;
     if bytes.len() as u64 > JOURNAL_MAX_BYTES {
         Err(JournalError::Altered {
-            place: display_path(path),
+            location: display_path(path),
             line: 1,
-            what: "and the rest were not read, because the file is too large",
+            problem: "and the rest were not read, because the file is too large",
         })
     } else {
         Ok(bytes)
@@ -278,7 +291,7 @@ fn display_path(path: &Path) -> String {
     show_path(path.as_os_str().as_encoded_bytes())
 }
 
-fn sys(op: &'static str, path: &Path, error: std::io::Error) -> JournalError {
+fn sys_error(op: &'static str, path: &Path, error: std::io::Error) -> JournalError {
     JournalError::Sys(SysError::at(op, path, error))
 }
 

@@ -14,16 +14,19 @@ pub fn default_limit_bytes() -> u64 {
     #[allow(clippy::unnecessary_cast)]
     let machine_bytes = (system.totalram as u64).saturating_mul(system.mem_unit.into());
     // In an LXC container only this file has the limit: the control group that sets it is not visible.
-    let shown = fs::read_to_string("/proc/meminfo").ok().and_then(|text| field_bytes(&text, "MemTotal:"));
-    let machine_bytes = machine_bytes.min(shown.filter(|bytes| *bytes > 0).unwrap_or(u64::MAX));
-    let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    (machine_bytes / 4).min(cgroup_limit_bytes(Path::new(CGROUP_ROOT), &own) / 4 * 3)
+    let meminfo_bytes =
+        fs::read_to_string("/proc/meminfo").ok().and_then(|text| field_bytes(&text, "MemTotal:"));
+    let machine_bytes = machine_bytes.min(meminfo_bytes.filter(|bytes| *bytes > 0).unwrap_or(u64::MAX));
+    let self_cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    (machine_bytes / 4).min(cgroup_limit_bytes(Path::new(CGROUP_ROOT), &self_cgroups) / 4 * 3)
 }
 
-/// The lowest limit among the cgroups in `own` (the contents of /proc/self/cgroup) and their ancestors.
-fn cgroup_limit_bytes(mounted: &Path, own: &str) -> u64 {
+/// The lowest limit among the cgroups in `self_cgroups` (the contents of /proc/self/cgroup) and their ancestors.
+fn cgroup_limit_bytes(cgroup_root: &Path, self_cgroups: &str) -> u64 {
     let mut lowest = u64::MAX;
-    for (controllers, group) in own.lines().filter_map(|line| line.split_once(':')?.1.split_once(':')) {
+    for (controllers, group) in
+        self_cgroups.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'))
+    {
         let files: &[&str] = match controllers {
             "" => &["memory.max", "memory.high"],
             "memory" => &["memory.limit_in_bytes"],
@@ -31,7 +34,7 @@ fn cgroup_limit_bytes(mounted: &Path, own: &str) -> u64 {
         };
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
             let read =
-                |file: &&str| fs::read_to_string(mounted.join(controllers).join(group).join(file)).ok();
+                |file: &&str| fs::read_to_string(cgroup_root.join(controllers).join(group).join(file)).ok();
             // Without a limit, the file says `max`.
             lowest = files.iter().filter_map(|file| read(file)?.trim().parse().ok()).fold(lowest, u64::min);
         }
@@ -41,7 +44,7 @@ fn cgroup_limit_bytes(mounted: &Path, own: &str) -> u64 {
 
 /// Makes large allocations go back to the system when they are freed, at the price of faulting them in again.
 /// glibc otherwise keeps them in a heap for each thread, which added 40 MB to a backup to a bucket.
-pub fn return_large_buffers() {
+pub fn release_large_allocations_on_free() {
     #[cfg(target_env = "gnu")]
     // SAFETY: both settings may be changed at any time, and only decide where memory comes from.
     unsafe {

@@ -35,41 +35,41 @@ pub(crate) fn child(dir: BorrowedFd<'_>, name: &[u8]) -> io::Result<OwnedFd> {
 /// the kernel has `openat2`, otherwise with one.
 pub(crate) fn below(dir: BorrowedFd<'_>, names: &[&[u8]]) -> io::Result<OwnedFd> {
     names.iter().try_for_each(|name| check_name(name))?;
-    let mut reached: Option<OwnedFd> = None;
-    let mut left = names;
-    while !left.is_empty() {
-        let from = reached.as_ref().map_or(dir, |fd| fd.as_fd());
-        let (step, count) = join_step(left);
+    let mut current: Option<OwnedFd> = None;
+    let mut remaining = names;
+    while !remaining.is_empty() {
+        let base = current.as_ref().map_or(dir, |fd| fd.as_fd());
+        let (step, count) = join_step(remaining);
         let next = match count {
-            1 => child(from, left[0])?,
-            _ => match beneath(from, &step) {
+            1 => child(base, remaining[0])?,
+            _ => match open_beneath(base, &step) {
                 Err(Errno::NOSYS | Errno::PERM | Errno::AGAIN | Errno::INVAL) => {
-                    one_by_one(from, &left[..count])?
+                    open_each_component(base, &remaining[..count])?
                 }
                 result => result?,
             },
         };
-        reached = Some(next);
-        left = &left[count..];
+        current = Some(next);
+        remaining = &remaining[count..];
     }
-    match reached {
+    match current {
         Some(fd) => Ok(fd),
         None => Ok(rustix::fs::openat(dir, c".", OPEN_DIR, Mode::empty())?),
     }
 }
 
-fn beneath(dir: BorrowedFd<'_>, step: &[u8]) -> Result<OwnedFd, Errno> {
+fn open_beneath(dir: BorrowedFd<'_>, step: &[u8]) -> Result<OwnedFd, Errno> {
     let resolve = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_MAGICLINKS;
     // No NOFOLLOW: on top of NO_SYMLINKS, it would only make a final link look like a file.
     rustix::fs::openat2(dir, step, OPEN_DIR, Mode::empty(), resolve)
 }
 
-fn one_by_one(dir: BorrowedFd<'_>, names: &[&[u8]]) -> io::Result<OwnedFd> {
-    let mut reached = rustix::fs::openat(dir, c".", OPEN_DIR, Mode::empty())?;
+fn open_each_component(dir: BorrowedFd<'_>, names: &[&[u8]]) -> io::Result<OwnedFd> {
+    let mut current = rustix::fs::openat(dir, c".", OPEN_DIR, Mode::empty())?;
     for name in names {
-        reached = child(reached.as_fd(), name)?;
+        current = child(current.as_fd(), name)?;
     }
-    Ok(reached)
+    Ok(current)
 }
 
 /// Joins as many leading `names` as fit in one call (at least one); returns the path and the count.
@@ -92,15 +92,15 @@ pub(crate) fn long_path(path: &[u8]) -> io::Result<OwnedFd> {
     if path.len() <= STEP_MAX_BYTES {
         return Ok(rustix::fs::openat(CWD, path, OPEN_DIR, Mode::empty())?);
     }
-    let mut reached = for_lookup(if path.starts_with(b"/") { b"/" } else { b"." })?;
+    let mut current = for_lookup(if path.starts_with(b"/") { b"/" } else { b"." })?;
     let names: Vec<&[u8]> = path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()).collect();
-    let mut left = names.as_slice();
-    while !left.is_empty() {
-        let (step, count) = join_step(left);
-        reached = step_into(&reached, &step)?;
-        left = &left[count..];
+    let mut remaining = names.as_slice();
+    while !remaining.is_empty() {
+        let (step, count) = join_step(remaining);
+        current = step_into(&current, &step)?;
+        remaining = &remaining[count..];
     }
-    for_reading(&reached)
+    for_reading(&current)
 }
 
 /// Opens a directory only for looking up names in it.
@@ -134,10 +134,11 @@ mod tests {
         let root = OwnedFd::from(std::fs::File::open(dir.path()).unwrap());
         let names: [&[u8]; 3] = [b"a", b"b", b"c"];
         let one = Stat::of_fd(below(root.as_fd(), &names).unwrap()).unwrap();
-        let two = Stat::of_fd(one_by_one(root.as_fd(), &names).unwrap()).unwrap();
+        let two = Stat::of_fd(open_each_component(root.as_fd(), &names).unwrap()).unwrap();
         assert!(one.is_same_file(&two));
         let links: [&[&[u8]]; 2] = [&[b"a", b"link", b"c"], &[b"a", b"link"]];
-        for (names, open) in links.into_iter().flat_map(|names| [(names, below as Open), (names, one_by_one)])
+        for (names, open) in
+            links.into_iter().flat_map(|names| [(names, below as Open), (names, open_each_component)])
         {
             let error = open(root.as_fd(), names).unwrap_err();
             assert_eq!(error.raw_os_error(), Some(libc::ELOOP), "{names:?}");

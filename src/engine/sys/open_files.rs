@@ -22,12 +22,12 @@ pub fn identity(path: impl AsRef<Path>) -> Option<DeviceInode> {
 
 /// All other processes.
 pub fn other_processes() -> Vec<OtherProcess> {
-    let own = process::id();
+    let own_pid = process::id();
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let others = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
     let program = |process| fs::read_to_string(format!("/proc/{process}/comm")).unwrap_or_default();
-    let holder = |process| OtherProcess { pid: process, program: program(process).trim().to_owned() };
-    others.filter(|process| *process != own).map(holder).collect()
+    let to_process = |process| OtherProcess { pid: process, program: program(process).trim().to_owned() };
+    pids.filter(|process| *process != own_pid).map(to_process).collect()
 }
 
 impl OtherProcess {
@@ -44,18 +44,21 @@ impl OtherProcess {
     /// Regular files that the process has open for writing, except its standard streams. This takes system calls
     /// for each of its descriptors.
     pub fn writable_files(&self) -> Vec<DeviceInode> {
-        let is_other = |name: &str| name.parse::<u32>().is_ok_and(|number| number > 2);
-        let open = self.descriptors().filter(|entry| entry.file_name().to_str().is_some_and(is_other));
+        let is_non_standard_fd = |name: &str| name.parse::<u32>().is_ok_and(|number| number > 2);
+        let descriptors =
+            self.descriptors().filter(|entry| entry.file_name().to_str().is_some_and(is_non_standard_fd));
         // The link's own mode shows how the file was opened.
-        let open = open.filter(|entry| entry.metadata().is_ok_and(|link| link.mode() & 0o200 != 0));
-        let files = open.filter_map(|entry| fs::metadata(entry.path()).ok()).filter(|stat| stat.is_file());
+        let writable =
+            descriptors.filter(|entry| entry.metadata().is_ok_and(|link| link.mode() & 0o200 != 0));
+        let files =
+            writable.filter_map(|entry| fs::metadata(entry.path()).ok()).filter(|stat| stat.is_file());
         files.map(|stat| (stat.dev(), stat.ino())).collect()
     }
 }
 
 /// The systemd service that the process belongs to, according to its control group.
-pub fn service(process: u32) -> Option<String> {
-    let groups = fs::read_to_string(format!("/proc/{process}/cgroup")).ok()?;
+pub fn systemd_service(pid: u32) -> Option<String> {
+    let groups = fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
     let unit = groups.lines().find_map(|line| line.split_once(":/system.slice/"))?.1;
     // Instances of a template have a slice of their own.
     unit.split('/')
@@ -66,8 +69,8 @@ pub fn service(process: u32) -> Option<String> {
 
 /// Where a database server keeps data outside of its working directory: PostgreSQL's tablespaces and logs,
 /// and tables of MariaDB or MySQL that have a directory of their own.
-pub fn external_data_dirs(process: u32) -> Vec<DeviceInode> {
-    let proc_dir = PathBuf::from(format!("/proc/{process}"));
+pub fn external_data_dirs(pid: u32) -> Vec<DeviceInode> {
+    let proc_dir = PathBuf::from(format!("/proc/{pid}"));
     // The process may be in a container, so its paths begin at its own root.
     let in_process_root = |path: &Path| match path.strip_prefix("/") {
         Ok(below) => proc_dir.join("root").join(below),
@@ -76,26 +79,26 @@ pub fn external_data_dirs(process: u32) -> Vec<DeviceInode> {
     let list = |path: &Path| fs::read_dir(path).into_iter().flatten().flatten();
     let link_target = |entry: &DirEntry| {
         let path = entry.path();
-        let to = fs::read_link(&path).ok()?;
-        identity(if to.is_absolute() { in_process_root(&to) } else { path.with_file_name(to) })
+        let target = fs::read_link(&path).ok()?;
+        identity(if target.is_absolute() { in_process_root(&target) } else { path.with_file_name(target) })
     };
     let directory_of = |table: &Path| identity(in_process_root(table.parent()?));
-    let mut found = Vec::new();
+    let mut data_dirs = Vec::new();
     for entry in list(&proc_dir.join("cwd")) {
-        found.extend(link_target(&entry));
+        data_dirs.extend(link_target(&entry));
         for entry in list(&entry.path()).filter(|_| entry.file_type().is_ok_and(|kind| kind.is_dir())) {
-            found.extend(link_target(&entry));
+            data_dirs.extend(link_target(&entry));
             // InnoDB's own kind of link: a text file with the table's path.
             if entry.path().extension().is_some_and(|end| end == "isl") {
                 let table = fs::read_to_string(entry.path()).unwrap_or_default();
-                found.extend(directory_of(Path::new(table.trim())));
+                data_dirs.extend(directory_of(Path::new(table.trim())));
             }
         }
     }
-    let home = fs::read_link(proc_dir.join("cwd")).unwrap_or_default();
-    let open = list(&proc_dir.join("fd")).filter_map(|entry| fs::read_link(entry.path()).ok());
-    let tables = open.filter(|path| path.extension().is_some_and(|end| end == "ibd"));
-    let tables = tables.filter(|table| !table.starts_with(&home));
-    found.extend(tables.filter_map(|table| directory_of(&table)));
-    found
+    let working_dir = fs::read_link(proc_dir.join("cwd")).unwrap_or_default();
+    let open_paths = list(&proc_dir.join("fd")).filter_map(|entry| fs::read_link(entry.path()).ok());
+    let tables = open_paths.filter(|path| path.extension().is_some_and(|end| end == "ibd"));
+    let tables = tables.filter(|table| !table.starts_with(&working_dir));
+    data_dirs.extend(tables.filter_map(|table| directory_of(&table)));
+    data_dirs
 }

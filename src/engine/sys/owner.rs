@@ -23,15 +23,18 @@ pub struct AccountIds {
 }
 
 impl AccountIds {
-    /// Runs `act` as this account. It may pass through any directory, such as root's home, but writes only where the
+    /// Runs `action` as this account. It may pass through any directory, such as root's home, but writes only where the
     /// account may. A non-root process keeps its own privileges.
-    pub fn run_as<T: Send>(self, act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
-        self.in_thread(CapabilitySet::DAC_READ_SEARCH, act)
+    pub fn run_as<T: Send>(self, action: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+        self.run_in_thread(CapabilitySet::DAC_READ_SEARCH, action)
     }
 
     /// Like [`AccountIds::run_as`], with only the account's own privileges.
-    pub fn run_as_unprivileged<T: Send>(self, act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
-        self.in_thread(CapabilitySet::empty(), act)
+    pub fn run_as_unprivileged<T: Send>(
+        self,
+        action: impl FnOnce() -> io::Result<T> + Send,
+    ) -> io::Result<T> {
+        self.run_in_thread(CapabilitySet::empty(), action)
     }
 
     /// True if the account can access `path` with only its own privileges.
@@ -39,13 +42,13 @@ impl AccountIds {
         self.run_as_unprivileged(|| path.metadata()).is_ok()
     }
 
-    fn in_thread<T: Send>(
+    fn run_in_thread<T: Send>(
         self,
-        kept: CapabilitySet,
-        act: impl FnOnce() -> io::Result<T> + Send,
+        kept_capabilities: CapabilitySet,
+        action: impl FnOnce() -> io::Result<T> + Send,
     ) -> io::Result<T> {
         if !process::is_root() || self.uid == 0 {
-            return act();
+            return action();
         }
         let (uid, gid) = (Uid::from_raw(self.uid), Gid::from_raw(self.gid));
         let as_owner = || {
@@ -53,12 +56,12 @@ impl AccountIds {
             set_thread_groups(&[])?;
             set_thread_res_gid(gid, gid, gid)?;
             set_thread_res_uid(uid, uid, uid)?;
-            let only =
+            let capability_sets =
                 |set| CapabilitySets { effective: set, permitted: set, inheritable: CapabilitySet::empty() };
             // In a container, root may lack the capabilities that should be kept.
-            set_capabilities(None, only(kept))
-                .or_else(|_| set_capabilities(None, only(CapabilitySet::empty())))?;
-            act()
+            set_capabilities(None, capability_sets(kept_capabilities))
+                .or_else(|_| set_capabilities(None, capability_sets(CapabilitySet::empty())))?;
+            action()
         };
         thread::scope(|scope| {
             scope.spawn(as_owner).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))

@@ -11,14 +11,14 @@ use crate::sys::error::show_path;
 
 /// Rejects invalid names of directory entries: empty ones, `.`, `..`, and those with a `/` or a NUL.
 pub(crate) fn check_name(name: &[u8]) -> io::Result<()> {
-    let wrong = match name {
+    let problem = match name {
         b"" => "the name is empty",
         b"." | b".." => "the name is `.` or `..`",
         _ if name.contains(&b'/') => "the name contains a `/`",
         _ if name.contains(&0) => "the name contains a NUL byte",
         _ => return Ok(()),
     };
-    Err(io::Error::new(io::ErrorKind::InvalidInput, wrong))
+    Err(io::Error::new(io::ErrorKind::InvalidInput, problem))
 }
 
 /// The names in `path`, without empty ones and `.`.

@@ -35,10 +35,10 @@ pub fn is_alive(pid: u32) -> bool {
     !matches!(rustix::process::test_kill_process(pid), Err(rustix::io::Errno::SRCH))
 }
 
-/// Whether the thread `id` will end as soon as its system call returns. The kernel turns a fatal signal into a
+/// Whether the thread `thread_id` will end as soon as its system call returns. The kernel turns a fatal signal into a
 /// pending SIGKILL for every thread, unless it dumps core.
-pub(crate) fn is_being_killed(id: u32) -> bool {
-    let status = fs::read_to_string(format!("/proc/{id}/status")).unwrap_or_default();
+pub(crate) fn is_being_killed(thread_id: u32) -> bool {
+    let status = fs::read_to_string(format!("/proc/{thread_id}/status")).unwrap_or_default();
     let pending =
         status.lines().find_map(|line| u128::from_str_radix(line.strip_prefix("SigPnd:")?.trim(), 16).ok());
     pending.is_some_and(|signals| signals & (1 << (libc::SIGKILL - 1)) != 0)
@@ -73,13 +73,13 @@ impl ProcessIdentity {
 
     /// True only if it ran on this machine, and is known to have ended.
     pub(crate) fn has_ended(&self) -> bool {
-        let Some(own) = Self::current() else { return false };
-        if own.boot != self.boot {
-            return !own.machine.is_empty() && own.machine == self.machine;
+        let Some(current) = Self::current() else { return false };
+        if current.boot != self.boot {
+            return !current.machine.is_empty() && current.machine == self.machine;
         }
-        let is_other = |(is_zombie, started): (bool, u64)| is_zombie || started != self.started;
-        own.namespace == self.namespace
-            && (!is_alive(self.pid) || state_of(&self.pid.to_string()).is_some_and(is_other))
+        let is_dead_or_reused = |(is_zombie, started): (bool, u64)| is_zombie || started != self.started;
+        current.namespace == self.namespace
+            && (!is_alive(self.pid) || state_of(&self.pid.to_string()).is_some_and(is_dead_or_reused))
     }
 }
 
@@ -94,12 +94,12 @@ pub fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }
 
-pub fn own_ids() -> (u32, u32) {
+pub fn uid_and_gid() -> (u32, u32) {
     (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw())
 }
 
 /// The number of processors available, taking cgroup limits into account; at least 1.
-pub fn cpus() -> usize {
+pub fn cpu_count() -> usize {
     thread::available_parallelism().map_or(1, NonZero::get)
 }
 
@@ -109,16 +109,19 @@ pub(crate) fn name_thread(name: &std::ffi::CStr) {
 }
 
 /// Runs `other` on a separate thread while `own` runs, to overlap waits for a remote store.
-pub fn run_concurrently<A: Send, B>(other: impl Fn() -> A + Sync, own: impl FnOnce() -> B) -> (A, B) {
+pub fn run_concurrently<A: Send, B>(
+    background: impl Fn() -> A + Sync,
+    foreground: impl FnOnce() -> B,
+) -> (A, B) {
     thread::scope(|scope| {
-        let started = thread::Builder::new().spawn_scoped(scope, &other);
-        let own = own();
-        let other = match started {
+        let spawned = thread::Builder::new().spawn_scoped(scope, &background);
+        let foreground_result = foreground();
+        let background_result = match spawned {
             Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
             // No thread could be started, so they run one after another.
-            Err(_) => other(),
+            Err(_) => background(),
         };
-        (other, own)
+        (background_result, foreground_result)
     })
 }
 
@@ -130,32 +133,32 @@ pub fn cpu_seconds() -> f64 {
 
 /// Raises the limit of open files for this process as far as the system allows; returns the new limit.
 pub(crate) fn raise_open_files_limit() -> u64 {
-    let present = rustix::process::getrlimit(Resource::Nofile);
-    let raised = Rlimit { current: present.maximum, maximum: present.maximum };
+    let old_limit = rustix::process::getrlimit(Resource::Nofile);
+    let raised = Rlimit { current: old_limit.maximum, maximum: old_limit.maximum };
     match rustix::process::setrlimit(Resource::Nofile, raised) {
-        Ok(()) => present.maximum.unwrap_or(u64::MAX),
-        Err(_) => present.current.unwrap_or(u64::MAX),
+        Ok(()) => old_limit.maximum.unwrap_or(u64::MAX),
+        Err(_) => old_limit.current.unwrap_or(u64::MAX),
     }
 }
 
 /// Disables core dumps, because memory contains keys. Child processes may re-enable them.
 pub fn forbid_core_dumps() {
-    let present = rustix::process::getrlimit(Resource::Core);
+    let old_limit = rustix::process::getrlimit(Resource::Core);
     // Lowering a limit is always allowed.
-    let _ = rustix::process::setrlimit(Resource::Core, Rlimit { current: Some(0), ..present });
+    let _ = rustix::process::setrlimit(Resource::Core, Rlimit { current: Some(0), ..old_limit });
 }
 
 /// Other processes that were started with all of these variables (`NAME=VALUE`). Children inherit them, so
 /// processes that a killed program has left behind can be found.
 pub fn find_by_environment(variables: &[String]) -> Vec<u32> {
-    let own = id();
+    let own_pid = id();
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
     let is_selected = |pid: &u32| {
         let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
-        let has =
+        let has_variable =
             |variable: &String| environment.split(|byte| *byte == 0).any(|line| line == variable.as_bytes());
-        *pid != own && variables.iter().all(has)
+        *pid != own_pid && variables.iter().all(has_variable)
     };
     pids.filter(is_selected).collect()
 }
@@ -166,7 +169,7 @@ mod tests {
 
     #[test]
     fn the_machine_tells_sensible_figures() {
-        assert!(cpus() >= 1 && raise_open_files_limit() >= 64);
+        assert!(cpu_count() >= 1 && raise_open_files_limit() >= 64);
         assert!(is_alive(id()) && !is_alive(u32::MAX) && !is_alive(0));
         assert_eq!(boot_id(), boot_id());
         assert!(!host_name().contains('\0'));

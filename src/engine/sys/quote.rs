@@ -8,8 +8,8 @@ use crate::sys::error::is_printable;
 
 /// Quotes `word` for a script: any `sh` reads it, and it may span lines.
 pub fn for_script(word: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
-    if !word.is_empty() && word.chars().all(is_plain) {
+    let is_shell_safe = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
+    if !word.is_empty() && word.chars().all(is_shell_safe) {
         word.to_owned()
     } else {
         format!("'{}'", word.replace('\'', "'\\''"))

@@ -40,23 +40,23 @@ impl RootedDir {
     }
 
     /// Whether this is the process's own root directory.
-    pub fn is_own_root(&self) -> bool {
-        let same = |stat: Stat| Stat::of_fd(&self.root).is_ok_and(|own| own.is_same_file(&stat));
+    pub fn is_process_root(&self) -> bool {
+        let is_same_dir = |stat: Stat| Stat::of_fd(&self.root).is_ok_and(|own| own.is_same_file(&stat));
         rustix::fs::openat(CWD, "/", OFlags::PATH | OFlags::CLOEXEC, Mode::empty())
             .ok()
             .and_then(|root| Stat::of_fd(root).ok())
-            .is_some_and(same)
+            .is_some_and(is_same_dir)
     }
 
-    /// Reads at most `max_bytes` of the regular file (or, with `devices`, block device) at `path`.
-    pub fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<FilePrefix> {
+    /// Reads at most `max_bytes` of the regular file (or, with `allow_devices`, block device) at `path`.
+    pub fn read(&self, path: &str, max_bytes: usize, allow_devices: bool) -> SysResult<FilePrefix> {
         let failed = |error: io::Error| self.error("read", path, error);
         let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
         let file = File::from(self.resolve(path, flags).map_err(failed)?);
         let stat = Stat::of_fd(&file).map_err(failed)?;
         let is_readable = match stat.kind {
             FileKind::File => true,
-            FileKind::BlockDev => devices,
+            FileKind::BlockDev => allow_devices,
             _ => false,
         };
         if !is_readable {
@@ -69,13 +69,15 @@ impl RootedDir {
         Ok(FilePrefix { bytes, is_truncated, mode: stat.mode12, owner: (stat.uid, stat.gid) })
     }
 
-    /// The names in the directory `path`, sorted, at most `max`; those in invalid UTF-8 are left out.
-    pub fn list(&self, path: &str, max: usize) -> SysResult<Vec<String>> {
+    /// The names in the directory `path`, sorted, at most `max_entries`; those in invalid UTF-8 are left out.
+    pub fn list(&self, path: &str, max_entries: usize) -> SysResult<Vec<String>> {
         let failed = |error: io::Error| self.error("list", path, error);
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let directory = self.resolve(path, flags).map_err(failed)?;
         let mut names = Vec::new();
-        for entry in Dir::new(directory).map_err(|error| failed(error.into()))?.take(max.saturating_add(2)) {
+        for entry in
+            Dir::new(directory).map_err(|error| failed(error.into()))?.take(max_entries.saturating_add(2))
+        {
             let entry = entry.map_err(|error| failed(error.into()))?;
             if let Ok(name) = entry.file_name().to_str()
                 && !matches!(name, "." | "..")
@@ -84,7 +86,7 @@ impl RootedDir {
             }
         }
         names.sort_unstable();
-        names.truncate(max);
+        names.truncate(max_entries);
         Ok(names)
     }
 
@@ -107,7 +109,7 @@ impl RootedDir {
 
     fn resolve(&self, path: &str, flags: OFlags) -> io::Result<OwnedFd> {
         // Linux returns EAGAIN if a name was moved during the look-up.
-        let mut tries = 0;
+        let mut attempts = 0;
         loop {
             // The real `/` needs no confinement, and a plain open also follows the magic links in `/proc`.
             let result = if self.path == Path::new("/") {
@@ -122,7 +124,7 @@ impl RootedDir {
                 )
             };
             match result {
-                Err(Errno::AGAIN) if tries < 16 => tries += 1,
+                Err(Errno::AGAIN) if attempts < 16 => attempts += 1,
                 result => return Ok(result?),
             }
         }
@@ -160,7 +162,7 @@ mod tests {
         }
         assert!(root.read("/out", 100, false).unwrap_err().is_not_found());
         assert_eq!(root.read_link("/absolute").unwrap(), "/etc/name");
-        assert!(!root.is_own_root() && RootedDir::open("/".as_ref()).unwrap().is_own_root());
+        assert!(!root.is_process_root() && RootedDir::open("/".as_ref()).unwrap().is_process_root());
         assert_eq!(root.list("/", 9).unwrap(), ["absolute", "etc", "out"]);
         assert_eq!(root.list("/", 2).unwrap().len(), 2);
     }

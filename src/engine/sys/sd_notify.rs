@@ -17,19 +17,19 @@ impl SystemdNotifier {
     /// `address` is the value of `NOTIFY_SOCKET`: a path, or `@` and an abstract name.
     pub fn new(address: Option<PathBuf>) -> Self {
         let socket = address.and_then(|path| {
-            let to = match path.as_os_str().as_bytes().split_first() {
+            let socket_address = match path.as_os_str().as_bytes().split_first() {
                 Some((b'@', name)) => SocketAddr::from_abstract_name(name),
                 _ => SocketAddr::from_pathname(&path),
             };
-            Some((UnixDatagram::unbound().ok()?, to.ok()?))
+            Some((UnixDatagram::unbound().ok()?, socket_address.ok()?))
         });
         Self { socket }
     }
 
-    fn send(&self, what: &str) {
-        if let Some((socket, to)) = &self.socket {
+    fn send(&self, message: &str) {
+        if let Some((socket, address)) = &self.socket {
             // Only a notification for the service manager; the work continues without it.
-            let _ = socket.send_to_addr(what.as_bytes(), to);
+            let _ = socket.send_to_addr(message.as_bytes(), address);
         }
     }
 

@@ -16,15 +16,15 @@ use crate::base::monitor::Interrupt;
 use crate::sys::error::{SysError, SysResult};
 
 /// The first flag passed to [`watch`], so that a read notices signals that arrived before it began.
-static WATCHED: OnceLock<Interrupt> = OnceLock::new();
+static WATCHED_INTERRUPT: OnceLock<Interrupt> = OnceLock::new();
 
 /// True until [`watch`] is called. Until then, signals end the process directly.
-static UNWATCHED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
+static IS_UNWATCHED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
 
 /// Until [`watch`] is called, makes SIGTERM and SIGHUP exit with `status`, as other interrupted commands do.
 /// SIGINT needs no handler, because the shell reports it as 130.
 pub fn exit_on_termination(status: u8) -> io::Result<()> {
-    let unwatched = UNWATCHED.get_or_init(|| Arc::new(AtomicBool::new(true)));
+    let unwatched = IS_UNWATCHED.get_or_init(|| Arc::new(AtomicBool::new(true)));
     for signal in [SIGTERM, SIGHUP] {
         if !is_ignored(signal)? {
             signal_hook::flag::register_conditional_shutdown(signal, status.into(), Arc::clone(unwatched))?;
@@ -37,7 +37,7 @@ pub fn exit_on_termination(status: u8) -> io::Result<()> {
 /// stay ignored: `nohup` ignores SIGHUP, and a shell script ignores SIGINT for its background processes.
 pub fn watch(interrupt: &Interrupt) -> SysResult<()> {
     let failed = |source: io::Error| SysError::new("handle", *b"signals", source);
-    let _ = WATCHED.set(interrupt.clone());
+    let _ = WATCHED_INTERRUPT.set(interrupt.clone());
     for signal in [SIGINT, SIGTERM, SIGHUP] {
         if is_ignored(signal).map_err(failed)? {
             continue;
@@ -52,7 +52,7 @@ pub fn watch(interrupt: &Interrupt) -> SysResult<()> {
                 .map_err(failed)?;
         }
     }
-    if let Some(unwatched) = UNWATCHED.get() {
+    if let Some(unwatched) = IS_UNWATCHED.get() {
         unwatched.store(false, Ordering::SeqCst);
     }
     Ok(())
@@ -64,19 +64,19 @@ fn is_ignored(signal: i32) -> io::Result<bool> {
 
 fn action_of(signal: i32) -> io::Result<libc::sigaction> {
     // SAFETY: an all-zero sigaction (numbers and null pointers) is a valid value of the C struct.
-    let mut present: libc::sigaction = unsafe { std::mem::zeroed() };
+    let mut action: libc::sigaction = unsafe { std::mem::zeroed() };
     // SAFETY: no new action is given, so only the live local is written.
-    match unsafe { libc::sigaction(signal, std::ptr::null(), &mut present) } {
-        0 => Ok(present),
+    match unsafe { libc::sigaction(signal, std::ptr::null(), &mut action) } {
+        0 => Ok(action),
         _ => Err(io::Error::last_os_error()),
     }
 }
 
 /// The signal that was postponed; 0 for none.
-static POSTPONED: AtomicI32 = AtomicI32::new(0);
+static POSTPONED_SIGNAL: AtomicI32 = AtomicI32::new(0);
 
 extern "C" fn postpone(signal: libc::c_int) {
-    POSTPONED.store(signal, Ordering::SeqCst);
+    POSTPONED_SIGNAL.store(signal, Ordering::SeqCst);
 }
 
 /// A guard that postpones termination signals until it is dropped. Used when the process must not be killed,
@@ -88,29 +88,29 @@ struct PostponeGuard {
 
 impl PostponeGuard {
     fn start() -> io::Result<Self> {
-        let mut postponed = Self { previous_actions: Vec::new() };
+        let mut guard = Self { previous_actions: Vec::new() };
         for signal in [SIGINT, SIGTERM, SIGHUP] {
-            let before = action_of(signal)?;
-            if before.sa_sigaction == libc::SIG_IGN {
+            let previous_action = action_of(signal)?;
+            if previous_action.sa_sigaction == libc::SIG_IGN {
                 continue;
             }
-            let mut action = before;
+            let mut action = previous_action;
             action.sa_sigaction = postpone as extern "C" fn(libc::c_int) as usize;
             action.sa_flags = 0;
             set_action(signal, &action)?;
-            postponed.previous_actions.push((signal, before));
+            guard.previous_actions.push((signal, previous_action));
         }
-        Ok(postponed)
+        Ok(guard)
     }
 }
 
 impl Drop for PostponeGuard {
     fn drop(&mut self) {
-        for (signal, before) in &self.previous_actions {
+        for (signal, previous_action) in &self.previous_actions {
             // Cannot fail: this action was installed before.
-            let _ = set_action(*signal, before);
+            let _ = set_action(*signal, previous_action);
         }
-        let signal = POSTPONED.swap(0, Ordering::SeqCst);
+        let signal = POSTPONED_SIGNAL.swap(0, Ordering::SeqCst);
         if signal != 0 {
             // Fails only for an invalid signal number.
             let _ = signal_hook::low_level::raise(signal);
@@ -128,13 +128,13 @@ const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 200_000_000 };
 #[derive(Debug)]
 pub struct SignalAwareReader<R> {
     input: R,
-    _postponed: PostponeGuard,
+    _postpone_guard: PostponeGuard,
 }
 
 impl<R: Read + AsFd> SignalAwareReader<R> {
     /// Starts to postpone signals.
     pub fn new(input: R) -> io::Result<Self> {
-        Ok(Self { input, _postponed: PostponeGuard::start()? })
+        Ok(Self { input, _postpone_guard: PostponeGuard::start()? })
     }
 }
 
@@ -146,9 +146,11 @@ impl SignalAwareReader<File> {
 }
 
 impl<R: Read + AsFd> Read for SignalAwareReader<R> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
-            if POSTPONED.load(Ordering::SeqCst) != 0 || WATCHED.get().is_some_and(Interrupt::is_set) {
+            if POSTPONED_SIGNAL.load(Ordering::SeqCst) != 0
+                || WATCHED_INTERRUPT.get().is_some_and(Interrupt::is_set)
+            {
                 return Err(TERMINATED.into());
             }
             let mut fds = [PollFd::new(&self.input, PollFlags::IN)];
@@ -157,7 +159,7 @@ impl<R: Read + AsFd> Read for SignalAwareReader<R> {
                 Ok(_) => {}
                 Err(error) => return Err(error.into()),
             }
-            match self.input.read(into) {
+            match self.input.read(buffer) {
                 Err(error)
                     if matches!(error.kind(), io::ErrorKind::Interrupted | io::ErrorKind::WouldBlock) => {}
                 result => return result,

@@ -28,13 +28,13 @@ const FREE_SPACE_FACTOR: u64 = 8;
 /// Mappings are aligned to pages, which have at least this size.
 const PAGE_MIN_BYTES: usize = 4096;
 
-static DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
+static SPILL_DIR: OnceLock<PathBuf> = OnceLock::new();
 /// The mappings of all tables on the disk; `None` while no thread watches them.
-static WATCHED: Mutex<Option<Vec<Weak<MmapRaw>>>> = Mutex::new(None);
+static WATCHED_MAPS: Mutex<Option<Vec<Weak<MmapRaw>>>> = Mutex::new(None);
 
 /// Lets large tables spill to unnamed files in `directory`. Only the first call counts.
 pub fn set_spill_dir(directory: PathBuf) {
-    let _ = DIRECTORY.set(directory);
+    let _ = SPILL_DIR.set(directory);
 }
 
 pub struct SpillVec<T: Copy> {
@@ -60,7 +60,7 @@ impl<T: Copy> SpillVec<T> {
         if len > capacity {
             let capacity = len.max(capacity * 2);
             let is_large = capacity * size_of::<T>() > MemoryBudget::current().table_bytes();
-            self.grow(capacity, DIRECTORY.get().filter(|_| is_large).map(PathBuf::as_path));
+            self.grow(capacity, SPILL_DIR.get().filter(|_| is_large).map(PathBuf::as_path));
         }
         let Some(mapping) = &mut self.file else { return self.memory.extend_from_slice(rows) };
         // SAFETY: the mapping has room for `len` rows and is aligned for them. `rows` cannot lie in it, because
@@ -92,7 +92,7 @@ impl<T: Copy> SpillVec<T> {
                 Ok(longer) => return mapping.map = longer,
                 Err(_) => (self.memory, self.file) = (self.to_vec(), None),
             }
-        } else if let Some(file) = directory.and_then(create)
+        } else if let Some(file) = directory.and_then(create_spill_file)
             && let Ok(map) = map(&file, bytes)
         {
             self.file = Some(SpillFile { file, map, len: 0 });
@@ -103,7 +103,7 @@ impl<T: Copy> SpillVec<T> {
     }
 }
 
-fn create(directory: &Path) -> Option<File> {
+fn create_spill_file(directory: &Path) -> Option<File> {
     create_private_dir(directory).ok()?;
     TargetRoot::open(directory).ok()?.root().create_unnamed()
 }
@@ -117,23 +117,23 @@ fn map(file: &File, bytes: usize) -> io::Result<Arc<MmapRaw>> {
     }
     rustix::fs::fallocate(file, FallocateFlags::empty(), 0, bytes as u64)?;
     let map = Arc::new(MmapRaw::map_raw(file)?);
-    let mut watched = watched();
+    let mut watched = watched_maps();
     // Without the thread, the pages stay until the kernel needs them.
-    if watched.is_some() || thread::Builder::new().name("tables".into()).spawn(watch).is_ok() {
+    if watched.is_some() || thread::Builder::new().name("tables".into()).spawn(watch_memory).is_ok() {
         watched.get_or_insert_default().push(Arc::downgrade(&map));
     }
     Ok(map)
 }
 
-fn watched() -> MutexGuard<'static, Option<Vec<Weak<MmapRaw>>>> {
-    WATCHED.lock().unwrap_or_else(PoisonError::into_inner)
+fn watched_maps() -> MutexGuard<'static, Option<Vec<Weak<MmapRaw>>>> {
+    WATCHED_MAPS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Releases the pages of all tables while memory is short; ends with the last table.
-fn watch() {
+fn watch_memory() {
     loop {
         thread::sleep(POLL_INTERVAL);
-        let mut watched = watched();
+        let mut watched = watched_maps();
         let maps: Vec<Arc<MmapRaw>> = watched.iter().flatten().filter_map(Weak::upgrade).collect();
         if maps.is_empty() {
             return *watched = None;

@@ -87,58 +87,58 @@ impl Stat {
     }
 
     fn stat_at(dir: impl AsFd, name: &[u8], flags: AtFlags) -> io::Result<Self> {
-        let wanted = StatxFlags::BASIC_STATS | StatxFlags::BTIME | StatxFlags::MNT_ID;
-        match rustix::fs::statx(dir.as_fd(), name, flags, wanted) {
+        let mask = StatxFlags::BASIC_STATS | StatxFlags::BTIME | StatxFlags::MNT_ID;
+        match rustix::fs::statx(dir.as_fd(), name, flags, mask) {
             Ok(found) => Self::from_statx(&found),
             Err(Errno::NOSYS) => Self::from_stat(&rustix::fs::statat(dir.as_fd(), name, flags)?),
             Err(error) => Err(error.into()),
         }
     }
 
-    fn from_statx(found: &Statx) -> io::Result<Self> {
-        let mode = u32::from(found.stx_mode);
-        let has = |bit: StatxFlags| found.stx_mask & bit.bits() != 0;
+    fn from_statx(statx: &Statx) -> io::Result<Self> {
+        let mode = u32::from(statx.stx_mode);
+        let has = |bit: StatxFlags| statx.stx_mask & bit.bits() != 0;
         Ok(Self {
             kind: kind_of(mode)?,
             mode12: mode & 0o7777,
-            uid: found.stx_uid,
-            gid: found.stx_gid,
-            size: found.stx_size,
-            blocks512: found.stx_blocks,
-            mtime: timestamp(found.stx_mtime),
-            ctime: timestamp(found.stx_ctime),
-            atime: timestamp(found.stx_atime),
-            btime: has(StatxFlags::BTIME).then(|| timestamp(found.stx_btime)),
-            ino: found.stx_ino,
-            dev: rustix::fs::makedev(found.stx_dev_major, found.stx_dev_minor),
-            rdev: (found.stx_rdev_major, found.stx_rdev_minor),
-            nlink: found.stx_nlink,
-            mount_id: has(StatxFlags::MNT_ID).then_some(found.stx_mnt_id),
-            attributes: found.stx_attributes.bits(),
+            uid: statx.stx_uid,
+            gid: statx.stx_gid,
+            size: statx.stx_size,
+            blocks512: statx.stx_blocks,
+            mtime: timestamp(statx.stx_mtime),
+            ctime: timestamp(statx.stx_ctime),
+            atime: timestamp(statx.stx_atime),
+            btime: has(StatxFlags::BTIME).then(|| timestamp(statx.stx_btime)),
+            ino: statx.stx_ino,
+            dev: rustix::fs::makedev(statx.stx_dev_major, statx.stx_dev_minor),
+            rdev: (statx.stx_rdev_major, statx.stx_rdev_minor),
+            nlink: statx.stx_nlink,
+            mount_id: has(StatxFlags::MNT_ID).then_some(statx.stx_mnt_id),
+            attributes: statx.stx_attributes.bits(),
         })
     }
 
     /// The fields' types differ between architectures, hence the conversions.
     #[allow(clippy::unnecessary_cast)]
-    fn from_stat(found: &rustix::fs::Stat) -> io::Result<Self> {
-        let mode = found.st_mode as u32;
+    fn from_stat(raw: &rustix::fs::Stat) -> io::Result<Self> {
+        let mode = raw.st_mode as u32;
         let time = |seconds: i64, nanos: i64| Timestamp::from((seconds, u32::try_from(nanos).unwrap_or(0)));
-        let rdev = found.st_rdev as u64;
+        let rdev = raw.st_rdev as u64;
         Ok(Self {
             kind: kind_of(mode)?,
             mode12: mode & 0o7777,
-            uid: found.st_uid,
-            gid: found.st_gid,
-            size: found.st_size as u64,
-            blocks512: found.st_blocks as u64,
-            mtime: time(found.st_mtime as i64, found.st_mtime_nsec as i64),
-            ctime: time(found.st_ctime as i64, found.st_ctime_nsec as i64),
-            atime: time(found.st_atime as i64, found.st_atime_nsec as i64),
+            uid: raw.st_uid,
+            gid: raw.st_gid,
+            size: raw.st_size as u64,
+            blocks512: raw.st_blocks as u64,
+            mtime: time(raw.st_mtime as i64, raw.st_mtime_nsec as i64),
+            ctime: time(raw.st_ctime as i64, raw.st_ctime_nsec as i64),
+            atime: time(raw.st_atime as i64, raw.st_atime_nsec as i64),
             btime: None,
-            ino: found.st_ino as u64,
-            dev: found.st_dev as u64,
+            ino: raw.st_ino as u64,
+            dev: raw.st_dev as u64,
             rdev: (rustix::fs::major(rdev), rustix::fs::minor(rdev)),
-            nlink: u32::try_from(found.st_nlink).unwrap_or(u32::MAX),
+            nlink: u32::try_from(raw.st_nlink).unwrap_or(u32::MAX),
             mount_id: None,
             attributes: 0,
         })

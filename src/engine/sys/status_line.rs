@@ -11,12 +11,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use unicode_width::UnicodeWidthStr as _;
 
 /// Erases from the cursor to the end of the line.
-const ERASE: &str = "\x1b[K";
+const ERASE_LINE: &str = "\x1b[K";
 
 static SCREEN: Mutex<ScreenState> = Mutex::new(ScreenState {
-    owners: Vec::new(),
+    live_ids: Vec::new(),
     last_id: 0,
-    writers: 0,
+    suspend_count: 0,
     is_drawn: false,
     rows_above: 0,
     is_mid_line: false,
@@ -24,10 +24,10 @@ static SCREEN: Mutex<ScreenState> = Mutex::new(ScreenState {
 
 struct ScreenState {
     /// The ids of the live `StatusLine`s; only the last is drawn.
-    owners: Vec<u64>,
+    live_ids: Vec<u64>,
     last_id: u64,
     /// How many calls of `suspend` are running.
-    writers: usize,
+    suspend_count: usize,
     is_drawn: bool,
     /// The rows of a drawn area.
     rows_above: usize,
@@ -42,16 +42,16 @@ impl ScreenState {
     }
 
     fn may_draw(&self, owner: &StatusLine) -> bool {
-        self.owners.last() == Some(&owner.0) && self.writers == 0 && !self.is_mid_line
+        self.live_ids.last() == Some(&owner.0) && self.suspend_count == 0 && !self.is_mid_line
     }
 
     /// Replaces what is drawn by one line; an empty `text` erases it.
     fn show(&mut self, text: &str) {
         if self.rows_above > 0 {
-            send(&format!("\r\x1b[{}A\x1b[J", std::mem::take(&mut self.rows_above)));
+            write_stderr(&format!("\r\x1b[{}A\x1b[J", std::mem::take(&mut self.rows_above)));
         }
         if self.is_drawn || !text.is_empty() {
-            send(&format!("\r{text}{ERASE}\r"));
+            write_stderr(&format!("\r{text}{ERASE_LINE}\r"));
         }
         self.is_drawn = !text.is_empty();
     }
@@ -60,25 +60,25 @@ impl ScreenState {
     fn show_area(&mut self, lines: &[String], (columns, height): (usize, usize)) {
         let (mut text, mut rows) = (String::new(), 0);
         for line in lines {
-            let needed = line.width().div_ceil(columns).max(1);
-            if rows + needed + 2 > height {
+            let line_rows = line.width().div_ceil(columns).max(1);
+            if rows + line_rows + 2 > height {
                 break;
             }
-            rows += needed;
+            rows += line_rows;
             // At the right edge, erasing would take the last character.
-            text += &format!("{line}{}\n", if line.width() == needed * columns { "" } else { ERASE });
+            text += &format!("{line}{}\n", if line.width() == line_rows * columns { "" } else { ERASE_LINE });
         }
         if rows > 0 && rows == self.rows_above {
             // The cursor is saved and restored, so that what is being typed stays.
-            return send(&format!("\x1b7\r\x1b[{rows}A{text}\x1b8"));
+            return write_stderr(&format!("\x1b7\r\x1b[{rows}A{text}\x1b8"));
         }
         self.show("");
-        send(&text);
+        write_stderr(&text);
         self.rows_above = rows;
     }
 }
 
-fn send(text: &str) {
+fn write_stderr(text: &str) {
     // There is nowhere to report a failed write to standard error.
     let _ = io::stderr().write_all(text.as_bytes());
 }
@@ -91,9 +91,9 @@ impl StatusLine {
     pub fn open() -> Self {
         let mut screen = ScreenState::lock();
         screen.last_id += 1;
-        let number = screen.last_id;
-        screen.owners.push(number);
-        Self(number)
+        let id = screen.last_id;
+        screen.live_ids.push(id);
+        Self(id)
     }
 
     /// `text` is narrower than the terminal, and has no control characters.
@@ -115,7 +115,7 @@ impl StatusLine {
     /// Erases the line and stops drawing it.
     pub fn close(&self) {
         let mut screen = ScreenState::lock();
-        screen.owners.retain(|owner| *owner != self.0);
+        screen.live_ids.retain(|owner| *owner != self.0);
         screen.show("");
     }
 }
@@ -127,7 +127,7 @@ impl Drop for StatusLine {
 }
 
 /// Erases an area together with the `rows` that the user has typed and entered below it.
-pub fn erase_typed(rows: usize) {
+pub fn erase_with_user_input(rows: usize) {
     let mut screen = ScreenState::lock();
     if screen.rows_above > 0 {
         screen.rows_above += rows;
@@ -138,17 +138,17 @@ pub fn erase_typed(rows: usize) {
 /// Runs `write` with the line erased. Calls may nest, and may wait for a person.
 pub fn suspend<T>(write: impl FnOnce() -> T) -> T {
     let mut screen = ScreenState::lock();
-    screen.writers += 1;
+    screen.suspend_count += 1;
     screen.show("");
     drop(screen);
     let result = write();
-    ScreenState::lock().writers -= 1;
+    ScreenState::lock().suspend_count -= 1;
     result
 }
 
 /// Writes `line` and a line feed to standard error.
 pub fn print_line(line: &str) {
-    suspend(|| send(&format!("{line}\n")));
+    suspend(|| write_stderr(&format!("{line}\n")));
 }
 
 /// Standard output, for results that are written while the line is drawn.

@@ -31,7 +31,7 @@ const LINKS_MAX: usize = 40;
 enum ResolveStep {
     Name(Vec<u8>),
     /// Ends the resolution of a link owned by this uid, who must also own the directory reached.
-    EndOfLinkOf(u32),
+    EndOfLinkOwnedBy(u32),
 }
 
 /// Opens the directory `names` below `target`, following links by the rule above.
@@ -44,21 +44,21 @@ pub(crate) fn follow(target: &DirHandle, names: &[&[u8]]) -> SysResult<DirHandle
 
 struct SymlinkResolver<'a> {
     target: &'a DirHandle,
-    is_own_root: bool,
+    is_process_root: bool,
     /// The stack of directories entered below the target.
-    reached: Vec<OwnedFd>,
+    dir_stack: Vec<OwnedFd>,
     pending: Vec<ResolveStep>,
-    links: usize,
+    link_count: usize,
 }
 
 impl<'a> SymlinkResolver<'a> {
     fn new(target: &'a DirHandle) -> io::Result<Self> {
-        let is_own_root = Stat::of_fd(open::for_lookup(b"/")?)?.is_same_file(&Stat::of_fd(target)?);
-        Ok(Self { target, is_own_root, reached: Vec::new(), pending: Vec::new(), links: 0 })
+        let is_process_root = Stat::of_fd(open::for_lookup(b"/")?)?.is_same_file(&Stat::of_fd(target)?);
+        Ok(Self { target, is_process_root, dir_stack: Vec::new(), pending: Vec::new(), link_count: 0 })
     }
 
-    fn here(&self) -> BorrowedFd<'_> {
-        self.reached.last().map_or(self.target.as_fd(), OwnedFd::as_fd)
+    fn current_dir(&self) -> BorrowedFd<'_> {
+        self.dir_stack.last().map_or(self.target.as_fd(), OwnedFd::as_fd)
     }
 
     fn walk(mut self, names: &[&[u8]]) -> io::Result<OwnedFd> {
@@ -66,30 +66,30 @@ impl<'a> SymlinkResolver<'a> {
         while let Some(step) = self.pending.pop() {
             match step {
                 ResolveStep::Name(name) if name == b".." => {
-                    if self.reached.pop().is_none() && !self.is_own_root {
+                    if self.dir_stack.pop().is_none() && !self.is_process_root {
                         return Err(escapes_target());
                     }
                 }
                 ResolveStep::Name(name) => self.enter(&name)?,
-                ResolveStep::EndOfLinkOf(owner) => {
-                    if Stat::of_fd(self.here())?.uid != owner {
+                ResolveStep::EndOfLinkOwnedBy(owner) => {
+                    if Stat::of_fd(self.current_dir())?.uid != owner {
                         let why = format!("it is a link that belongs to another user ({owner})");
                         return Err(io::Error::new(io::ErrorKind::PermissionDenied, why));
                     }
                 }
             }
         }
-        Ok(rustix::fs::openat(self.here(), c".", OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?)
+        Ok(rustix::fs::openat(self.current_dir(), c".", OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?)
     }
 
     fn enter(&mut self, name: &[u8]) -> io::Result<()> {
         let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let open = |flags| rustix::fs::openat(self.here(), name, flags, Mode::empty());
+        let open = |flags| rustix::fs::openat(self.current_dir(), name, flags, Mode::empty());
         // Opening it as a directory triggers an automount.
         let fd = match open(flags | OFlags::DIRECTORY) {
             Err(Errno::NOTDIR | Errno::LOOP) => open(flags)?,
             fd => {
-                self.reached.push(fd?);
+                self.dir_stack.push(fd?);
                 return Ok(());
             }
         };
@@ -97,20 +97,20 @@ impl<'a> SymlinkResolver<'a> {
         if stat.kind != FileKind::Symlink {
             return Err(Errno::NOTDIR.into());
         }
-        self.links += 1;
-        if self.links > LINKS_MAX {
+        self.link_count += 1;
+        if self.link_count > LINKS_MAX {
             return Err(Errno::LOOP.into());
         }
-        if stat.uid != 0 && stat.uid != process::own_ids().0 {
-            self.pending.push(ResolveStep::EndOfLinkOf(stat.uid));
+        if stat.uid != 0 && stat.uid != process::uid_and_gid().0 {
+            self.pending.push(ResolveStep::EndOfLinkOwnedBy(stat.uid));
         }
-        let points_to = rustix::fs::readlinkat(&fd, c"", Vec::new())?.into_bytes();
-        let mut path = points_to.as_slice();
+        let link_target = rustix::fs::readlinkat(&fd, c"", Vec::new())?.into_bytes();
+        let mut path = link_target.as_slice();
         if path.starts_with(b"/") {
-            self.reached.clear();
+            self.dir_stack.clear();
             let target = self.target_path();
-            let below = target.as_deref().and_then(|target| path.strip_prefix(target));
-            path = below.filter(|rest| rest.is_empty() || rest.starts_with(b"/")).unwrap_or(path);
+            let relative = target.as_deref().and_then(|target| path.strip_prefix(target));
+            path = relative.filter(|rest| rest.is_empty() || rest.starts_with(b"/")).unwrap_or(path);
         }
         self.pending.extend(names_in(path).rev().map(|name| ResolveStep::Name(name.to_vec())));
         Ok(())
@@ -119,7 +119,7 @@ impl<'a> SymlinkResolver<'a> {
     /// The path of a target that is not `/`, for comparison with absolute links.
     fn target_path(&self) -> Option<Vec<u8>> {
         let path = rustix::fs::readlinkat(CWD, fd_path(self.target), Vec::new()).ok()?;
-        (!self.is_own_root).then(|| path.into_bytes())
+        (!self.is_process_root).then(|| path.into_bytes())
     }
 }
 

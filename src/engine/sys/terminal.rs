@@ -38,11 +38,11 @@ pub fn stderr_is_terminal() -> bool {
 
 /// Columns of the terminal at standard output, or else at standard error; `None` if there is none.
 pub fn width_columns() -> Option<usize> {
-    let of = |size: rustix::io::Result<rustix::termios::Winsize>| {
+    let columns_of = |size: rustix::io::Result<rustix::termios::Winsize>| {
         size.ok().map(|size| usize::from(size.ws_col)).filter(|columns| *columns > 0)
     };
-    of(rustix::termios::tcgetwinsize(io::stdout()))
-        .or_else(|| of(rustix::termios::tcgetwinsize(io::stderr())))
+    columns_of(rustix::termios::tcgetwinsize(io::stdout()))
+        .or_else(|| columns_of(rustix::termios::tcgetwinsize(io::stderr())))
 }
 
 /// Columns and rows of the terminal at standard error; 80 by 24 if they are unknown.
@@ -64,19 +64,19 @@ pub fn read_passphrase(prompt: &str) -> SysResult<SecretText> {
 pub fn read_answer(prompt: &str) -> SysResult<String> {
     let failed = |error| SysError::new("read an answer from", *b"/dev/tty", error);
     let terminal = OpenOptions::new().read(true).write(true).open("/dev/tty").map_err(failed)?;
-    let typed = SignalAwareReader::new(&terminal).map_err(failed)?;
-    let answer = suspend(|| (&terminal).write_all(prompt.as_bytes()).and_then(|()| read_line(typed)));
+    let reader = SignalAwareReader::new(&terminal).map_err(failed)?;
+    let answer = suspend(|| (&terminal).write_all(prompt.as_bytes()).and_then(|()| read_line(reader)));
     Ok(answer.map_err(failed)?.expose().to_owned())
 }
 
 fn read_without_echo(terminal: &File, prompt: &str) -> io::Result<SecretText> {
     let mut out = terminal;
     // Dropped after the `EchoOff` guard, so that the terminal is restored before a signal ends the process.
-    let mut typed = SignalAwareReader::new(terminal)?;
+    let mut reader = SignalAwareReader::new(terminal)?;
     // Turn echo off before prompting: the switch discards pending input, which could lose the answer.
     let echo_off = EchoOff::start(terminal)?;
     out.write_all(prompt.as_bytes())?;
-    let line = read_line(&mut typed);
+    let line = read_line(&mut reader);
     drop(echo_off);
     out.write_all(b"\n")?;
     line
@@ -86,32 +86,32 @@ fn read_without_echo(terminal: &File, prompt: &str) -> io::Result<SecretText> {
 /// terminal is always restored.
 struct EchoOff<'a> {
     terminal: &'a File,
-    before: Termios,
+    saved_modes: Termios,
 }
 
 impl<'a> EchoOff<'a> {
     fn start(terminal: &'a File) -> io::Result<Self> {
-        let before = rustix::termios::tcgetattr(terminal)?;
-        let mut modes = before.clone();
+        let saved_modes = rustix::termios::tcgetattr(terminal)?;
+        let mut modes = saved_modes.clone();
         modes.local_modes -= LocalModes::ECHO | LocalModes::ECHONL | LocalModes::ICANON | LocalModes::ISIG;
         modes.special_codes[SpecialCodeIndex::VMIN] = 1;
         modes.special_codes[SpecialCodeIndex::VTIME] = 0;
         rustix::termios::tcsetattr(terminal, OptionalActions::Flush, &modes)?;
-        Ok(Self { terminal, before })
+        Ok(Self { terminal, saved_modes })
     }
 }
 
 impl Drop for EchoOff<'_> {
     fn drop(&mut self) {
         // Fails only if the terminal is gone.
-        let _ = rustix::termios::tcsetattr(self.terminal, OptionalActions::Drain, &self.before);
+        let _ = rustix::termios::tcsetattr(self.terminal, OptionalActions::Drain, &self.saved_modes);
     }
 }
 
 /// Reads one line, handling backspace and Ctrl-U.
 fn read_line(mut input: impl Read) -> io::Result<SecretText> {
     const INTERRUPT: u8 = 3;
-    const END: u8 = 4;
+    const END_OF_FILE: u8 = 4;
     const KILL_LINE: u8 = 21;
     let mut line = Zeroizing::new(Vec::with_capacity(PASSPHRASE_MAX_BYTES));
     let mut byte = [0];
@@ -124,8 +124,8 @@ fn read_line(mut input: impl Read) -> io::Result<SecretText> {
         };
         match byte[0] {
             b'\n' | b'\r' => break,
-            END if line.is_empty() => return Err(io::ErrorKind::UnexpectedEof.into()),
-            END => break,
+            END_OF_FILE if line.is_empty() => return Err(io::ErrorKind::UnexpectedEof.into()),
+            END_OF_FILE => break,
             INTERRUPT => return Err(io::ErrorKind::Interrupted.into()),
             KILL_LINE => line.clear(),
             8 | 127 => while line.pop().is_some_and(|last| last & 0xc0 == 0x80) {},

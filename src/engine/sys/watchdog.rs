@@ -25,7 +25,7 @@ use crate::sys::signal;
 /// The argument that makes this program a watchdog.
 pub const WATCHDOG_FLAG: &str = "--as-watchdog";
 /// The number of attempts for a failing command, and the pause between them.
-const TRIES: (u32, Duration) = (3, Duration::from_secs(1));
+const ATTEMPTS_AND_DELAY: (u32, Duration) = (3, Duration::from_secs(1));
 const SPEC_MAX_BYTES: u64 = 1 << 20;
 
 /// The instructions for the watchdog: commands, and a deadline.
@@ -120,7 +120,7 @@ impl Drop for Watchdog {
 }
 
 /// Entry point of the watchdog process, started with [`WATCHDOG_FLAG`]. Returns its exit status.
-pub fn watch() -> u8 {
+pub fn run() -> u8 {
     // Catch and ignore termination signals.
     let _ = signal::watch(&Interrupt::default());
     match serve() {
@@ -137,25 +137,26 @@ fn serve() -> io::Result<()> {
     let deadline = Instant::now() + spec.deadline;
     let mut out = io::stdout();
     out.write_all(b"armed\n").and_then(|()| out.flush())?;
-    let cause = wait(&mut input, deadline)?;
+    let cause = wait_for_trigger(&mut input, deadline)?;
     let report = WatchdogReport { cause, failures: execute(&spec) };
-    let mut answer = serde_json::to_vec(&report)?;
-    answer.push(b'\n');
-    out.write_all(&answer).and_then(|()| out.flush())
+    let mut reply = serde_json::to_vec(&report)?;
+    reply.push(b'\n');
+    out.write_all(&reply).and_then(|()| out.flush())
 }
 
 /// Waits for a request, the parent's death or the deadline, whichever comes first.
-fn wait(input: &mut BufReader<io::Stdin>, deadline: Instant) -> io::Result<WatchdogTrigger> {
+fn wait_for_trigger(input: &mut BufReader<io::Stdin>, deadline: Instant) -> io::Result<WatchdogTrigger> {
     loop {
-        let left = deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() {
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        if time_left.is_zero() {
             return Ok(WatchdogTrigger::Deadline);
         }
-        let step = left.min(Duration::from_secs(3600));
+        let step = time_left.min(Duration::from_secs(3600));
         // Both casts are lossless: `step` is at most an hour.
-        let limit = rustix::time::Timespec { tv_sec: step.as_secs() as _, tv_nsec: step.subsec_nanos() as _ };
+        let timeout =
+            rustix::time::Timespec { tv_sec: step.as_secs() as _, tv_nsec: step.subsec_nanos() as _ };
         let mut fds = [PollFd::new(input.get_ref(), PollFlags::IN)];
-        match poll(&mut fds, Some(&limit)) {
+        match poll(&mut fds, Some(&timeout)) {
             Ok(0) | Err(rustix::io::Errno::INTR) => continue,
             Ok(_) => {}
             Err(error) => return Err(error.into()),
@@ -171,25 +172,25 @@ fn wait(input: &mut BufReader<io::Stdin>, deadline: Instant) -> io::Result<Watch
 fn execute(spec: &WatchdogSpec) -> Vec<String> {
     let mut failures = Vec::new();
     for script in &spec.commands {
-        let mut last = None;
-        for tried in 0..TRIES.0 {
-            if tried > 0 {
-                thread::sleep(TRIES.1);
+        let mut last_failure = None;
+        for attempt in 0..ATTEMPTS_AND_DELAY.0 {
+            if attempt > 0 {
+                thread::sleep(ATTEMPTS_AND_DELAY.1);
             }
             let mut invocation = Invocation::shell(script).with_timeout(spec.limit);
             let variables = spec.variables.iter();
             invocation.environment.variables =
                 variables.map(|(name, value)| (OsString::from(name), OsString::from(value))).collect();
-            last = match invocation.run(ChildInput::Nothing, None) {
+            last_failure = match invocation.run(ChildInput::Nothing, None) {
                 Ok(finished) if finished.is_success() => None,
                 Ok(finished) => Some(finished.describe()),
                 Err(error) => Some(format!("{error}: {}", error.source)),
             };
-            if last.is_none() {
+            if last_failure.is_none() {
                 break;
             }
         }
-        failures.extend(last.map(|why| format!("`{script}` {why}")));
+        failures.extend(last_failure.map(|why| format!("`{script}` {why}")));
     }
     failures
 }

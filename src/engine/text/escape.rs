@@ -24,15 +24,15 @@ pub fn lines(raw: &str) -> Cow<'_, str> {
 
 /// Escapes arbitrary bytes; invalid UTF-8 is shown in the form `\xff`.
 pub fn bytes(raw: &[u8]) -> String {
-    let mut shown = String::with_capacity(raw.len());
+    let mut escaped = String::with_capacity(raw.len());
     for chunk in raw.utf8_chunks() {
-        shown.push_str(&text(chunk.valid()));
+        escaped.push_str(&text(chunk.valid()));
         for byte in chunk.invalid() {
             // Writing to a string cannot fail.
-            let _ = write!(shown, "\\x{byte:02x}");
+            let _ = write!(escaped, "\\x{byte:02x}");
         }
     }
-    shown
+    escaped
 }
 
 /// Quotes a word if necessary, so that users can paste it into a shell.
@@ -42,36 +42,36 @@ pub fn shell(raw: &str) -> String {
 
 /// Text for a chat that renders Markdown, with its lines and web addresses intact.
 pub fn chat(raw: &str) -> String {
-    let mut shown = String::with_capacity(raw.len());
+    let mut escaped = String::with_capacity(raw.len());
     for word in lines(raw).split_inclusive(char::is_whitespace) {
-        let is_address = word.starts_with("https://") || word.starts_with("http://");
-        if is_address && !word.contains(['\\', '`', '*', '~', '[', ']', '<', '>', '|']) {
-            shown.push_str(word);
+        let is_url = word.starts_with("https://") || word.starts_with("http://");
+        if is_url && !word.contains(['\\', '`', '*', '~', '[', ']', '<', '>', '|']) {
+            escaped.push_str(word);
             continue;
         }
-        for (at, c) in word.char_indices() {
-            let (before, after) = (&word[..at], &word[at + c.len_utf8()..]);
+        for (index, c) in word.char_indices() {
+            let (before, after) = (&word[..index], &word[index + c.len_utf8()..]);
             let is_markup = match c {
                 '_' => !before.ends_with(char::is_alphanumeric) || !after.starts_with(char::is_alphanumeric),
-                '#' => at == 0,
+                '#' => index == 0,
                 _ => "\\`*~[]<>|".contains(c),
             };
-            shown.extend(is_markup.then_some('\\').into_iter().chain([c]));
+            escaped.extend(is_markup.then_some('\\').into_iter().chain([c]));
         }
     }
-    shown
+    escaped
 }
 
 /// One line, with Markdown's special characters escaped.
 pub(crate) fn markdown(raw: &str) -> String {
-    let mut shown = String::with_capacity(raw.len());
+    let mut escaped = String::with_capacity(raw.len());
     for c in text(&raw.replace(['\n', '\t'], " ")).chars() {
         if "\\`*_[]<>#|!".contains(c) {
-            shown.push('\\');
+            escaped.push('\\');
         }
-        shown.push(c);
+        escaped.push(c);
     }
-    shown
+    escaped
 }
 
 pub fn path(raw: impl AsRef<OsStr>) -> String {
@@ -80,29 +80,29 @@ pub fn path(raw: impl AsRef<OsStr>) -> String {
 
 fn escape(raw: &str, keep_lines: bool) -> Cow<'_, str> {
     let is_kept = |c: char| is_printable(c) || keep_lines && matches!(c, '\n' | '\t');
-    let unsafe_here = |c: char| !is_kept(c);
-    if !raw.contains(unsafe_here) {
+    let needs_escape = |c: char| !is_kept(c);
+    if !raw.contains(needs_escape) {
         return Cow::Borrowed(raw);
     }
-    let mut shown = String::with_capacity(raw.len() + 8);
+    let mut escaped = String::with_capacity(raw.len() + 8);
     for c in raw.chars() {
         match c {
-            c if !unsafe_here(c) => shown.push(c),
-            '\n' => shown.push_str("\\n"),
-            '\r' => shown.push_str("\\r"),
-            '\t' => shown.push_str("\\t"),
+            c if !needs_escape(c) => escaped.push(c),
+            '\n' => escaped.push_str("\\n"),
+            '\r' => escaped.push_str("\\r"),
+            '\t' => escaped.push_str("\\t"),
             // Writing to a string cannot fail.
-            c if c.is_ascii() => drop(write!(shown, "\\x{:02x}", u32::from(c))),
-            c => drop(write!(shown, "\\u{{{:x}}}", u32::from(c))),
+            c if c.is_ascii() => drop(write!(escaped, "\\x{:02x}", u32::from(c))),
+            c => drop(write!(escaped, "\\u{{{:x}}}", u32::from(c))),
         }
     }
-    Cow::Owned(shown)
+    Cow::Owned(escaped)
 }
 
 /// A gitignore pattern that matches only this path.
 pub fn glob(path: &str) -> String {
-    let special = |c: char| "*?[]{}\\! #".contains(c);
-    path.chars().flat_map(|c| special(c).then_some('\\').into_iter().chain([c])).collect()
+    let is_special = |c: char| "*?[]{}\\! #".contains(c);
+    path.chars().flat_map(|c| is_special(c).then_some('\\').into_iter().chain([c])).collect()
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::text::html::escape;
 /// Where the objective is on every bar, in percent of its length, as in `style.css`.
 const OBJECTIVE_PERCENT: f64 = 70.0;
 /// Up to this many cards share the whole width.
-const FEW_CARDS: usize = 3;
+const FULL_WIDTH_CARDS_MAX: usize = 3;
 
 /// The severity that selects a colour, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,7 +22,7 @@ pub enum Tone {
 }
 
 impl Tone {
-    pub fn class(self) -> &'static str {
+    pub fn css_class(self) -> &'static str {
         ["bad", "warn", "dim", "good"][self as usize]
     }
 }
@@ -69,7 +69,7 @@ impl Gauge {
             self.limit.as_ref().map(|_| format!("<div class=\"track\">{}</div>", fill.unwrap_or_default()));
         format!(
             "<div class=\"gauge {}\"><span>{}</span><span><b>{}</b>{limit}</span>{}</div>",
-            self.tone.class(),
+            self.tone.css_class(),
             escape(&self.name),
             escape(value),
             track.unwrap_or_default()
@@ -88,17 +88,17 @@ pub struct StatusCard {
 }
 
 pub fn verdict(tone: Tone, headline: &str, detail: &str) -> String {
-    let (class, headline, detail) = (tone.class(), escape(headline), escape(detail));
+    let (class, headline, detail) = (tone.css_class(), escape(headline), escape(detail));
     format!("<div class=\"verdict {class}\"><div><strong>{headline}</strong><p>{detail}</p></div></div>\n")
 }
 
 /// A row of numbers, each with a label.
 pub fn numbers(numbers: &[(Tone, String, &str)]) -> String {
-    let one = |(tone, value, name): &(Tone, String, &str)| {
-        let (class, value, name) = (tone.class(), escape(value), escape(name));
+    let render_number = |(tone, value, name): &(Tone, String, &str)| {
+        let (class, value, name) = (tone.css_class(), escape(value), escape(name));
         format!("<div class=\"number {class}\"><b>{value}</b><span>{name}</span></div>")
     };
-    format!("<div class=\"numbers\">{}</div>", numbers.iter().map(one).collect::<String>())
+    format!("<div class=\"numbers\">{}</div>", numbers.iter().map(render_number).collect::<String>())
 }
 
 /// A grid of cards, the worst first, and otherwise in the given order.
@@ -109,10 +109,10 @@ pub fn cards(cards: Vec<StatusCard>) -> String {
 /// Like [`cards`]; `heading` turns a title into HTML.
 pub fn linked_cards(mut cards: Vec<StatusCard>, heading: impl Fn(&str) -> String) -> String {
     cards.sort_by_key(|card| card.tone);
-    let one = |card: &StatusCard| {
+    let render_card = |card: &StatusCard| {
         format!(
             "<section class=\"card {}\"><header><h3>{}</h3><span>{}</span></header>{}</section>\n",
-            card.tone.class(),
+            card.tone.css_class(),
             heading(&card.title),
             escape(&card.state),
             card.gauges.iter().map(Gauge::html).collect::<String>()
@@ -124,8 +124,11 @@ pub fn linked_cards(mut cards: Vec<StatusCard>, heading: impl Fn(&str) -> String
     } else {
         String::new()
     };
-    let few = if cards.len() <= FEW_CARDS { " few" } else { "" };
-    format!("<div class=\"cards{few}\">{}</div>{legend}", cards.iter().map(one).collect::<String>())
+    let extra_class = if cards.len() <= FULL_WIDTH_CARDS_MAX { " few" } else { "" };
+    format!(
+        "<div class=\"cards{extra_class}\">{}</div>{legend}",
+        cards.iter().map(render_card).collect::<String>()
+    )
 }
 
 /// Small print.
@@ -135,11 +138,11 @@ pub fn note(text: &str) -> String {
 
 /// A duration as objectives are written, with a second unit only if that adds something: `26 h`, `9 h 05 min`.
 pub fn time(seconds: f64) -> String {
-    let whole = seconds as u64;
-    match whole {
-        86_400..259_200 => format!("{} h", whole / 3600),
-        3600..86_400 if whole % 3600 < 60 => format!("{} h", whole / 3600),
-        60..3600 if whole.is_multiple_of(60) => format!("{} min", whole / 60),
+    let whole_seconds = seconds as u64;
+    match whole_seconds {
+        86_400..259_200 => format!("{} h", whole_seconds / 3600),
+        3600..86_400 if whole_seconds % 3600 < 60 => format!("{} h", whole_seconds / 3600),
+        60..3600 if whole_seconds.is_multiple_of(60) => format!("{} min", whole_seconds / 60),
         _ => format::seconds(seconds),
     }
 }

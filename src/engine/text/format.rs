@@ -17,19 +17,19 @@ pub fn size(bytes: u64) -> String {
 /// A number with thousands separators: `1,234,567`.
 pub fn count(number: u64) -> String {
     let digits = number.to_string();
-    let mut shown = String::with_capacity(digits.len() + digits.len() / 3);
+    let mut grouped = String::with_capacity(digits.len() + digits.len() / 3);
     for (index, digit) in digits.chars().enumerate() {
         if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            shown.push(',');
+            grouped.push(',');
         }
-        shown.push(digit);
+        grouped.push(digit);
     }
-    shown
+    grouped
 }
 
 /// A count with a singular or plural noun: `1 file`, `2 files`.
-pub fn counted(number: u64, one: &str, many: &str) -> String {
-    format!("{} {}", count(number), if number == 1 { one } else { many })
+pub fn pluralize(number: u64, singular: &str, plural: &str) -> String {
+    format!("{} {}", count(number), if number == 1 { singular } else { plural })
 }
 
 /// More paths than this are counted instead of listed.
@@ -40,7 +40,7 @@ pub fn paths(paths: &[String]) -> String {
     let Some(first) = paths.first().filter(|_| paths.len() > PATHS_LISTED_MAX) else {
         return paths.join(" ");
     };
-    let is_common = |above: &&Path| paths.iter().all(|path| Path::new(path).starts_with(above));
+    let is_common = |ancestor: &&Path| paths.iter().all(|path| Path::new(path).starts_with(ancestor));
     match Path::new(first).ancestors().find(is_common).filter(|above| above.file_name().is_some()) {
         Some(above) => format!("{} paths below {}", count(paths.len() as u64), above.display()),
         None => format!("{} and {} more", paths[..3].join(" "), count(paths.len() as u64 - 3)),
@@ -73,13 +73,13 @@ pub fn timestamp(time: Timestamp) -> String {
 }
 
 /// Local time with the weekday if recent (`Tuesday 02:17`), otherwise with the date.
-pub fn weekday(time: Timestamp, now: Timestamp) -> String {
-    const WEEK_SECONDS: i64 = 6 * 86_400;
-    let is_recent = (0..WEEK_SECONDS).contains(&now.seconds.saturating_sub(time.seconds));
+pub fn weekday_or_date(time: Timestamp, now: Timestamp) -> String {
+    const RECENT_MAX_SECONDS: i64 = 6 * 86_400;
+    let is_recent = (0..RECENT_MAX_SECONDS).contains(&now.seconds.saturating_sub(time.seconds));
     match DateTime::from_timestamp(time.seconds, time.nanos) {
         Some(utc) => {
-            let form = if is_recent { "%A %H:%M" } else { "%Y-%m-%d %H:%M" };
-            utc.with_timezone(&Local).format(form).to_string()
+            let pattern = if is_recent { "%A %H:%M" } else { "%Y-%m-%d %H:%M" };
+            utc.with_timezone(&Local).format(pattern).to_string()
         }
         None => timestamp(time),
     }
@@ -130,8 +130,8 @@ mod tests {
         assert_eq!(count(999), "999");
         assert_eq!(count(1000), "1,000");
         assert_eq!(count(u64::MAX), "18,446,744,073,709,551,615");
-        assert_eq!(counted(1, "file", "files"), "1 file");
-        assert_eq!(counted(0, "file", "files"), "0 files");
+        assert_eq!(pluralize(1, "file", "files"), "1 file");
+        assert_eq!(pluralize(0, "file", "files"), "0 files");
     }
 
     #[test]

@@ -9,11 +9,11 @@ pub const STYLE: &str = include_str!("style.css");
 
 /// A whole page. `title` is text; `body` is HTML, in which every value was passed through [`escape`].
 pub fn page(title: &str, body: &str) -> String {
-    styled(title, STYLE, &format!("<h1>{}</h1>\n{body}", escape(title)))
+    page_with_style(title, STYLE, &format!("<h1>{}</h1>\n{body}", escape(title)))
 }
 
 /// Like [`page`], with another style sheet and without a heading.
-pub fn styled(title: &str, style: &str, body: &str) -> String {
+pub fn page_with_style(title: &str, style: &str, body: &str) -> String {
     let title = escape(title);
     format!(
         "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
@@ -27,16 +27,16 @@ pub fn styled(title: &str, style: &str, body: &str) -> String {
 /// Escapes text for HTML, including characters that could mislead a reader.
 pub fn escape(text: &str) -> String {
     let text = escape::lines(text);
-    let mut safe = String::with_capacity(text.len());
+    let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         match c {
-            '&' => safe.push_str("&amp;"),
-            '<' => safe.push_str("&lt;"),
-            '>' => safe.push_str("&gt;"),
-            '"' => safe.push_str("&quot;"),
-            '\'' => safe.push_str("&#39;"),
-            c => safe.push(c),
+            '&' => escaped.push_str("&amp;"),
+            '<' => escaped.push_str("&lt;"),
+            '>' => escaped.push_str("&gt;"),
+            '"' => escaped.push_str("&quot;"),
+            '\'' => escaped.push_str("&#39;"),
+            c => escaped.push(c),
         }
     }
-    safe
+    escaped
 }

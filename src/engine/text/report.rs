@@ -18,7 +18,7 @@ pub struct ReportDocument {
     title: String,
     /// The HTML that follows the title: the verdict and its figures. The other formats give the same information in
     /// sections.
-    head: String,
+    summary_html: String,
     sections: Vec<ReportSection>,
 }
 
@@ -64,7 +64,7 @@ const BAR_COLUMNS: f64 = 40.0;
 /// A table with more columns than this does not fit on a phone screen.
 const NARROW_COLUMNS_MAX: usize = 2;
 /// Maps the value of a row's first cell to the CSS class that colours the row.
-const TONES: [(&str, &str); 14] = [
+const ROW_CLASSES: [(&str, &str); 14] = [
     ("critical", "bad"),
     ("failed", "bad"),
     ("missed", "bad"),
@@ -87,14 +87,14 @@ impl ReportDocument {
     }
 
     /// Opens the HTML page with a verdict.
-    pub fn verdict(&mut self, tone: Tone, headline: &str, detail: &str) {
-        self.head.insert_str(0, &figure::verdict(tone, headline, detail));
+    pub fn add_verdict(&mut self, tone: Tone, headline: &str, detail: &str) {
+        self.summary_html.insert_str(0, &figure::verdict(tone, headline, detail));
     }
 
     /// Adds a figure below the verdict of the HTML page. Every value in `drawing` is escaped.
-    pub fn figure(&mut self, heading: Option<&str>, drawing: &str) {
-        self.head.extend(heading.map(|heading| format!("<h2>{}</h2>", html(heading))));
-        self.head.extend([drawing, "\n"]);
+    pub fn add_figure(&mut self, heading: Option<&str>, drawing: &str) {
+        self.summary_html.extend(heading.map(|heading| format!("<h2>{}</h2>", html(heading))));
+        self.summary_html.extend([drawing, "\n"]);
     }
 
     pub fn add(&mut self, heading: impl Into<String>, body: SectionBody) {
@@ -132,7 +132,7 @@ impl ReportDocument {
     }
 
     pub fn html(&self) -> String {
-        let mut body = self.head.clone();
+        let mut body = self.summary_html.clone();
         for section in &self.sections {
             if let Some(heading) = &section.heading {
                 let class = if section.starts_page { " class=\"sheet\"" } else { "" };
@@ -162,27 +162,29 @@ impl ReportDocument {
 
 impl SectionBody {
     fn text(&self, text: &mut String, width: Option<usize>, style: Style) {
-        let lines = |text: &mut String, lines: &mut dyn Iterator<Item = String>| {
+        let push_lines = |text: &mut String, lines: &mut dyn Iterator<Item = String>| {
             lines.for_each(|line| text.extend([line.as_str(), "\n"]));
         };
         match self {
             SectionBody::Pairs(pairs) => {
-                let longest = pairs.iter().map(|(name, _)| name.chars().count()).max().unwrap_or(0);
+                let name_width = pairs.iter().map(|(name, _)| name.chars().count()).max().unwrap_or(0);
                 let line = |(name, value): &(String, String)| {
-                    format!("  {:longest$}  {}", escape::text(name), escape::text(value))
+                    format!("  {:name_width$}  {}", escape::text(name), escape::text(value))
                 };
-                lines(text, &mut pairs.iter().map(line));
+                push_lines(text, &mut pairs.iter().map(line));
             }
             SectionBody::Rows { titles, rows } => text.push_str(&table(titles, rows).render(width, style)),
-            SectionBody::Records { titles, rows } => text.push_str(&records(titles, rows, width, style)),
+            SectionBody::Records { titles, rows } => {
+                text.push_str(&render_records(titles, rows, width, style))
+            }
             SectionBody::Lines(raw) => {
-                lines(text, &mut raw.iter().map(|line| escape::text(line).into_owned()))
+                push_lines(text, &mut raw.iter().map(|line| escape::text(line).into_owned()))
             }
             SectionBody::Text(paragraph) | SectionBody::Drawing { text: paragraph, .. } => {
-                lines(text, &mut [escape::text(paragraph).into_owned()].into_iter())
+                push_lines(text, &mut [escape::text(paragraph).into_owned()].into_iter())
             }
             SectionBody::Tasks(tasks) => {
-                lines(text, &mut tasks.iter().map(|task| format!("[ ] {}", escape::text(task))));
+                push_lines(text, &mut tasks.iter().map(|task| format!("[ ] {}", escape::text(task))));
             }
             SectionBody::Bars(bars) => text.push_str(&chart(bars).render(width, style)),
         }
@@ -206,9 +208,10 @@ impl SectionBody {
                 tasks.iter().map(|task| format!("<p class=\"task\">{}</p>\n", html(task))).collect()
             }
             SectionBody::Bars(bars) => {
-                let last = last_end(bars);
+                let total_seconds = last_end(bars);
                 let row = |(name, begin, end): &(String, f64, f64)| {
-                    let (left, width) = (begin / last * 100.0, ((end - begin) / last * 100.0).max(0.3));
+                    let (left, width) =
+                        (begin / total_seconds * 100.0, ((end - begin) / total_seconds * 100.0).max(0.3));
                     format!(
                         "<tr><td>{}</td><td>{}</td><td><span class=\"bar\" \
                          style=\"margin-left:{left:.1}%;width:{width:.1}%\"></span></td></tr>\n",
@@ -242,8 +245,9 @@ impl SectionBody {
             }
             SectionBody::Lines(lines) => {
                 // A fence longer than any sequence of backticks inside, so that no line can end it.
-                let ticks = lines.iter().flat_map(|line| line.split(|c| c != '`')).map(str::len).max();
-                let fence = "`".repeat(ticks.unwrap_or(0).max(2) + 1);
+                let longest_backtick_run =
+                    lines.iter().flat_map(|line| line.split(|c| c != '`')).map(str::len).max();
+                let fence = "`".repeat(longest_backtick_run.unwrap_or(0).max(2) + 1);
                 line(format_args!("{fence}text"));
                 lines.iter().for_each(|raw| line(format_args!("{}", escape::text(raw))));
                 line(format_args!("{fence}"));
@@ -269,10 +273,14 @@ impl SectionBody {
 /// A table. On a narrow screen, each row of a wide one becomes a block whose cells carry their titles.
 fn html_table(titles: &[&'static str], rows: &[Vec<String>]) -> String {
     let row = |row: &Vec<String>| {
-        let tone = TONES.iter().find(|(word, _)| row.first().is_some_and(|first| first == word));
+        let tone = ROW_CLASSES.iter().find(|(word, _)| row.first().is_some_and(|first| first == word));
         let class = tone.map(|(_, class)| format!(" class=\"{class}\"")).unwrap_or_default();
-        let cell = |(at, cell): (usize, &String)| {
-            format!("<td data-title=\"{}\">{}</td>", html(titles.get(at).copied().unwrap_or("")), html(cell))
+        let cell = |(index, cell): (usize, &String)| {
+            format!(
+                "<td data-title=\"{}\">{}</td>",
+                html(titles.get(index).copied().unwrap_or("")),
+                html(cell)
+            )
         };
         format!("<tr{class}>{}</tr>\n", row.iter().enumerate().map(cell).collect::<String>())
     };
@@ -283,8 +291,8 @@ fn html_table(titles: &[&'static str], rows: &[Vec<String>]) -> String {
     };
     let head: String = titles.iter().map(heading).collect();
     let body: String = rows.iter().map(row).collect();
-    let wide = if titles.len() > NARROW_COLUMNS_MAX { " class=\"wide\"" } else { "" };
-    format!("<table{wide}><thead><tr>{head}</tr></thead>\n<tbody>{body}</tbody></table>")
+    let class_attribute = if titles.len() > NARROW_COLUMNS_MAX { " class=\"wide\"" } else { "" };
+    format!("<table{class_attribute}><thead><tr>{head}</tr></thead>\n<tbody>{body}</tbody></table>")
 }
 
 /// The end of the last bar; never 0, because it is a divisor.
@@ -298,12 +306,12 @@ fn chart(bars: &[(String, f64, f64)]) -> TextTable {
         .number_column("TAKES")
         .text_column("STEP", Truncation::End)
         .text_column("", Truncation::Never);
-    let last = last_end(bars);
+    let total_seconds = last_end(bars);
     for (name, begin, end) in bars {
-        let column = |at: &f64| (at / last * BAR_COLUMNS) as usize;
+        let column = |seconds: &f64| (seconds / total_seconds * BAR_COLUMNS) as usize;
         let bar = "█".repeat((column(end) - column(begin)).max(1));
         let bar = format!("{}{bar}", " ".repeat(column(begin)));
-        table.row([format::seconds(*begin), format::seconds(end - begin), name.clone(), bar]);
+        table.add_row([format::seconds(*begin), format::seconds(end - begin), name.clone(), bar]);
     }
     table
 }
@@ -311,19 +319,24 @@ fn chart(bars: &[(String, f64, f64)]) -> TextTable {
 fn table(titles: &[&'static str], rows: &[Vec<String>]) -> TextTable {
     let mut table = TextTable::new();
     for (index, title) in titles.iter().enumerate() {
-        let shrink = if index == 0 { Truncation::Never } else { Truncation::End };
-        table = table.text_column(title, shrink);
+        let truncation = if index == 0 { Truncation::Never } else { Truncation::End };
+        table = table.text_column(title, truncation);
     }
-    rows.iter().for_each(|row| table.row(row));
+    rows.iter().for_each(|row| table.add_row(row));
     table
 }
 
 /// A table if it fits, or else a paragraph for each row.
-fn records(titles: &[&'static str], rows: &[Vec<String>], width: Option<usize>, style: Style) -> String {
-    let whole = table(titles, rows).render(None, style);
-    let longest = whole.lines().map(UnicodeWidthStr::width).max().unwrap_or(0);
-    if width.is_none_or(|width| longest <= width) {
-        return whole;
+fn render_records(
+    titles: &[&'static str],
+    rows: &[Vec<String>],
+    width: Option<usize>,
+    style: Style,
+) -> String {
+    let full_table = table(titles, rows).render(None, style);
+    let table_width = full_table.lines().map(UnicodeWidthStr::width).max().unwrap_or(0);
+    if width.is_none_or(|width| table_width <= width) {
+        return full_table;
     }
     let mut text = String::new();
     for row in rows {

@@ -3,13 +3,13 @@
 /// Colours text, or leaves it unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Style {
-    colors: bool,
+    use_colors: bool,
 }
 
 impl Style {
     /// With or without colours (SGR sequences, ECMA-48).
-    pub fn new(colors: bool) -> Self {
-        Self { colors }
+    pub fn new(use_colors: bool) -> Self {
+        Self { use_colors }
     }
 
     pub fn bold(self, text: &str) -> String {
@@ -37,6 +37,6 @@ impl Style {
     }
 
     fn paint(self, code: &str, text: &str) -> String {
-        if self.colors { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
+        if self.use_colors { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
     }
 }

@@ -28,7 +28,7 @@ pub enum Truncation {
 struct TableColumn {
     title: String,
     align: Align,
-    shrink: Truncation,
+    truncation: Truncation,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -37,9 +37,9 @@ pub struct TextTable {
     rows: Vec<Vec<String>>,
 }
 
-const GAP: &str = "  ";
+const COLUMN_GAP: &str = "  ";
 /// Columns never shrink below this width.
-const MIN_COLUMN: usize = 6;
+const COLUMN_WIDTH_MIN: usize = 6;
 
 impl TextTable {
     pub fn new() -> Self {
@@ -59,8 +59,8 @@ impl TextTable {
         })
     }
 
-    pub fn text_column(self, title: &str, shrink: Truncation) -> Self {
-        self.column(title, Align::Left, shrink)
+    pub fn text_column(self, title: &str, truncation: Truncation) -> Self {
+        self.column(title, Align::Left, truncation)
     }
 
     /// Adds a column of numbers: aligned to the right, and never truncated.
@@ -68,13 +68,13 @@ impl TextTable {
         self.column(title, Align::Right, Truncation::Never)
     }
 
-    fn column(mut self, title: &str, align: Align, shrink: Truncation) -> Self {
-        self.columns.push(TableColumn { title: title.to_owned(), align, shrink });
+    fn column(mut self, title: &str, align: Align, truncation: Truncation) -> Self {
+        self.columns.push(TableColumn { title: title.to_owned(), align, truncation });
         self
     }
 
     /// Adds a row. Missing cells are empty, and surplus ones are ignored.
-    pub fn row<I: IntoIterator<Item: AsRef<str>>>(&mut self, cells: I) {
+    pub fn add_row<I: IntoIterator<Item: AsRef<str>>>(&mut self, cells: I) {
         let mut row: Vec<String> =
             cells.into_iter().map(|cell| escape::text(cell.as_ref()).into_owned()).collect();
         row.resize(self.columns.len(), String::new());
@@ -94,23 +94,23 @@ impl TextTable {
         text
     }
 
-    fn widths(&self, limit: Option<usize>) -> Vec<usize> {
-        let natural = |(index, column): (usize, &TableColumn)| {
+    fn widths(&self, max_width: Option<usize>) -> Vec<usize> {
+        let natural_width = |(index, column): (usize, &TableColumn)| {
             let cells = self.rows.iter().map(|row| row[index].width());
             cells.chain([column.title.width()]).max().unwrap_or(0)
         };
-        let mut widths: Vec<usize> = self.columns.iter().enumerate().map(natural).collect();
-        let Some(limit) = limit else { return widths };
-        let gaps = GAP.len() * widths.len().saturating_sub(1);
+        let mut widths: Vec<usize> = self.columns.iter().enumerate().map(natural_width).collect();
+        let Some(max_width) = max_width else { return widths };
+        let gaps = COLUMN_GAP.len() * widths.len().saturating_sub(1);
         loop {
-            let used = widths.iter().sum::<usize>() + gaps;
+            let total_width = widths.iter().sum::<usize>() + gaps;
             let widest = (0..widths.len())
                 .filter(|index| {
-                    self.columns[*index].shrink != Truncation::Never && widths[*index] > MIN_COLUMN
+                    self.columns[*index].truncation != Truncation::Never && widths[*index] > COLUMN_WIDTH_MIN
                 })
                 .max_by_key(|index| widths[*index]);
             match widest {
-                Some(index) if used > limit => {
+                Some(index) if total_width > max_width => {
                     // One step at a time, so that long columns shrink evenly.
                     widths[index] -= 1;
                 }
@@ -123,9 +123,9 @@ impl TextTable {
         let mut line = String::new();
         for (index, (cell, column)) in cells.iter().zip(&self.columns).enumerate() {
             if index > 0 {
-                line.push_str(GAP);
+                line.push_str(COLUMN_GAP);
             }
-            let cell = fit(cell, widths[index], column.shrink);
+            let cell = truncate_to_width(cell, widths[index], column.truncation);
             let padding = widths[index].saturating_sub(cell.width());
             match column.align {
                 Align::Left => line.extend([cell.as_str(), &" ".repeat(padding)]),
@@ -138,17 +138,17 @@ impl TextTable {
 }
 
 /// `text` in at most `width` columns; truncated text is marked with `…`.
-pub fn fit(text: &str, width: usize, shrink: Truncation) -> String {
-    if shrink == Truncation::Never || text.width() <= width {
+pub fn truncate_to_width(text: &str, width: usize, truncation: Truncation) -> String {
+    if truncation == Truncation::Never || text.width() <= width {
         return text.to_owned();
     }
-    let room = width.saturating_sub(1);
-    let mut used = 0;
+    let available_width = width.saturating_sub(1);
+    let mut used_width = 0;
     let mut fits = |c: &char| {
-        used += c.width().unwrap_or(0);
-        used <= room
+        used_width += c.width().unwrap_or(0);
+        used_width <= available_width
     };
-    match shrink {
+    match truncation {
         Truncation::Start => {
             let kept: Vec<char> = text.chars().rev().take_while(&mut fits).collect();
             std::iter::once('…').chain(kept.into_iter().rev()).collect()
@@ -161,7 +161,7 @@ pub fn fit(text: &str, width: usize, shrink: Truncation) -> String {
 mod tests {
     use unicode_width::UnicodeWidthStr;
 
-    use super::{TextTable, Truncation, fit};
+    use super::{TextTable, Truncation, truncate_to_width};
     use crate::text::style::Style;
 
     fn table() -> TextTable {
@@ -169,8 +169,8 @@ mod tests {
             .text_column("Id", Truncation::Never)
             .number_column("Size")
             .text_column("Path", Truncation::Start);
-        table.row(["1f3a9c7e", "9 B", "/etc"]);
-        table.row(["00000000", "117 GiB", "/home/somebody/a/rather/long/path/日本語/end"]);
+        table.add_row(["1f3a9c7e", "9 B", "/etc"]);
+        table.add_row(["00000000", "117 GiB", "/home/somebody/a/rather/long/path/日本語/end"]);
         table
     }
 
@@ -196,16 +196,16 @@ mod tests {
     #[test]
     fn cells_cannot_command_the_terminal_or_break_the_line() {
         let mut table = TextTable::new().text_column("Name", Truncation::End);
-        table.row(["a\x1b[2J\nb"]);
+        table.add_row(["a\x1b[2J\nb"]);
         assert_eq!(table.render(None, Style::new(false)), "Name\na\\x1b[2J\\nb\n");
     }
 
     #[test]
     fn cutting_respects_characters_of_two_columns() {
-        assert_eq!(fit("日本語", 5, Truncation::End), "日本…");
-        assert_eq!(fit("日本語", 4, Truncation::End), "日…");
-        assert_eq!(fit("日本語", 4, Truncation::Start), "…語");
-        assert_eq!(fit("abc", 3, Truncation::End), "abc");
-        assert_eq!(fit("abc", 0, Truncation::End), "…");
+        assert_eq!(truncate_to_width("日本語", 5, Truncation::End), "日本…");
+        assert_eq!(truncate_to_width("日本語", 4, Truncation::End), "日…");
+        assert_eq!(truncate_to_width("日本語", 4, Truncation::Start), "…語");
+        assert_eq!(truncate_to_width("abc", 3, Truncation::End), "abc");
+        assert_eq!(truncate_to_width("abc", 0, Truncation::End), "…");
     }
 }

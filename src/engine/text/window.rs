@@ -16,16 +16,16 @@ pub struct TimeWindow<'a> {
 impl TimeWindow<'_> {
     /// The end of the window if `now` is within it; both in seconds since 1970.
     pub fn end(&self, zone: Zone, now: i64) -> Option<i64> {
-        let here = zone.to_local(now)?;
+        let local_now = zone.to_local(now)?;
         let begins_on = |day: Weekday| self.days.is_empty() || self.days.contains(&day);
-        let (time, date) = (here.time(), here.date());
-        let over_midnight = self.until <= self.from;
+        let (time, date) = (local_now.time(), local_now.date());
+        let spans_midnight = self.until <= self.from;
         let yesterday = date.pred_opt()?;
         let begun_today = time >= self.from && begins_on(date.weekday());
-        let begun_yesterday = over_midnight && begins_on(yesterday.weekday());
-        let end_date = if over_midnight && begun_today {
+        let begun_yesterday = spans_midnight && begins_on(yesterday.weekday());
+        let end_date = if spans_midnight && begun_today {
             date.checked_add_days(Days::new(1))?
-        } else if time < self.until && (begun_yesterday || !over_midnight && begun_today) {
+        } else if time < self.until && (begun_yesterday || !spans_midnight && begun_today) {
             date
         } else {
             return None;

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::action::task::{FailureCause, MISMATCH_HEADING};
 
 /// Maximum number of differences that are listed.
-const LISTED_MAX: usize = 20;
+const LISTED_MISMATCHES_MAX: usize = 20;
 
 /// The text format in which an engine prints its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,9 +46,9 @@ pub struct RowChecksum {
 
 impl RowChecksum {
     pub fn add(&mut self, row: &[u8]) {
-        let mut first = [0; 16];
-        first.copy_from_slice(&blake3::hash(row).as_bytes()[..16]);
-        self.merge(RowChecksum { rows: 1, sum: u128::from_le_bytes(first) });
+        let mut hash_prefix = [0; 16];
+        hash_prefix.copy_from_slice(&blake3::hash(row).as_bytes()[..16]);
+        self.merge(RowChecksum { rows: 1, sum: u128::from_le_bytes(hash_prefix) });
     }
 
     fn merge(&mut self, other: RowChecksum) {
@@ -108,27 +108,28 @@ impl DatabaseChecksums {
         self.sequences.extend(part.sequences);
     }
 
-    /// The parts of `self` that are not the same in `found`. Extra objects in `found` are ignored: a database may be
+    /// The parts of `self` that are not the same in `actual`. Extra objects in `actual` are ignored: a database may be
     /// filled in place, and a dump may leave tables out.
-    fn mismatches_in(&self, found: &DatabaseChecksums) -> BTreeMap<String, ChecksumMismatch> {
-        let differs = |how: String| ChecksumMismatch { description: how, is_absent: false };
+    fn mismatches_in(&self, actual: &DatabaseChecksums) -> BTreeMap<String, ChecksumMismatch> {
+        let mismatch = |how: String| ChecksumMismatch { description: how, is_absent: false };
         let tables = self.tables.iter().filter_map(|(name, sum)| {
-            let difference = match found.tables.get(name) {
+            let difference = match actual.tables.get(name) {
                 None => ChecksumMismatch { description: "it is missing".into(), is_absent: true },
                 Some(other) if other == sum => return None,
-                Some(other) if other.rows == sum.rows => differs("the values in its rows differ".into()),
-                Some(other) => differs(format!("expected {} rows, found {}", sum.rows, other.rows)),
+                Some(other) if other.rows == sum.rows => mismatch("the values in its rows differ".into()),
+                Some(other) => mismatch(format!("expected {} rows, found {}", sum.rows, other.rows)),
             };
             Some((format!("table {name}"), difference))
         });
         let sequences = self.sequences.iter().filter_map(|(name, state)| {
-            let other = found.sequences.get(name).map_or("nothing", String::as_str);
-            let how = (other != state).then(|| format!("expected {state}, found {other}"))?;
-            Some((format!("sequence {name}"), differs(how)))
+            let other = actual.sequences.get(name).map_or("nothing", String::as_str);
+            let description = (other != state).then(|| format!("expected {state}, found {other}"))?;
+            Some((format!("sequence {name}"), mismatch(description)))
         });
-        let large = self.large_objects.filter(|sum| found.large_objects != Some(*sum));
-        let large = large.map(|_| ("large objects".to_owned(), differs("their ids or bytes differ".into())));
-        tables.chain(sequences).chain(large).collect()
+        let large_objects = self.large_objects.filter(|sum| actual.large_objects != Some(*sum));
+        let large_objects =
+            large_objects.map(|_| ("large objects".to_owned(), mismatch("their ids or bytes differ".into())));
+        tables.chain(sequences).chain(large_objects).collect()
     }
 }
 
@@ -151,10 +152,10 @@ impl ChecksumComparison {
                 None => _ = dumped.unread.insert(name),
             }
         }
-        let mut of_dump = recorded.mismatches_in(&dumped);
+        let mut dump_mismatches = recorded.mismatches_in(&dumped);
         // Only some of the dump's tables may have been read. The manifest's counts detect a missing table.
-        of_dump.retain(|_, difference| !difference.is_absent);
-        Self { expected: dumped, dump_mismatches: of_dump, unmatched: None }
+        dump_mismatches.retain(|_, difference| !difference.is_absent);
+        Self { expected: dumped, dump_mismatches, unmatched: None }
     }
 
     /// The tables that cannot be compared.
@@ -169,11 +170,11 @@ impl ChecksumComparison {
 
     /// Adds the checksums from one pass over the loaded database. A server can print the same values in several
     /// formats, and the dump does not record which it used, so a part is equal if any pass matches it.
-    pub fn add_reading(&mut self, loaded: &DatabaseChecksums) {
-        let missed = self.expected.mismatches_in(loaded);
+    pub fn add_pass(&mut self, loaded: &DatabaseChecksums) {
+        let mismatches = self.expected.mismatches_in(loaded);
         match &mut self.unmatched {
-            Some(open) => open.retain(|part, _| missed.contains_key(part)),
-            None => self.unmatched = Some(missed),
+            Some(open) => open.retain(|part, _| mismatches.contains_key(part)),
+            None => self.unmatched = Some(mismatches),
         }
     }
 
@@ -184,21 +185,25 @@ impl ChecksumComparison {
 
     /// Fails with the differences, one per line.
     pub fn finish(self) -> Result<(), (FailureCause, String)> {
-        let open =
+        let unmatched =
             self.unmatched.unwrap_or_else(|| self.expected.mismatches_in(&DatabaseChecksums::default()));
-        let wrong = self.dump_mismatches.iter().map(|(part, difference)| {
-            format!("{part}: the dump differs from the server's data at backup time: {}", difference.description)
+        let dump_lines = self.dump_mismatches.iter().map(|(part, difference)| {
+            format!(
+                "{part}: the dump differs from the server's data at backup time: {}",
+                difference.description
+            )
         });
-        let mut lines: Vec<String> =
-            wrong.chain(open.iter().map(|(part, one)| format!("{part}: {}", one.description))).collect();
+        let mut lines: Vec<String> = dump_lines
+            .chain(unmatched.iter().map(|(part, one)| format!("{part}: {}", one.description)))
+            .collect();
         if lines.is_empty() {
             return Ok(());
         }
-        if lines.len() > LISTED_MAX {
-            let more = lines.split_off(LISTED_MAX).len();
-            lines.push(format!("and {more} more"));
+        if lines.len() > LISTED_MISMATCHES_MAX {
+            let omitted_count = lines.split_off(LISTED_MISMATCHES_MAX).len();
+            lines.push(format!("and {omitted_count} more"));
         }
-        let cause = if open.values().any(|one| one.is_absent) {
+        let cause = if unmatched.values().any(|one| one.is_absent) {
             FailureCause::TableAbsent
         } else {
             FailureCause::Differs
@@ -223,7 +228,7 @@ mod tests {
         readings: &[DatabaseChecksums],
     ) -> Option<FailureCause> {
         let mut comparison = ChecksumComparison::new(table(dumped), recorded);
-        readings.iter().for_each(|loaded| comparison.add_reading(loaded));
+        readings.iter().for_each(|loaded| comparison.add_pass(loaded));
         comparison.finish().err().map(|(cause, _)| cause)
     }
 

@@ -74,8 +74,8 @@ impl DiskIdentity {
     }
 
     /// True if a second examination of a disk has found the same hardware. Device nodes may differ.
-    pub fn is_unchanged(&self, now: &DiskIdentity) -> bool {
-        (&self.wwn, &self.serial, &self.model) == (&now.wwn, &now.serial, &now.model)
+    pub fn is_unchanged(&self, current: &DiskIdentity) -> bool {
+        (&self.wwn, &self.serial, &self.model) == (&current.wwn, &current.serial, &current.model)
     }
 
     /// True if the disk can be identified only by its path.
@@ -92,21 +92,21 @@ impl fmt::Display for DiskIdentity {
             self.serial.as_ref().map(|serial| format!("serial {}", serial.trim())),
             self.wwn.as_ref().map(|wwn| format!("wwn {}", wwn.trim())),
         ];
-        let known: Vec<String> = parts.into_iter().flatten().collect();
-        f.write_str(if known.is_empty() { "an unidentified disk" } else { "" })?;
-        f.write_str(&known.join(", "))
+        let present_parts: Vec<String> = parts.into_iter().flatten().collect();
+        f.write_str(if present_parts.is_empty() { "an unidentified disk" } else { "" })?;
+        f.write_str(&present_parts.join(", "))
     }
 }
 
 /// True if two serial numbers or world-wide names are equal. Firmware pads them, and tools differ in case
 /// and in the prefix of a world-wide name.
 pub fn is_same_serial(one: &str, other: &str) -> bool {
-    let plain = |number: &str| {
+    let normalize = |number: &str| {
         let text = number.trim().to_ascii_lowercase();
         let prefixes = ["0x", "naa.", "eui.", "t10."];
         prefixes.iter().find_map(|prefix| text.strip_prefix(prefix)).unwrap_or(&text).to_owned()
     };
-    plain(one) == plain(other)
+    normalize(one) == normalize(other)
 }
 
 pub(crate) fn disk_placeholder(name: &str) -> String {

@@ -19,7 +19,7 @@ pub struct LoadScope {
 }
 
 impl LoadScope {
-    pub fn is_whole(&self) -> bool {
+    pub fn includes_all_tables(&self) -> bool {
         self.tables.is_empty()
     }
 
@@ -28,7 +28,7 @@ impl LoadScope {
     }
 
     pub fn includes_table(&self, table: &str) -> bool {
-        self.is_whole() || self.tables.iter().any(|one| one == table)
+        self.includes_all_tables() || self.tables.iter().any(|one| one == table)
     }
 }
 

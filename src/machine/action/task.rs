@@ -29,11 +29,11 @@ pub enum LoadTask {
     /// Loads a dump that is restored in one piece, such as a file.
     LoadWhole,
     /// Checks whether a database exists on the server.
-    Find(String),
+    CheckExists(String),
     Load(String),
     Verify(String),
     /// Tests the creation of objects that can only be created for real after the existing database is dropped.
-    Trial(String),
+    TrialCreate(String),
     /// Waits until no transaction uses the tables that will be replaced.
     Wait,
     /// Gives a loaded database its final name.
@@ -108,10 +108,10 @@ impl LoadTask {
             LoadTask::CompareRoles => "roles-kept",
             LoadTask::Users => "users",
             LoadTask::Grants => "rights",
-            LoadTask::Find(_) => "find",
+            LoadTask::CheckExists(_) => "find",
             LoadTask::LoadWhole | LoadTask::Load(_) => "load",
             LoadTask::Verify(_) => "verify",
-            LoadTask::Trial(_) => "trial",
+            LoadTask::TrialCreate(_) => "trial",
             LoadTask::Wait => "wait",
             LoadTask::Finalize(_) => "place",
             LoadTask::VerifyRows(_) => "verify-rows",
@@ -122,10 +122,10 @@ impl LoadTask {
     /// The database that the task is about; `None` if it is about the whole dump.
     pub fn database(&self) -> Option<&str> {
         match self {
-            LoadTask::Find(name)
+            LoadTask::CheckExists(name)
             | LoadTask::Load(name)
             | LoadTask::Verify(name)
-            | LoadTask::Trial(name)
+            | LoadTask::TrialCreate(name)
             | LoadTask::Finalize(name)
             | LoadTask::VerifyRows(name)
             | LoadTask::StoredPrograms(name) => Some(name),
@@ -149,10 +149,10 @@ impl LoadTask {
             CompareRoles, Grants, LoadWhole, Preflight, Roles, StartServer, Tablespaces, Users, Wait,
         };
         let named = [
-            LoadTask::Find,
+            LoadTask::CheckExists,
             LoadTask::Load,
             LoadTask::Verify,
-            LoadTask::Trial,
+            LoadTask::TrialCreate,
             LoadTask::Finalize,
             LoadTask::VerifyRows,
             LoadTask::StoredPrograms,

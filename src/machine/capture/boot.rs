@@ -10,7 +10,8 @@ use crate::parse::{efi, text};
 /// Usual mount points of an EFI system partition.
 const EFI_DIRECTORIES: [&str; 3] = ["/boot/efi", "/efi", "/boot"];
 /// The EFI variable whose last byte is 1 if Secure Boot is enabled.
-const SECURE_BOOT: &str = "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c";
+const SECURE_BOOT_VARIABLE: &str =
+    "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c";
 
 pub(crate) fn collect(probe: &mut SystemProbe) -> BootConfig {
     let mut boot =
@@ -77,7 +78,7 @@ fn read_firmware(probe: &mut SystemProbe, boot: &mut BootConfig) {
         return;
     }
     boot.firmware_bits = probe.peek("/sys/firmware/efi/fw_platform_size").and_then(|bits| bits.parse().ok());
-    let state = probe.read_prefix(SECURE_BOOT, 16);
+    let state = probe.read_prefix(SECURE_BOOT_VARIABLE, 16);
     boot.secure_boot = state.and_then(|bytes| bytes.get(4).map(|byte| *byte == 1));
     if let Some(output) = probe.run("efibootmgr.txt", "efibootmgr", &["-v"]) {
         boot.efi = efi::parse(&output);
@@ -88,20 +89,20 @@ fn read_firmware(probe: &mut SystemProbe, boot: &mut BootConfig) {
 }
 
 fn kernels(probe: &mut SystemProbe) -> Vec<InstalledKernel> {
-    let mut found: BTreeMap<String, InstalledKernel> = BTreeMap::new();
+    let mut kernels: BTreeMap<String, InstalledKernel> = BTreeMap::new();
     let names = probe.list("/boot");
     for name in &names {
         let release =
             ["vmlinuz-", "vmlinux-", "kernel-", "Image-"].iter().find_map(|stem| name.strip_prefix(stem));
         let Some(release) = release.filter(|release| !release.ends_with(".hmac")) else { continue };
-        let kernel = found.entry(release.to_owned()).or_default();
+        let kernel = kernels.entry(release.to_owned()).or_default();
         kernel.image = Some(format!("/boot/{name}"));
-        let disks = [
+        let initrd_names = [
             format!("initrd.img-{release}"),
             format!("initramfs-{release}.img"),
             format!("initrd-{release}"),
         ];
-        let disk = disks.iter().find(|disk| names.contains(disk));
+        let disk = initrd_names.iter().find(|disk| names.contains(disk));
         kernel.initramfs = disk.map(|disk| format!("/boot/{disk}"));
     }
     for modules in ["/usr/lib/modules", "/lib/modules"] {
@@ -111,17 +112,17 @@ fn kernels(probe: &mut SystemProbe) -> Vec<InstalledKernel> {
             }
             let image = format!("{modules}/{release}/vmlinuz");
             let has_image = probe.exists(&image);
-            let kernel = found.entry(release).or_default();
+            let kernel = kernels.entry(release).or_default();
             kernel.has_modules = true;
             if kernel.image.is_none() && has_image {
                 kernel.image = Some(image);
             }
         }
     }
-    for (release, kernel) in &mut found {
+    for (release, kernel) in &mut kernels {
         kernel.release.clone_from(release);
     }
-    found.into_values().collect()
+    kernels.into_values().collect()
 }
 
 fn initramfs(probe: &mut SystemProbe) -> Option<Initramfs> {
@@ -135,7 +136,7 @@ fn initramfs(probe: &mut SystemProbe) -> Option<Initramfs> {
     probe.capture_tree(configuration, false);
     for file in ["/etc/dracut.conf", "/etc/mkinitcpio.conf"] {
         if probe.exists(file) {
-            probe.file(file);
+            probe.capture_file(file);
         }
     }
     Some(Initramfs { tool: tool.to_owned(), version: None })
@@ -145,14 +146,14 @@ fn loaders(probe: &mut SystemProbe) -> Vec<BootLoader> {
     let efi_directory =
         EFI_DIRECTORIES.into_iter().find(|mount_point| probe.is_dir(&format!("{mount_point}/EFI")));
     let programs = efi_directory.map(|mount_point| efi_programs(probe, mount_point)).unwrap_or_default();
-    let mut found = grub(probe, efi_directory, &programs);
+    let mut loaders = grub(probe, efi_directory, &programs);
     let conf = ["/efi/loader/loader.conf", "/boot/efi/loader/loader.conf", "/boot/loader/loader.conf"];
     if let Some(path) = conf.into_iter().find(|path| probe.exists(path)) {
-        let file = probe.file(path).unwrap_or_default();
+        let file = probe.capture_file(path).unwrap_or_default();
         let setting = |line: &str| {
             line.split_once(char::is_whitespace).map(|(key, value)| (key.to_owned(), value.trim().to_owned()))
         };
-        found.push(BootLoader {
+        loaders.push(BootLoader {
             name: "systemd-boot".to_owned(),
             platform: "efi".to_owned(),
             configuration: Some(path.to_owned()),
@@ -162,15 +163,15 @@ fn loaders(probe: &mut SystemProbe) -> Vec<BootLoader> {
             ..BootLoader::default()
         });
     }
-    let others = [
+    let other_loaders = [
         ("extlinux", "bios", "/boot/extlinux/extlinux.conf"),
         ("refind", "efi", "/boot/efi/EFI/refind/refind.conf"),
         ("zipl", "s390", "/etc/zipl.conf"),
     ];
-    for (name, platform, path) in others {
+    for (name, platform, path) in other_loaders {
         if probe.exists(path) {
-            probe.file(path);
-            found.push(BootLoader {
+            probe.capture_file(path);
+            loaders.push(BootLoader {
                 name: name.to_owned(),
                 platform: platform.to_owned(),
                 configuration: Some(path.to_owned()),
@@ -178,7 +179,7 @@ fn loaders(probe: &mut SystemProbe) -> Vec<BootLoader> {
             });
         }
     }
-    found
+    loaders
 }
 
 /// One entry for each platform that GRUB is installed for.
@@ -193,19 +194,19 @@ fn grub(probe: &mut SystemProbe, efi_directory: Option<&str>, programs: &[String
         .collect();
     // Fedora and related distributions ship a complete GRUB for UEFI, without modules below /boot.
     for (program, platform) in [("/grubx64.efi", "x86_64-efi"), ("/grubaa64.efi", "arm64-efi")] {
-        let is_there = programs.iter().any(|path| path.ends_with(program));
-        if is_there && !platforms.iter().any(|known| known == platform) {
+        let is_installed = programs.iter().any(|path| path.ends_with(program));
+        if is_installed && !platforms.iter().any(|known| known == platform) {
             platforms.push(platform.to_owned());
         }
     }
     let mut settings =
-        probe.file("/etc/default/grub").map(|file| text::assignments(&file)).unwrap_or_default();
-    for (_, file) in probe.files("/etc/default/grub.d", |name| name.ends_with(".cfg")) {
+        probe.capture_file("/etc/default/grub").map(|file| text::assignments(&file)).unwrap_or_default();
+    for (_, file) in probe.capture_files("/etc/default/grub.d", |name| name.ends_with(".cfg")) {
         settings.extend(text::assignments(&file));
     }
     let configuration = format!("{directory}/grub.cfg");
     if probe.exists(&configuration) {
-        probe.file(&configuration);
+        probe.capture_file(&configuration);
     }
     probe.capture_tree("/etc/grub.d", false);
     let loader = |platform: String| {

@@ -5,26 +5,26 @@ use crate::model::containers::{ContainerEngine, ContainerInventory};
 use crate::parse::{containers, text};
 
 /// Maximum items per inspect command, because command lines are limited in length.
-const BATCH: usize = 200;
+const INSPECT_BATCH_MAX: usize = 200;
 
 pub(crate) fn collect(probe: &mut SystemProbe) -> ContainerInventory {
-    let mut found = ContainerInventory::default();
+    let mut inventory = ContainerInventory::default();
     if !probe.is_live() {
-        return found;
+        return inventory;
     }
     // An installed client is not enough: the engine is only present if its socket exists.
     let sockets = ["/var/run/docker.sock", "/run/docker.sock"];
     if sockets.iter().any(|path| probe.exists(path)) {
-        found.engines.extend(engine(probe, "docker", "{{.Server.Version}}"));
+        inventory.engines.extend(engine(probe, "docker", "{{.Server.Version}}"));
     }
     if ["/var/lib/containers/storage", "/etc/containers"].iter().any(|path| probe.is_dir(path)) {
-        found.engines.extend(engine(probe, "podman", "{{.Client.Version}}"));
+        inventory.engines.extend(engine(probe, "podman", "{{.Client.Version}}"));
     }
     for tree in ["/etc/containers/systemd", "/etc/docker"] {
         // Keeps daemon.json and registry certificates. Marked secret because of swarm and registry keys.
         probe.capture_tree(tree, true);
     }
-    found
+    inventory
 }
 
 fn engine(probe: &mut SystemProbe, program: &str, format: &str) -> Option<ContainerEngine> {
@@ -40,17 +40,17 @@ fn engine(probe: &mut SystemProbe, program: &str, format: &str) -> Option<Contai
         ("volumes", &["volume", "ls", "-q"], &["volume", "inspect"]),
         ("networks", &["network", "ls", "-q"], &["network", "inspect"]),
     ];
-    for (what, list, inspect) in parts {
-        let names = probe.run(&format!("{program}-{what}.txt"), program, list).unwrap_or_default();
+    for (kind, list, inspect) in parts {
+        let names = probe.run(&format!("{program}-{kind}.txt"), program, list).unwrap_or_default();
         let mut names: Vec<&str> = text::lines(&names, "").collect();
         names.sort_unstable();
         names.dedup();
-        for (number, batch) in names.chunks(BATCH).enumerate() {
+        for (number, batch) in names.chunks(INSPECT_BATCH_MAX).enumerate() {
             let arguments: Vec<&str> = inspect.iter().chain(batch).copied().collect();
-            let name = format!("{program}-{what}-{number}.json");
+            let name = format!("{program}-{kind}-{number}.json");
             // Environments may contain passwords.
             let Some(output) = probe.run_secret(&name, program, &arguments) else { continue };
-            if !read(what, &output, &mut engine) {
+            if !read(kind, &output, &mut engine) {
                 probe.warn(format!("`{program} {}` printed invalid output", inspect.join(" ")));
             }
         }
@@ -64,13 +64,13 @@ fn engine(probe: &mut SystemProbe, program: &str, format: &str) -> Option<Contai
 }
 
 /// Adds the parsed output to `engine`. Returns false if it cannot be parsed.
-fn read(what: &str, output: &str, engine: &mut ContainerEngine) -> bool {
-    fn add<T>(place: &mut Vec<T>, found: Option<Vec<T>>) -> bool {
-        let is_read = found.is_some();
-        place.extend(found.unwrap_or_default());
-        is_read
+fn read(kind: &str, output: &str, engine: &mut ContainerEngine) -> bool {
+    fn add<T>(list: &mut Vec<T>, parsed: Option<Vec<T>>) -> bool {
+        let is_parsed = parsed.is_some();
+        list.extend(parsed.unwrap_or_default());
+        is_parsed
     }
-    match what {
+    match kind {
         "containers" => add(&mut engine.containers, containers::parse_containers(output)),
         "images" => add(&mut engine.images, containers::parse_images(output)),
         "volumes" => add(&mut engine.volumes, containers::parse_volumes(output)),

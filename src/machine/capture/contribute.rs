@@ -23,7 +23,7 @@ const CONTAINER_MARKERS: [&str; 2] = ["run/systemd/container", "run/.containeren
 /// The attachment detail key for the job's `BootTestSpec`, stored as JSON.
 const BOOT_TEST_KEY: &str = "boot";
 /// The attachment detail key for `SystemContributor::not_covered`.
-pub const NOT_COVERED: &str = "not_covered";
+pub const NOT_COVERED_KEY: &str = "not_covered";
 
 /// The job's checks for a machine that a drill has booted. Stored in the snapshot, so that drills on other machines can
 /// use them.
@@ -71,12 +71,12 @@ impl SystemContributor {
     fn report_coverage(&self, storage: &StorageLayout, sink: &mut dyn AttachmentSink) -> Vec<String> {
         let mut empty_mounts = Vec::new();
         for (point, coverage) in self.scope.mount_coverage(storage) {
-            let (path, word) = (Path::new(&point), for_display(&point));
+            let (path, quoted) = (Path::new(&point), for_display(&point));
             let is_empty = || path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
             // Reading the directory triggers the automounter, if there is one.
             let device = |path: &Path| path.metadata().map(|found| found.dev()).ok();
-            let is_bare = || is_empty() && device(path) == device(&path.join(".."));
-            let (why, remedy) = match if coverage == MountCoverage::NotCrossed && is_bare() {
+            let is_unmounted = || is_empty() && device(path) == device(&path.join(".."));
+            let (why, remedy) = match if coverage == MountCoverage::NotCrossed && is_unmounted() {
                 MountCoverage::Unmounted
             } else {
                 coverage
@@ -93,14 +93,14 @@ impl SystemContributor {
                 MountCoverage::Unmounted => ("it is listed in fstab, but not mounted", "mount it"),
             };
             sink.report_omission(&format!(
-                "{word} is not saved, so a rebuilt machine would lack it: {why}; {remedy}, or skip it with --exclude {word}"
+                "{quoted} is not saved, so a rebuilt machine would lack it: {why}; {remedy}, or skip it with --exclude {quoted}"
             ));
         }
         for path in self.scope.hidden_paths(storage) {
             let what = if path.starts_with("/UUID=") { "the top directory of" } else { "the subvolume" };
-            let word = for_display(&path);
+            let quoted = for_display(&path);
             sink.report_omission(&format!(
-                "{what} {word} is not saved, because it is not visible under any mount; mount it, or skip it with --exclude {word}"
+                "{what} {quoted} is not saved, because it is not visible under any mount; mount it, or skip it with --exclude {quoted}"
             ));
         }
         empty_mounts
@@ -108,7 +108,7 @@ impl SystemContributor {
 }
 
 /// Whether the system at `root` is on disks that `storage` does not list. A container has no disks of its own.
-pub fn lacks_disks(storage: &StorageLayout, root: &Path) -> bool {
+pub fn has_unlisted_disks(storage: &StorageLayout, root: &Path) -> bool {
     storage.devices.is_empty()
         && storage.mounts.iter().any(|one| one.target == "/" && one.source.starts_with("/dev/"))
         && !is_container(root)
@@ -139,9 +139,9 @@ impl Contributor for SystemContributor {
         attachment: &mut Attachment,
         sink: &mut dyn AttachmentSink,
     ) -> Result<(), ContributeError> {
-        let failed = |what: String| ContributeError(what);
+        let to_error = |what: String| ContributeError(what);
         let captured = capture(&self.options, &self.interrupt, &NullMonitor).map_err(|error| {
-            failed(format!("failed to capture the system state: {error}: {}", error.source))
+            to_error(format!("failed to capture the system state: {error}: {}", error.source))
         })?;
         let state = &captured.state;
         for report in &state.collectors {
@@ -153,7 +153,7 @@ impl Contributor for SystemContributor {
             one.name == "storage"
                 && matches!(one.outcome, CollectorOutcome::Failed | CollectorOutcome::TimedOut)
         });
-        if is_unknown || lacks_disks(&state.storage, &self.options.root) {
+        if is_unknown || has_unlisted_disks(&state.storage, &self.options.root) {
             sink.report_omission(
                 "the disks were not captured, so the machine cannot be rebuilt from this snapshot",
             );
@@ -173,11 +173,11 @@ impl Contributor for SystemContributor {
                 (!empty_mounts.is_empty()).then(|| (EMPTY_MOUNTS_KEY.to_owned(), empty_mounts.join("\n"))),
             );
         }
-        let document = state.to_json().map_err(|error| failed(error.to_string()))?;
+        let document = state.to_json().map_err(|error| to_error(error.to_string()))?;
         attachment.details.insert("os".to_owned(), state.host.os.title.clone());
         attachment.details.insert("host".to_owned(), state.host.name.clone());
         let lines = self.not_covered.join("\n");
-        attachment.details.extend((!lines.is_empty()).then(|| (NOT_COVERED.to_owned(), lines)));
+        attachment.details.extend((!lines.is_empty()).then(|| (NOT_COVERED_KEY.to_owned(), lines)));
         let boot_test =
             serde_json::to_string(&self.boot_test).ok().filter(|_| self.boot_test != BootTestSpec::default());
         attachment.details.extend(boot_test.map(|text| (BOOT_TEST_KEY.to_owned(), text)));
@@ -185,11 +185,11 @@ impl Contributor for SystemContributor {
             let file =
                 AttachedFile { path: path.to_owned(), role: role.to_owned(), ..AttachedFile::default() };
             let result = sink.put(file, &mut bytes);
-            result.map_err(|error| failed(format!("cannot add {path} to the snapshot: {error}")))
+            result.map_err(|error| to_error(format!("cannot add {path} to the snapshot: {error}")))
         };
         put(FILE_NAME, "state", &document)?;
-        for kept in &captured.files {
-            put(&kept.file.path, "raw", &kept.bytes)?;
+        for raw_file in &captured.files {
+            put(&raw_file.file.path, "raw", &raw_file.bytes)?;
         }
         Ok(())
     }

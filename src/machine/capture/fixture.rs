@@ -29,7 +29,13 @@ impl Recorded {
 }
 
 fn ran(output: Vec<u8>) -> CallOutcome {
-    CallOutcome::Ran { output, is_cut: false, status: Some(0), is_timed_out: false, report: String::new() }
+    CallOutcome::Ran {
+        output,
+        is_truncated: false,
+        status: Some(0),
+        is_timed_out: false,
+        exit_description: String::new(),
+    }
 }
 
 impl MachineAccess for Recorded {

@@ -5,10 +5,10 @@ use crate::model::host::{CapturedHost, HardwareInfo};
 use crate::parse::{names, text};
 
 pub(crate) fn collect(probe: &mut SystemProbe) -> CapturedHost {
-    let os = probe.file("/etc/os-release").or_else(|| probe.file("/usr/lib/os-release"));
+    let os = probe.capture_file("/etc/os-release").or_else(|| probe.capture_file("/usr/lib/os-release"));
     let mut host = CapturedHost {
-        name: probe.file("/etc/hostname").and_then(|name| first_line(&name)).unwrap_or_default(),
-        machine_id: probe.file("/etc/machine-id").as_deref().and_then(names::parse_machine_id),
+        name: probe.capture_file("/etc/hostname").and_then(|name| first_line(&name)).unwrap_or_default(),
+        machine_id: probe.capture_file("/etc/machine-id").as_deref().and_then(names::parse_machine_id),
         os: os.as_deref().map(names::parse_os_release).unwrap_or_default(),
         ..CapturedHost::default()
     };

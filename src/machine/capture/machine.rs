@@ -39,12 +39,12 @@ pub(crate) enum CallOutcome {
     NotInstalled,
     Ran {
         output: Vec<u8>,
-        is_cut: bool,
+        is_truncated: bool,
         /// The exit status, if the program exited normally.
         status: Option<i32>,
         is_timed_out: bool,
         /// How the program ended, worded to follow its name in a message.
-        report: String,
+        exit_description: String,
     },
 }
 
@@ -55,10 +55,10 @@ pub(crate) trait MachineAccess: Send + Sync {
     /// True if this is the running system, so that programs may query the kernel about it.
     fn is_live(&self) -> bool;
 
-    fn run(&self, call: &ProgramCall, limit: Duration, interrupt: &Interrupt) -> CallOutcome;
+    fn run(&self, call: &ProgramCall, timeout: Duration, interrupt: &Interrupt) -> CallOutcome;
 
-    /// Reads at most `max_bytes` of a file. Block devices are allowed only if `devices` is set.
-    fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<FilePrefix>;
+    /// Reads at most `max_bytes` of a file. Block devices are allowed only if `allow_devices` is set.
+    fn read(&self, path: &str, max_bytes: usize, allow_devices: bool) -> SysResult<FilePrefix>;
 
     fn list(&self, path: &str) -> SysResult<Vec<String>>;
 
@@ -79,7 +79,7 @@ pub(crate) struct RealMachine {
 impl RealMachine {
     pub(crate) fn open(root: &Path) -> SysResult<Self> {
         let files = RootedDir::open(root)?;
-        let is_live = files.is_own_root();
+        let is_live = files.is_process_root();
         // With the real root, `/proc` and `/dev` are accessed in the usual way.
         let files = if is_live { RootedDir::open(Path::new("/"))? } else { files };
         let root = if is_live { "/".to_owned() } else { root.to_string_lossy().into_owned() };
@@ -96,7 +96,7 @@ impl MachineAccess for RealMachine {
         self.is_live
     }
 
-    fn run(&self, call: &ProgramCall, limit: Duration, interrupt: &Interrupt) -> CallOutcome {
+    fn run(&self, call: &ProgramCall, timeout: Duration, interrupt: &Interrupt) -> CallOutcome {
         let variables =
             [("PATH", PATH), ("LC_ALL", "C"), ("LANGUAGE", ""), ("LVM_SUPPRESS_FD_WARNINGS", "1")];
         let invocation = Invocation {
@@ -105,7 +105,7 @@ impl MachineAccess for RealMachine {
                 variables: variables.map(|(name, value)| (name.into(), value.into())).into(),
                 ..ChildEnvironment::default()
             },
-            time_limit: Some(limit),
+            timeout: Some(timeout),
             output_max_bytes: Some(limits::SYSTEM_OUTPUT_MAX_BYTES),
             ..Invocation::new(&call.program, &call.arguments)
         };
@@ -116,23 +116,23 @@ impl MachineAccess for RealMachine {
                     _ => None,
                 },
                 is_timed_out: finished.kill_reason == Some(KillReason::TimedOut),
-                report: finished.describe(),
-                is_cut: finished.is_stdout_truncated,
+                exit_description: finished.describe(),
+                is_truncated: finished.is_stdout_truncated,
                 output: finished.stdout,
             },
             Err(error) if error.is_not_found() => CallOutcome::NotInstalled,
             Err(error) => CallOutcome::Ran {
                 output: Vec::new(),
-                is_cut: false,
+                is_truncated: false,
                 status: None,
                 is_timed_out: false,
-                report: format!("could not be run: {}", error.source),
+                exit_description: format!("could not be run: {}", error.source),
             },
         }
     }
 
-    fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<FilePrefix> {
-        self.files.read(path, max_bytes, devices)
+    fn read(&self, path: &str, max_bytes: usize, allow_devices: bool) -> SysResult<FilePrefix> {
+        self.files.read(path, max_bytes, allow_devices)
     }
 
     fn list(&self, path: &str) -> SysResult<Vec<String>> {

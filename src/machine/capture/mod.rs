@@ -44,11 +44,11 @@ use crate::model::storage::{DeviceKind, StorageLayout};
 use crate::model::{CollectorOutcome, CollectorReport, SCHEMA, SystemState};
 
 /// Default time limit for each collector.
-const TIME_LIMIT: Duration = Duration::from_secs(120);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Extra wait after a collector's time limit, since programs are asked to exit before being killed.
-const GRACE: Duration = Duration::from_secs(8);
+const GRACE_PERIOD: Duration = Duration::from_secs(8);
 /// How often to check for an interrupt.
-const POLL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Debug)]
 pub struct CaptureOptions {
@@ -56,14 +56,14 @@ pub struct CaptureOptions {
     pub root: PathBuf,
     /// Keep LUKS headers. Anyone with a header and an old passphrase can open the disk for ever.
     pub keeps_luks_headers: bool,
-    pub time_limit: Duration,
+    pub timeout: Duration,
     pub now: Timestamp,
 }
 
 impl CaptureOptions {
     /// Default options for capturing the running system at `now`.
     pub fn new(now: Timestamp) -> Self {
-        Self { root: PathBuf::from("/"), keeps_luks_headers: false, time_limit: TIME_LIMIT, now }
+        Self { root: PathBuf::from("/"), keeps_luks_headers: false, timeout: DEFAULT_TIMEOUT, now }
     }
 }
 
@@ -96,18 +96,18 @@ struct StateSection {
     /// The section's size as compact JSON.
     json_bytes: u64,
     /// Stores the section in its field of the state.
-    put: Box<dyn FnOnce(&mut SystemState) + Send>,
+    store: Box<dyn FnOnce(&mut SystemState) + Send>,
 }
 
 impl StateSection {
-    fn new<T>(section: T, place: fn(&mut SystemState) -> &mut T) -> Self
+    fn new<T>(section: T, field: fn(&mut SystemState) -> &mut T) -> Self
     where
         T: Default + PartialEq + Serialize + Send + 'static,
     {
         Self {
             is_empty: section == T::default(),
             json_bytes: serde_json::to_vec(&section).map_or(0, |json| json.len() as u64),
-            put: Box::new(move |state| *place(state) = section),
+            store: Box::new(move |state| *field(state) = section),
         }
     }
 }
@@ -154,7 +154,7 @@ pub fn current_boot(interrupt: &Interrupt) -> BootConfig {
 
 fn collect_live<T: Default>(collect: impl FnOnce(&mut SystemProbe) -> T, interrupt: &Interrupt) -> T {
     let Ok(machine) = RealMachine::open(Path::new("/")) else { return T::default() };
-    collect(&mut SystemProbe::new(Arc::new(machine), interrupt.clone(), Instant::now() + TIME_LIMIT))
+    collect(&mut SystemProbe::new(Arc::new(machine), interrupt.clone(), Instant::now() + DEFAULT_TIMEOUT))
 }
 
 fn capture_machine(
@@ -172,26 +172,26 @@ fn capture_machine(
         root: machine.root().to_owned(),
         ..SystemState::default()
     };
-    let begun = Instant::now();
-    let outputs = start(&machine, options, interrupt, begun + options.time_limit);
+    let started = Instant::now();
+    let outputs = spawn_collectors(&machine, options, interrupt, started + options.timeout);
     let mut missing: Vec<bool> = vec![true; COLLECTORS.len()];
-    let last = begun + options.time_limit + GRACE;
+    let final_deadline = started + options.timeout + GRACE_PERIOD;
     while missing.contains(&true) {
-        let left = last.saturating_duration_since(Instant::now());
-        match outputs.recv_timeout(left.min(POLL)) {
+        let remaining = final_deadline.saturating_duration_since(Instant::now());
+        match outputs.recv_timeout(remaining.min(POLL_INTERVAL)) {
             Ok(one) => {
                 missing[one.index] = false;
                 merge_output(one, &mut captured);
             }
-            Err(RecvTimeoutError::Timeout) if !left.is_zero() && !interrupt.is_set() => {}
+            Err(RecvTimeoutError::Timeout) if !remaining.is_zero() && !interrupt.is_set() => {}
             // All threads have ended, or the wait timed out or was interrupted.
             Err(_) => break,
         }
     }
-    let left_behind = |(index, (name, _)): (usize, &(&str, SectionCollector))| {
-        missing[index].then(|| abandoned_report(name, begun.elapsed(), options.time_limit))
+    let abandoned = |(index, (name, _)): (usize, &(&str, SectionCollector))| {
+        missing[index].then(|| abandoned_report(name, started.elapsed(), options.timeout))
     };
-    captured.state.collectors.extend(COLLECTORS.iter().enumerate().filter_map(left_behind));
+    captured.state.collectors.extend(COLLECTORS.iter().enumerate().filter_map(abandoned));
     finish(&mut captured);
     for report in &captured.state.collectors {
         for warning in &report.warnings {
@@ -201,7 +201,7 @@ fn capture_machine(
     captured
 }
 
-fn start(
+fn spawn_collectors(
     machine: &Arc<dyn MachineAccess>,
     options: &CaptureOptions,
     interrupt: &Interrupt,
@@ -213,11 +213,11 @@ fn start(
         probe.keeps_luks_headers = options.keeps_luks_headers;
         let sender = sender.clone();
         let work = move || {
-            let begun = Instant::now();
+            let started = Instant::now();
             let section = collect(&mut probe);
             let SystemProbe { raw_files: kept, warnings, is_timed_out, .. } = probe;
             // The receiver has been dropped if the result arrives too late.
-            let elapsed = begun.elapsed();
+            let elapsed = started.elapsed();
             let _ = sender.send(CollectorOutput {
                 index,
                 section,
@@ -234,32 +234,32 @@ fn start(
 }
 
 /// The report for a collector that never returned a result.
-fn abandoned_report(name: &str, elapsed: Duration, limit: Duration) -> CollectorReport {
-    let is_late = elapsed >= limit;
-    let why = if is_late {
-        format!("the collector did not finish within {} s and was abandoned", limit.as_secs())
+fn abandoned_report(name: &str, elapsed: Duration, timeout: Duration) -> CollectorReport {
+    let is_timed_out = elapsed >= timeout;
+    let why = if is_timed_out {
+        format!("the collector did not finish within {} s and was abandoned", timeout.as_secs())
     } else {
         "the collector stopped without a result".to_owned()
     };
     CollectorReport {
         name: name.to_owned(),
-        outcome: if is_late { CollectorOutcome::TimedOut } else { CollectorOutcome::Failed },
+        outcome: if is_timed_out { CollectorOutcome::TimedOut } else { CollectorOutcome::Failed },
         warnings: vec![why],
         milliseconds: elapsed.as_millis() as u64,
     }
 }
 
 /// Adds the result of a collector to the document.
-fn merge_output(mut one: CollectorOutput, captured: &mut SystemCapture) {
+fn merge_output(mut output: CollectorOutput, captured: &mut SystemCapture) {
     let state = &mut captured.state;
-    let StateSection { mut is_empty, json_bytes, put } = one.section;
+    let StateSection { mut is_empty, json_bytes, store: put } = output.section;
     if json_bytes > limits::SYSTEM_SECTION_MAX_BYTES {
         is_empty = true;
-        one.warnings.push(format!("the state is implausibly large: {json_bytes} bytes"));
+        output.warnings.push(format!("the state is implausibly large: {json_bytes} bytes"));
     } else {
         put(state);
     }
-    let outcome = match (one.is_timed_out, one.warnings.is_empty(), is_empty) {
+    let outcome = match (output.is_timed_out, output.warnings.is_empty(), is_empty) {
         (true, _, _) => CollectorOutcome::TimedOut,
         (_, false, true) => CollectorOutcome::Failed,
         (_, false, false) => CollectorOutcome::Partial,
@@ -267,12 +267,12 @@ fn merge_output(mut one: CollectorOutput, captured: &mut SystemCapture) {
         (_, true, false) => CollectorOutcome::Complete,
     };
     state.collectors.push(CollectorReport {
-        name: COLLECTORS[one.index].0.to_owned(),
+        name: COLLECTORS[output.index].0.to_owned(),
         outcome,
-        warnings: one.warnings,
-        milliseconds: one.elapsed.as_millis() as u64,
+        warnings: output.warnings,
+        milliseconds: output.elapsed.as_millis() as u64,
     });
-    captured.files.extend(one.raw_files);
+    captured.files.extend(output.raw_files);
 }
 
 /// Fills in fields that depend on several sections, and sorts the lists.

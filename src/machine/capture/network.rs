@@ -37,7 +37,8 @@ pub(crate) fn collect(probe: &mut SystemProbe) -> NetworkState {
     network.managers.dedup();
     network.configuration.sort_unstable();
     network.dns = dns(probe);
-    network.hosts = probe.file("/etc/hosts").map(|file| names::parse_hosts(&file)).unwrap_or_default();
+    network.hosts =
+        probe.capture_file("/etc/hosts").map(|file| names::parse_hosts(&file)).unwrap_or_default();
     if probe.is_live() {
         read_kernel(probe, &mut network);
     }
@@ -65,7 +66,7 @@ fn is_used(probe: &SystemProbe, manager: &str) -> bool {
 }
 
 fn dns(probe: &mut SystemProbe) -> Dns {
-    let link = probe.link("/etc/resolv.conf");
+    let link = probe.read_link("/etc/resolv.conf");
     let manager = match link.as_deref() {
         Some(link) if link.contains("systemd/resolve") => Some("systemd-resolved"),
         Some(link) if link.contains("NetworkManager") => Some("networkmanager"),
@@ -74,14 +75,16 @@ fn dns(probe: &mut SystemProbe) -> Dns {
         _ => None,
     };
     let mut dns = Dns { manager: manager.map(str::to_owned), link, ..Dns::default() };
-    if let Some(file) = probe.file("/etc/resolv.conf") {
+    if let Some(file) = probe.capture_file("/etc/resolv.conf") {
         names::read_resolv_conf(&file, &mut dns);
     }
     if probe.exists("/etc/systemd/resolved.conf") {
-        probe.file("/etc/systemd/resolved.conf");
+        probe.capture_file("/etc/systemd/resolved.conf");
     }
-    dns.sources =
-        probe.file("/etc/nsswitch.conf").map(|file| names::parse_host_sources(&file)).unwrap_or_default();
+    dns.sources = probe
+        .capture_file("/etc/nsswitch.conf")
+        .map(|file| names::parse_host_sources(&file))
+        .unwrap_or_default();
     dns
 }
 
@@ -109,21 +112,22 @@ fn read_json<T>(
 ) -> Vec<T> {
     // For an empty list, `ip` prints nothing or `[]`.
     let Some(output) = output.filter(|output| !output.trim().is_empty()) else { return Vec::new() };
-    let found = parse(&output);
-    if found.is_none() {
+    let parsed = parse(&output);
+    if parsed.is_none() {
         probe.warn(format!("`{what}` printed invalid JSON"));
     }
-    found.unwrap_or_default()
+    parsed.unwrap_or_default()
 }
 
 fn read_hardware(probe: &SystemProbe, interface: &mut NetworkInterface) {
     if interface.name.contains('/') {
         return;
     }
-    let last = |link: Option<String>| link.and_then(|path| path.rsplit('/').next().map(str::to_owned));
+    let last_component =
+        |link: Option<String>| link.and_then(|path| path.rsplit('/').next().map(str::to_owned));
     let device = format!("/sys/class/net/{}/device", interface.name);
-    interface.bus = last(probe.link(&device));
-    interface.driver = last(probe.link(&format!("{device}/driver")));
+    interface.bus = last_component(probe.read_link(&device));
+    interface.driver = last_component(probe.read_link(&format!("{device}/driver")));
 }
 
 fn firewall(probe: &mut SystemProbe) -> Firewall {
@@ -134,7 +138,7 @@ fn firewall(probe: &mut SystemProbe) -> Firewall {
         }
     }
     if probe.exists("/etc/nftables.conf") {
-        probe.file("/etc/nftables.conf");
+        probe.capture_file("/etc/nftables.conf");
         firewall.managers.push("nftables".to_owned());
     }
     firewall.managers.sort_unstable();
@@ -156,8 +160,8 @@ fn firewall(probe: &mut SystemProbe) -> Firewall {
             continue;
         }
         let name = format!("{program}.txt");
-        let older = program.replace("-legacy", "");
-        let output = probe.run(&name, program, &[]).or_else(|| probe.run(&name, &older, &[]));
+        let fallback_program = program.replace("-legacy", "");
+        let output = probe.run(&name, program, &[]).or_else(|| probe.run(&name, &fallback_program, &[]));
         match tables {
             "ip" => firewall.iptables = output,
             _ => firewall.ip6tables = output,

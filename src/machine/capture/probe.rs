@@ -103,22 +103,31 @@ impl SystemProbe {
             program: program.to_owned(),
             arguments: arguments.iter().map(|argument| (*argument).to_owned()).collect(),
         };
-        let left = self.deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() || self.interrupt.is_set() {
+        let remaining = self.deadline.saturating_duration_since(Instant::now());
+        if remaining.is_zero() || self.interrupt.is_set() {
             self.is_timed_out = true;
             self.warn(format!("`{}` was not run: the time limit was reached", call.display()));
             return None;
         }
-        match self.machine.run(&call, left, &self.interrupt) {
+        match self.machine.run(&call, remaining, &self.interrupt) {
             CallOutcome::NotInstalled => None,
-            CallOutcome::Ran { output, is_cut, status, is_timed_out, report } => {
+            CallOutcome::Ran {
+                output,
+                is_truncated: is_cut,
+                status,
+                is_timed_out,
+                exit_description: report,
+            } => {
                 self.is_timed_out |= is_timed_out;
-                let is_fine = status.is_some_and(|status| status == 0 || allowed.contains(&status));
-                if !is_fine {
+                let is_success = status.is_some_and(|status| status == 0 || allowed.contains(&status));
+                if !is_success {
                     self.warn(format!("`{}` {report}", call.display()));
                 }
                 if is_cut {
-                    self.warn(format!("`{}` exceeded the output limit; its output is truncated", call.display()));
+                    self.warn(format!(
+                        "`{}` exceeded the output limit; its output is truncated",
+                        call.display()
+                    ));
                 }
                 if output.is_empty() {
                     return None;
@@ -126,20 +135,20 @@ impl SystemProbe {
                 let text = String::from_utf8_lossy(&output).into_owned();
                 let source = call.display();
                 let path = format!("outputs/{}", safe_name(name));
-                let read = FilePrefix { bytes: output, is_truncated: is_cut, ..FilePrefix::default() };
-                self.keep(path, source, read, is_secret);
+                let contents = FilePrefix { bytes: output, is_truncated: is_cut, ..FilePrefix::default() };
+                self.keep(path, source, contents, is_secret);
                 Some(text)
             }
         }
     }
 
     /// Reads a file as text and keeps it as `files/PATH`.
-    pub(crate) fn file(&mut self, path: &str) -> Option<String> {
+    pub(crate) fn capture_file(&mut self, path: &str) -> Option<String> {
         self.read(path, false)
     }
 
     /// Like [`Self::file`], for a file that contains secrets.
-    pub(crate) fn secret_file(&mut self, path: &str) -> Option<String> {
+    pub(crate) fn capture_secret_file(&mut self, path: &str) -> Option<String> {
         self.read(path, true)
     }
 
@@ -154,13 +163,13 @@ impl SystemProbe {
                 Some(text)
             }
             Err(error) => {
-                self.warn_of(&error);
+                self.warn_about_error(&error);
                 None
             }
         }
     }
 
-    fn warn_of(&mut self, error: &SysError) {
+    fn warn_about_error(&mut self, error: &SysError) {
         let is_absent =
             matches!(error.io_kind(), std::io::ErrorKind::NotFound | std::io::ErrorKind::NotADirectory);
         if !is_absent {
@@ -180,7 +189,7 @@ impl SystemProbe {
         match self.machine.read(path, count, true) {
             Ok(read) => Some(read.bytes),
             Err(error) => {
-                self.warn_of(&error);
+                self.warn_about_error(&error);
                 None
             }
         }
@@ -191,13 +200,13 @@ impl SystemProbe {
         match self.machine.list(path) {
             Ok(names) => names,
             Err(error) => {
-                self.warn_of(&error);
+                self.warn_about_error(&error);
                 Vec::new()
             }
         }
     }
 
-    pub(crate) fn link(&self, path: &str) -> Option<String> {
+    pub(crate) fn read_link(&self, path: &str) -> Option<String> {
         self.machine.read_link(path).ok()
     }
 
@@ -209,52 +218,56 @@ impl SystemProbe {
         self.machine.is_dir(path)
     }
 
-    /// Reads and keeps the files in `directory` that `wanted` accepts. Returns sorted paths with contents.
-    pub(crate) fn files(&mut self, directory: &str, wanted: impl Fn(&str) -> bool) -> Vec<(String, String)> {
-        let mut found = Vec::new();
-        for name in self.list(directory).into_iter().filter(|name| wanted(name)) {
+    /// Reads and keeps the files in `directory` that `filter` accepts. Returns sorted paths with contents.
+    pub(crate) fn capture_files(
+        &mut self,
+        directory: &str,
+        filter: impl Fn(&str) -> bool,
+    ) -> Vec<(String, String)> {
+        let mut files = Vec::new();
+        for name in self.list(directory).into_iter().filter(|name| filter(name)) {
             let path = format!("{directory}/{name}");
             if !self.is_dir(&path)
-                && let Some(text) = self.file(&path)
+                && let Some(text) = self.capture_file(&path)
             {
-                found.push((path, text));
+                files.push((path, text));
             }
         }
-        found
+        files
     }
 
     /// Keeps every file below a directory, without following links; returns their paths, sorted.
     pub(crate) fn capture_tree(&mut self, directory: &str, is_secret: bool) -> Vec<String> {
-        let mut found = Vec::new();
-        let mut open = vec![(directory.to_owned(), 0)];
-        while let Some((directory, depth)) = open.pop() {
+        let mut paths = Vec::new();
+        let mut pending = vec![(directory.to_owned(), 0)];
+        while let Some((directory, depth)) = pending.pop() {
             for name in self.list(&directory) {
                 let path = format!("{directory}/{name}");
-                if self.link(&path).is_some() || self.raw_files.len() >= limits::SYSTEM_KEPT_MAX {
+                if self.read_link(&path).is_some() || self.raw_files.len() >= limits::SYSTEM_KEPT_MAX {
                     continue;
                 }
                 if !self.is_dir(&path) {
-                    found.extend(self.read(&path, is_secret).map(|_| path));
+                    paths.extend(self.read(&path, is_secret).map(|_| path));
                 } else if depth < TREE_DEPTH_MAX {
-                    open.push((path, depth + 1));
+                    pending.push((path, depth + 1));
                 }
             }
         }
-        found.sort_unstable();
-        found
+        paths.sort_unstable();
+        paths
     }
 
     /// Keeps data that is neither a program's output nor a whole file.
     pub(crate) fn attach(&mut self, path: &str, source: &str, bytes: Vec<u8>, is_secret: bool) {
-        let read = FilePrefix { bytes, ..FilePrefix::default() };
-        self.keep(path.to_owned(), source.to_owned(), read, is_secret);
+        let contents = FilePrefix { bytes, ..FilePrefix::default() };
+        self.keep(path.to_owned(), source.to_owned(), contents, is_secret);
     }
 
-    fn keep(&mut self, path: String, source: String, read: FilePrefix, is_secret: bool) {
+    fn keep(&mut self, path: String, source: String, contents: FilePrefix, is_secret: bool) {
         if self.raw_files.iter().any(|kept| kept.file.path == path) {
             return;
         }
-        let size = read.bytes.len();
+        let size = contents.bytes.len();
         let is_full = self.raw_files.len() >= limits::SYSTEM_KEPT_MAX
             || self.raw_bytes.saturating_add(size) > limits::SYSTEM_KEPT_MAX_BYTES;
         if is_full {
@@ -266,13 +279,13 @@ impl SystemProbe {
             path,
             source,
             size_bytes: size as u64,
-            hash: blake3::hash(&read.bytes).to_hex().to_string(),
-            mode: read.mode,
-            owner: read.owner,
+            hash: blake3::hash(&contents.bytes).to_hex().to_string(),
+            mode: contents.mode,
+            owner: contents.owner,
             is_secret,
-            is_cut: read.is_truncated,
+            is_cut: contents.is_truncated,
         };
-        self.raw_files.push(CapturedFile { file, bytes: read.bytes });
+        self.raw_files.push(CapturedFile { file, bytes: contents.bytes });
     }
 }
 
@@ -284,8 +297,8 @@ pub(crate) fn raw_file_path(path: &str) -> String {
 
 /// Makes a valid file name from any text.
 pub(crate) fn safe_name(name: &str) -> String {
-    let plain = |c: char| if c.is_ascii_alphanumeric() || "._-+@".contains(c) { c } else { '_' };
-    let name: String = name.chars().map(plain).take(200).collect();
+    let sanitize = |c: char| if c.is_ascii_alphanumeric() || "._-+@".contains(c) { c } else { '_' };
+    let name: String = name.chars().map(sanitize).take(200).collect();
     if name.trim_matches('.').is_empty() { "_".to_owned() } else { name }
 }
 

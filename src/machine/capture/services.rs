@@ -7,7 +7,7 @@ use crate::model::services::{ServiceInventory, ServiceUnit};
 use crate::parse::systemd;
 
 pub(crate) fn collect(probe: &mut SystemProbe) -> ServiceInventory {
-    let manager = manager(probe);
+    let manager = detect_manager(probe);
     let mut services = match manager {
         Some("systemd") => systemd(probe),
         Some("openrc") => openrc(probe),
@@ -18,22 +18,22 @@ pub(crate) fn collect(probe: &mut SystemProbe) -> ServiceInventory {
     services
 }
 
-fn manager(probe: &SystemProbe) -> Option<&'static str> {
-    let signs = [
+fn detect_manager(probe: &SystemProbe) -> Option<&'static str> {
+    let markers = [
         ("systemd", ["/usr/lib/systemd/systemd", "/lib/systemd/systemd"]),
         ("openrc", ["/sbin/openrc", "/usr/sbin/openrc"]),
         ("sysvinit", ["/etc/inittab", "/etc/rc2.d"]),
     ];
-    signs.into_iter().find(|(_, paths)| paths.iter().any(|path| probe.exists(path))).map(|(name, _)| name)
+    markers.into_iter().find(|(_, paths)| paths.iter().any(|path| probe.exists(path))).map(|(name, _)| name)
 }
 
 fn systemd(probe: &mut SystemProbe) -> ServiceInventory {
     let mut services = ServiceInventory::default();
     let root = format!("--root={}", probe.root());
     let list = ["list-unit-files", "--no-pager", "-o", "json"];
-    let from_files: Vec<&str> = [root.as_str()].into_iter().chain(list).collect();
+    let offline_args: Vec<&str> = [root.as_str()].into_iter().chain(list).collect();
     // If systemd is too busy to respond, the files contain the same information.
-    let attempts = [Some(list.to_vec()).filter(|_| probe.is_live()), Some(from_files)];
+    let attempts = [Some(list.to_vec()).filter(|_| probe.is_live()), Some(offline_args)];
     for arguments in attempts.into_iter().flatten() {
         let output = probe.run("unit-files.json", "systemctl", &arguments);
         services.units = output.map(|output| systemd::parse_unit_files(&output)).unwrap_or_default();
@@ -45,7 +45,7 @@ fn systemd(probe: &mut SystemProbe) -> ServiceInventory {
         services.units = linked_units(probe);
     }
     let target = ["/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
-    let target = target.iter().find_map(|place| probe.link(&format!("{place}/default.target")));
+    let target = target.iter().find_map(|place| probe.read_link(&format!("{place}/default.target")));
     services.default_target = target.and_then(|path| path.rsplit('/').next().map(str::to_owned));
     // Runtime state is only available if systemd is running.
     if probe.is_live() && probe.is_dir("/run/systemd/system") {
@@ -54,7 +54,7 @@ fn systemd(probe: &mut SystemProbe) -> ServiceInventory {
     for directory in ["/etc/systemd/system", "/etc/systemd/user"] {
         services.local_files.extend(probe.capture_tree(directory, false));
     }
-    for (path, _) in probe.files("/etc/systemd", |name| name.ends_with(".conf")) {
+    for (path, _) in probe.capture_files("/etc/systemd", |name| name.ends_with(".conf")) {
         services.local_files.push(path);
     }
     services.local_files.sort_unstable();
@@ -62,8 +62,9 @@ fn systemd(probe: &mut SystemProbe) -> ServiceInventory {
 }
 
 fn read_running(probe: &mut SystemProbe, services: &mut ServiceInventory) {
-    let all = ["list-units", "--all", "--no-pager", "--plain", "-o", "json"];
-    let states = probe.run("units.json", "systemctl", &all).map(|output| systemd::parse_units(&output));
+    let list_units_args = ["list-units", "--all", "--no-pager", "--plain", "-o", "json"];
+    let states =
+        probe.run("units.json", "systemctl", &list_units_args).map(|output| systemd::parse_units(&output));
     if let Some(states) = states {
         for unit in &mut services.units {
             unit.is_active = Some(states.get(&unit.name).is_some_and(|state| state == "active"));
@@ -71,8 +72,8 @@ fn read_running(probe: &mut SystemProbe, services: &mut ServiceInventory) {
         let failed = states.iter().filter(|(_, state)| *state == "failed");
         services.failed = failed.map(|(name, _)| name.clone()).collect();
     }
-    let all = ["list-timers", "--all", "--no-pager", "-o", "json"];
-    let timers = probe.run("timers.json", "systemctl", &all);
+    let list_timers_args = ["list-timers", "--all", "--no-pager", "-o", "json"];
+    let timers = probe.run("timers.json", "systemctl", &list_timers_args);
     services.timers = timers.map(|output| systemd::parse_timers(&output)).unwrap_or_default();
     for timer in &mut services.timers {
         let unit = services.units.iter().find(|unit| unit.name == timer.name);
@@ -83,22 +84,22 @@ fn read_running(probe: &mut SystemProbe, services: &mut ServiceInventory) {
 /// Units according to the links below `/etc/systemd/system`, for systems without systemctl.
 fn linked_units(probe: &mut SystemProbe) -> Vec<ServiceUnit> {
     const DIRECTORY: &str = "/etc/systemd/system";
-    let mut found: BTreeMap<String, ServiceUnit> = BTreeMap::new();
+    let mut units: BTreeMap<String, ServiceUnit> = BTreeMap::new();
     for name in probe.list(DIRECTORY) {
         let path = format!("{DIRECTORY}/{name}");
-        if probe.link(&path).as_deref() == Some("/dev/null") {
+        if probe.read_link(&path).as_deref() == Some("/dev/null") {
             let unit =
                 ServiceUnit { name: name.clone(), state: "masked".to_owned(), ..ServiceUnit::default() };
-            found.insert(name, unit);
+            units.insert(name, unit);
         } else if name.ends_with(".wants") || name.ends_with(".requires") {
             for name in probe.list(&path) {
                 let unit =
                     ServiceUnit { name: name.clone(), state: "enabled".to_owned(), ..ServiceUnit::default() };
-                found.entry(name).or_insert(unit);
+                units.entry(name).or_insert(unit);
             }
         }
     }
-    found.into_values().collect()
+    units.into_values().collect()
 }
 
 fn openrc(probe: &mut SystemProbe) -> ServiceInventory {
@@ -124,7 +125,7 @@ fn sysv(probe: &mut SystemProbe) -> ServiceInventory {
     let Some(directory) = directories.into_iter().find(|path| probe.is_dir(path)) else {
         return ServiceInventory::default();
     };
-    let started = |name: String| {
+    let parse_start_link = |name: String| {
         let rest = name.strip_prefix('S')?;
         let unit = rest.trim_start_matches(|c: char| c.is_ascii_digit()).to_owned();
         (unit.len() < rest.len()).then(|| ServiceUnit {
@@ -133,9 +134,10 @@ fn sysv(probe: &mut SystemProbe) -> ServiceInventory {
             ..ServiceUnit::default()
         })
     };
-    let mut units: Vec<ServiceUnit> = probe.list(directory).into_iter().filter_map(started).collect();
+    let mut units: Vec<ServiceUnit> =
+        probe.list(directory).into_iter().filter_map(parse_start_link).collect();
     units.sort_by(|left, right| left.name.cmp(&right.name));
-    probe.file("/etc/inittab");
+    probe.capture_file("/etc/inittab");
     ServiceInventory { units, ..ServiceInventory::default() }
 }
 
@@ -158,10 +160,10 @@ mod tests {
             let units = r#"[{"unit_file":"a.service","state":"enabled","preset":"enabled"}]"#;
             CallOutcome::Ran {
                 output: if is_offline { units.into() } else { Vec::new() },
-                is_cut: false,
+                is_truncated: false,
                 status: Some(if is_offline { 0 } else { 1 }),
                 is_timed_out: false,
-                report: "exited with status 1: Connection timed out".into(),
+                exit_description: "exited with status 1: Connection timed out".into(),
             }
         };
         machine.programs.insert("systemctl", Box::new(answer));

@@ -16,10 +16,7 @@ use crate::model::storage::content::DeviceContent;
 use crate::model::{CollectorOutcome, SystemState};
 
 fn options(limit: Duration) -> CaptureOptions {
-    CaptureOptions {
-        time_limit: limit,
-        ..CaptureOptions::new(Timestamp { seconds: 1_700_000_000, nanos: 0 })
-    }
+    CaptureOptions { timeout: limit, ..CaptureOptions::new(Timestamp { seconds: 1_700_000_000, nanos: 0 }) }
 }
 
 fn take(machine: impl MachineAccess + 'static) -> SystemCapture {
@@ -78,10 +75,10 @@ fn an_interrupt_ends_the_wait_for_a_collector_that_hangs() {
 fn a_program_that_fails_is_a_warning_with_its_last_words() {
     let fails = |_: &_, _| CallOutcome::Ran {
         output: Vec::new(),
-        is_cut: false,
+        is_truncated: false,
         status: Some(1),
         is_timed_out: false,
-        report: "exited with status 1: no such table".into(),
+        exit_description: "exited with status 1: no such table".into(),
     };
     let mut machine =
         Scripted::default().prints("lsblk", br#"{"blockdevices":[{"name":"sda","type":"disk","size":5}]}"#);
@@ -96,10 +93,10 @@ fn a_program_that_fails_is_a_warning_with_its_last_words() {
 fn a_program_that_takes_too_long_is_told_apart_and_what_it_printed_is_used() {
     let slow = |_: &_, _| CallOutcome::Ran {
         output: b"ii \tbash\t5\tamd64\n".to_vec(),
-        is_cut: true,
+        is_truncated: true,
         status: None,
         is_timed_out: true,
-        report: "exceeded its time limit and was stopped after 1.0 s".into(),
+        exit_description: "exceeded its time limit and was stopped after 1.0 s".into(),
     };
     let mut machine = Scripted::default().holds("/var/lib/dpkg/status", b"");
     machine.programs.insert("dpkg-query", Box::new(slow));
@@ -190,7 +187,12 @@ fn whatever_programs_print_and_files_hold_is_survived_within_bounds() {
         let document = captured.state.to_json().unwrap();
         assert_eq!(SystemState::from_json(&document, "capture").unwrap(), captured.state);
         for report in &captured.state.collectors {
-            assert_ne!(report.warnings, ["the collector stopped without a result"], "{} panicked", report.name);
+            assert_ne!(
+                report.warnings,
+                ["the collector stopped without a result"],
+                "{} panicked",
+                report.name
+            );
         }
     }
 }

@@ -58,14 +58,14 @@ impl ComposeProject {
         runtime: ContainerRuntime,
         containers: Vec<Container>,
     ) -> (Vec<Self>, Vec<Container>) {
-        let (mut projects, mut others) = (BTreeMap::<String, Vec<Container>>::new(), Vec::new());
+        let (mut projects, mut standalone) = (BTreeMap::<String, Vec<Container>>::new(), Vec::new());
         for container in containers.into_iter().filter(|one| !one.labels.contains_key(SANDBOX_LABEL)) {
             match container.labels.get(PROJECT_LABEL) {
                 Some(name) => projects.entry(name.clone()).or_default().push(container),
-                None => others.push(container),
+                None => standalone.push(container),
             }
         }
-        (projects.into_values().map(|containers| Self { runtime, containers }).collect(), others)
+        (projects.into_values().map(|containers| Self { runtime, containers }).collect(), standalone)
     }
 
     /// The project with this name, or in this directory.
@@ -75,17 +75,25 @@ impl ComposeProject {
         } else {
             format!("label={PROJECT_LABEL}={name}")
         };
-        let real = |path: &Path| fs::canonicalize(path).ok();
-        let wanted = real(Path::new(name));
-        let belongs = |container: &Container| {
+        let canonical = |path: &Path| fs::canonicalize(path).ok();
+        let project_dir = canonical(Path::new(name));
+        let belongs_to_project = |container: &Container| {
             !name.contains('/')
-                || project_files(container).iter().any(|own| wanted.is_some() && real(own) == wanted)
+                || project_files(container)
+                    .iter()
+                    .any(|own| project_dir.is_some() && canonical(own) == project_dir)
         };
         let found = find_in_runtimes(&format!("the compose project {name}"), |runtime| {
-            let Some(mut found) = runtime.containers(&["--filter", &filter])? else { return Ok(None) };
-            found.retain(belongs);
-            let none = || format!("{} has no containers for this project", runtime.program());
-            if found.is_empty() { Err(none()) } else { Ok(Some(found)) }
+            let Some(mut project_containers) = runtime.containers(&["--filter", &filter])? else {
+                return Ok(None);
+            };
+            project_containers.retain(belongs_to_project);
+            let no_containers_error = || format!("{} has no containers for this project", runtime.program());
+            if project_containers.is_empty() {
+                Err(no_containers_error())
+            } else {
+                Ok(Some(project_containers))
+            }
         });
         found.map(|(runtime, containers)| Self { runtime, containers })
     }
@@ -99,13 +107,13 @@ impl ComposeProject {
 
     /// Finds everything to back up, except the mounts that `rules` exclude.
     pub fn scan(&self, rules: &ExcludeRules) -> Result<ProjectScan, ContainerError> {
-        let (mut record, mut warnings, mut omissions) = (self.record(), Vec::new(), Vec::new());
-        let mounted = MountTable::read().unwrap_or_default();
+        let (mut record, mut warnings, mut omissions) = (self.base_record(), Vec::new(), Vec::new());
+        let mount_table = MountTable::read().unwrap_or_default();
         for volume in self.volumes(&record.name).map_err(ContainerError)? {
             let path = match volume.backing() {
                 VolumeBacking::Directory(directory) => Some(directory),
                 VolumeBacking::External
-                    if !mounted.is_mount_point(volume.path.as_ref())
+                    if !mount_table.is_mount_point(volume.path.as_ref())
                         && !has_entries(volume.path.as_ref()) =>
                 {
                     omissions.push(format!(
@@ -122,16 +130,18 @@ impl ComposeProject {
                 .push(SavedVolume { top: path.map(|path| RootDirectory::of(path.as_ref())), volume });
         }
         record.networks = self.external_networks(&record.name).map_err(ContainerError)?;
-        let mut named = ComposeReferences::default();
+        let mut references = ComposeReferences::default();
         match &record.directory {
-            Some(directory) => record.compose_files.iter().for_each(|file| named.add(file, directory)),
+            Some(directory) => record.compose_files.iter().for_each(|file| references.add(file, directory)),
             None => warnings.push(format!(
                 "the compose file of {} is not on this machine, so it is not saved",
                 record.name
             )),
         }
-        let is_known = |one: &Container| named.services.contains(one.service());
-        if named.unresolved.is_empty() && !named.has_missing_include && record.containers.iter().any(is_known)
+        let is_known = |one: &Container| references.services.contains(one.service());
+        if references.unresolved.is_empty()
+            && !references.has_missing_include
+            && record.containers.iter().any(is_known)
         {
             let orphans = record.containers.extract_if(.., |one| !is_known(one));
             record.orphans = orphans.filter(|one| one.is_running).map(|one| one.name).collect();
@@ -142,15 +152,15 @@ impl ComposeProject {
                  with `docker compose up -d --remove-orphans`"
             )
         }));
-        if !named.unresolved.is_empty() {
-            let unknown = Vec::from_iter(named.unresolved).join(", ");
+        if !references.unresolved.is_empty() {
+            let unknown = Vec::from_iter(references.unresolved).join(", ");
             warnings.push(format!(
                 "cannot determine which files {unknown} refers to; add any that are outside the project to `sources`"
             ));
         }
-        self.add_paths(&mut record, named.files, rules);
+        self.add_paths(&mut record, references.files, rules);
         Ok(ProjectScan {
-            record: ProjectRecord { open_variables: named.shell_variables, ..record },
+            record: ProjectRecord { open_variables: references.shell_variables, ..record },
             warnings,
             omissions,
         })
@@ -162,12 +172,12 @@ impl ComposeProject {
         let binds =
             mounts.filter(|mount| mount.kind != "volume").filter_map(|mount| mount.path_outside.clone());
         // A pattern such as `lib` or `docker` must not match the parent directories of a volume.
-        let above = |saved: &SavedVolume, path: &Path| match saved.volume.backing() {
+        let volume_root = |saved: &SavedVolume, path: &Path| match saved.volume.backing() {
             VolumeBacking::Directory(_) => PathBuf::from("/"),
             _ => path.ancestors().nth(2).unwrap_or(path).to_owned(),
         };
         let volumes = record.volumes.iter().filter_map(|saved| Some((saved, &saved.top.as_ref()?.path)));
-        let volumes: Vec<_> = volumes.map(|(saved, path)| (path.clone(), above(saved, path))).collect();
+        let volumes: Vec<_> = volumes.map(|(saved, path)| (path.clone(), volume_root(saved, path))).collect();
         let mut paths: Vec<PathBuf> = files.into_iter().filter(|path| holds_data(path)).collect();
         record.named_files = paths.iter().cloned().collect();
         for (path, top) in
@@ -192,18 +202,19 @@ impl ComposeProject {
         record.in_use = ContainerProcesses::of(&self.containers).database_mounts();
         let stopped =
             self.containers.iter().filter(|one| !one.is_running).flat_map(|one| record.writable_by(one));
-        let servers: Vec<PathBuf> = stopped.filter(|path| holds_server(path, DEPTH_MAX)).collect();
+        let servers: Vec<PathBuf> =
+            stopped.filter(|path| contains_only_server_data(path, DEPTH_MAX)).collect();
         record.in_use.extend(servers);
     }
 
     /// The record, still without paths and volumes.
-    fn record(&self) -> ProjectRecord {
+    fn base_record(&self) -> ProjectRecord {
         let is_service =
             |one: &&Container| one.labels.get("com.docker.compose.oneoff").is_none_or(|it| it != "True");
         let mut containers: Vec<Container> = self.containers.iter().filter(is_service).cloned().collect();
         containers.sort_by(|one, other| one.name.cmp(&other.name));
-        let mut all = containers.iter().chain(&self.containers);
-        let first = all.clone().find(|container| directory(container).is_some());
+        let mut candidates = containers.iter().chain(&self.containers);
+        let first = candidates.clone().find(|container| directory(container).is_some());
         let files = |label| first.map(|container| files_in_label(container, label)).unwrap_or_default();
         let mut compose_files = files("config_files");
         compose_files.retain(|file| !file.to_string_lossy().ends_with(PINS_FILE_SUFFIX));
@@ -214,7 +225,10 @@ impl ComposeProject {
             );
         }
         ProjectRecord {
-            name: all.find_map(|container| container.labels.get(PROJECT_LABEL)).cloned().unwrap_or_default(),
+            name: candidates
+                .find_map(|container| container.labels.get(PROJECT_LABEL))
+                .cloned()
+                .unwrap_or_default(),
             runtime: self.runtime,
             directory: first.and_then(directory),
             compose_files,
@@ -238,14 +252,15 @@ impl ComposeProject {
     /// The volumes that the containers use, and those that compose created for the project `name`.
     fn volumes(&self, name: &str) -> Result<Vec<ContainerVolume>, String> {
         let filter = format!("label={PROJECT_LABEL}={name}");
-        let own = self.runtime.query(&["volume", "ls", "--quiet", "--filter", &filter])?.unwrap_or_default();
+        let project_volumes =
+            self.runtime.query(&["volume", "ls", "--quiet", "--filter", &filter])?.unwrap_or_default();
         let used = self
             .containers
             .iter()
             .flat_map(|container| &container.mounts)
             .filter(|mount| mount.kind == "volume");
         let names: BTreeSet<&str> =
-            used.map(|mount| mount.source.as_str()).chain(own.split_whitespace()).collect();
+            used.map(|mount| mount.source.as_str()).chain(project_volumes.split_whitespace()).collect();
         self.runtime.volumes(&Vec::from_iter(names))
     }
 
@@ -255,17 +270,20 @@ impl ComposeProject {
         let mut networks: Vec<_> = used.into_iter().filter_map(|one| self.runtime.network(one)).collect();
         if !networks.is_empty() {
             let filter = format!("label={PROJECT_LABEL}={name}");
-            let own = self.runtime.query(&["network", "ls", "--format", "{{.Name}}", "--filter", &filter])?;
-            networks.retain(|network| own.iter().flat_map(|own| own.lines()).all(|own| own != network.name));
+            let project_networks =
+                self.runtime.query(&["network", "ls", "--format", "{{.Name}}", "--filter", &filter])?;
+            networks.retain(|network| {
+                project_networks.iter().flat_map(|own| own.lines()).all(|own| own != network.name)
+            });
         }
         Ok(networks)
     }
 
     /// The data directory of the server of `family` that runs in the container `name`.
     pub fn data_directory_of(&self, name: &str, family: ServerFamily) -> Option<PathBuf> {
-        let named = self.containers.iter().filter(|container| container.name == name);
-        let mounts = named.flat_map(|container| &container.mounts).filter(|mount| mount.is_writable);
-        let place = |mount: &ContainerMount| {
+        let matching = self.containers.iter().filter(|container| container.name == name);
+        let mounts = matching.flat_map(|container| &container.mounts).filter(|mount| mount.is_writable);
+        let host_path_of = |mount: &ContainerMount| {
             let volumes = if mount.kind == "volume" {
                 self.runtime.volumes(&[&mount.source]).ok()?
             } else {
@@ -276,13 +294,14 @@ impl ComposeProject {
                 _ => mount.path_outside.clone(),
             }
         };
-        let mut level: Vec<PathBuf> = mounts.filter_map(place).filter(|path| holds_data(path)).collect();
+        let mut level: Vec<PathBuf> =
+            mounts.filter_map(host_path_of).filter(|path| holds_data(path)).collect();
         for _ in 0..=DEPTH_MAX {
-            let runs = |dir: &&PathBuf| {
+            let has_running_server = |dir: &&PathBuf| {
                 let size_of = |name: &[u8]| Some(dir.join(str::from_utf8(name).ok()?).metadata().ok()?.len());
                 ServerFamily::running_in(size_of) == Some(family)
             };
-            let found: Vec<PathBuf> = level.iter().filter(runs).cloned().collect();
+            let found: Vec<PathBuf> = level.iter().filter(has_running_server).cloned().collect();
             // If there are several data directories, we cannot tell which one is dumped.
             if !found.is_empty() {
                 return found.first().filter(|_| found.len() == 1).cloned();
@@ -299,16 +318,16 @@ impl ComposeProject {
 
 /// The directory of a container's project, if this machine has it.
 pub fn directory(container: &Container) -> Option<PathBuf> {
-    let named = container.labels.get(&format!("{PROJECT_LABEL}.working_dir")).map(PathBuf::from);
-    named.filter(|dir| dir.is_absolute() && dir.try_exists().unwrap_or(true))
+    let labelled_dir = container.labels.get(&format!("{PROJECT_LABEL}.working_dir")).map(PathBuf::from);
+    labelled_dir.filter(|dir| dir.is_absolute() && dir.try_exists().unwrap_or(true))
 }
 
 /// The files listed in a label of `container`.
 pub fn files_in_label(container: &Container, label: &str) -> Vec<PathBuf> {
     let (dir, list) = (directory(container), container.labels.get(&format!("{PROJECT_LABEL}.{label}")));
-    let named = dir.iter().zip(list).flat_map(|(dir, list)| list.split(',').map(|file| dir.join(file)));
+    let paths = dir.iter().zip(list).flat_map(|(dir, list)| list.split(',').map(|file| dir.join(file)));
     // A file that was read from standard input, or from a temporary directory, is still listed in the label.
-    named.filter(|file| file.is_file()).collect()
+    paths.filter(|file| file.is_file()).collect()
 }
 
 /// The directory of a container's project, its compose files and its environment file.
@@ -320,20 +339,20 @@ fn project_files(container: &Container) -> Vec<PathBuf> {
 
 /// The real paths of those `paths` for which the backup would otherwise save only a symlink.
 fn external_link_targets(paths: &[PathBuf]) -> Vec<PathBuf> {
-    let away = |path: &PathBuf| {
+    let external_target = |path: &PathBuf| {
         let top = paths.iter().filter(|top| path.starts_with(top)).min()?;
         let top = top.parent()?.canonicalize().ok()?.join(top.file_name()?);
         path.canonicalize().ok().filter(|real| !real.starts_with(top) && holds_data(real))
     };
-    paths.iter().filter_map(away).collect()
+    paths.iter().filter_map(external_target).collect()
 }
 
 /// Whether `directory` is a server's data directory, or contains only such a directory, at most `depth` levels down.
-fn holds_server(directory: &Path, depth: usize) -> bool {
+fn contains_only_server_data(directory: &Path, depth: usize) -> bool {
     let entries = directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
     let entries: Vec<PathBuf> = entries.filter(|path| !path.ends_with("lost+found")).take(2).collect();
     ServerFamily::stored_in(|name| directory.join(path_of(name)).exists()).is_some()
-        || matches!(&entries[..], [only] if depth > 0 && holds_server(only, depth - 1))
+        || matches!(&entries[..], [only] if depth > 0 && contains_only_server_data(only, depth - 1))
 }
 
 fn has_entries(directory: &Path) -> bool {

@@ -4,7 +4,7 @@ use std::io::Read;
 
 use engine::base::monitor::Interrupt;
 use engine::repo::snapshot::attachment::{
-    AttachedFile, Attachment, AttachmentSink, ContributeError, Contributor, INSTANT, Necessity,
+    AttachedFile, Attachment, AttachmentSink, ContributeError, Contributor, Necessity, POINT_IN_TIME_KEY,
 };
 use engine::sys::child_session::ChildSession;
 use engine::sys::command::Invocation;
@@ -18,7 +18,7 @@ use crate::container::record::{
 pub struct ProjectContributor {
     pub record: ProjectRecord,
     /// The output of `compose config`, if it succeeded.
-    pub resolved: Option<String>,
+    pub resolved_config: Option<String>,
     /// If the project is paused: the names of the dumps whose data is also in the saved files.
     pub paused_dumps: Option<Vec<String>>,
     pub warnings: Vec<String>,
@@ -34,7 +34,8 @@ impl Contributor for ProjectContributor {
             volumes.filter(|volume| volume.is_anonymous() || volume.backing() == VolumeBacking::External);
         let titles: Vec<String> = volumes.map(|volume| self.record.volume_title(volume)).collect();
         let caveat = (!titles.is_empty()).then(|| (CAVEAT_KEY.to_owned(), titles.join(", ")));
-        let instant = self.paused_dumps.as_ref().map(|dumps| (INSTANT.to_owned(), dumps.join("\n")));
+        let instant_detail =
+            self.paused_dumps.as_ref().map(|dumps| (POINT_IN_TIME_KEY.to_owned(), dumps.join("\n")));
         let containers = self.record.containers.iter();
         let faults = containers.filter_map(|one| Some(format!("{} {}", one.service(), one.fault.as_ref()?)));
         let faults = Some((FAULTS_KEY.to_owned(), Vec::from_iter(faults).join("\n")))
@@ -45,7 +46,7 @@ impl Contributor for ProjectContributor {
             kind: KIND.to_owned(),
             name: self.record.name.clone(),
             path: DIRECTORY.to_owned(),
-            details: caveat.into_iter().chain(instant).chain(faults).chain([images]).collect(),
+            details: caveat.into_iter().chain(instant_detail).chain(faults).chain([images]).collect(),
             ..Attachment::default()
         }
     }
@@ -68,7 +69,7 @@ impl Contributor for ProjectContributor {
             let save = Invocation::new(program, ["save", &image.id]).without_secrets();
             let archive =
                 ChildSession::start_without_stdin(&save, &self.interrupt).map_err(|error| error.source);
-            if let Err(error) = archive.and_then(|mut archive| put(sink, name, "image", &mut archive)) {
+            if let Err(error) = archive.and_then(|mut archive| put_file(sink, name, "image", &mut archive)) {
                 sink.report_omission(&format!(
                     "the image {} is not saved, and is not available from any registry: {error}",
                     image.name
@@ -76,18 +77,19 @@ impl Contributor for ProjectContributor {
                 image.file = None;
             }
         }
-        let failed = |error: &dyn std::error::Error| {
+        let to_error = |error: &dyn std::error::Error| {
             ContributeError(format!("cannot record the project in the snapshot: {error}"))
         };
-        if let Some(text) = &self.resolved {
-            put(sink, RESOLVED_NAME, "resolved", &mut text.as_bytes()).map_err(|error| failed(&error))?;
+        if let Some(text) = &self.resolved_config {
+            put_file(sink, RESOLVED_NAME, "resolved", &mut text.as_bytes())
+                .map_err(|error| to_error(&error))?;
         }
-        let document = serde_json::to_vec(&self.record).map_err(|error| failed(&error))?;
-        put(sink, FILE_NAME, KIND, &mut document.as_slice()).map_err(|error| failed(&error))
+        let document = serde_json::to_vec(&self.record).map_err(|error| to_error(&error))?;
+        put_file(sink, FILE_NAME, KIND, &mut document.as_slice()).map_err(|error| to_error(&error))
     }
 }
 
-fn put(
+fn put_file(
     sink: &mut dyn AttachmentSink,
     name: &str,
     role: &str,

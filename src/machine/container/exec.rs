@@ -41,35 +41,38 @@ impl ContainerExec {
 
     /// Finds the running container `name`, and returns it with its `inspect` data.
     pub fn find(name: &str, account: Option<String>) -> Result<(Self, Container), ContainerError> {
-        let (runtime, found) = container::find(name)?;
-        if !found.is_running {
+        let (runtime, inspected) = container::find(name)?;
+        if !inspected.is_running {
             let program = runtime.program();
             return Err(ContainerError(format!(
                 "the container {name} is not running; start it: {program} start {name}"
             )));
         }
-        Ok((Self { runtime, name: found.name.clone(), account }, found))
+        Ok((Self { runtime, name: inspected.name.clone(), account }, inspected))
     }
 
     /// The container that `dump` was taken in. Prefers the runtime that currently has it to the recorded one.
     pub fn from_dump(dump: &Attachment) -> Option<Self> {
         let name = dump.details.get("container").filter(|name| container::is_valid_name(name))?;
-        let was = ContainerRuntime::ALL
+        let recorded_runtime = ContainerRuntime::ALL
             .into_iter()
             .find(|one| dump.details.get("runtime").is_some_and(|was| was == one.program()));
-        let runtime = container::find(name).ok().map(|(runtime, _)| runtime).or(was)?;
+        let runtime = container::find(name).ok().map(|(runtime, _)| runtime).or(recorded_runtime)?;
         Some(Self { runtime, name: name.clone(), account: dump.details.get("container_user").cloned() })
     }
 
     /// The container details that are stored with a dump.
-    fn dump_details(&self, found: &Container) -> Vec<(&'static str, String)> {
-        let always = [
+    fn dump_details(&self, container: &Container) -> Vec<(&'static str, String)> {
+        let common_details = [
             ("container", self.name.clone()),
             ("runtime", self.runtime.program().to_owned()),
-            ("image", found.image.clone()),
-            ("image_id", found.image_id.clone()),
+            ("image", container.image.clone()),
+            ("image_id", container.image_id.clone()),
         ];
-        always.into_iter().chain(self.account.clone().map(|account| ("container_user", account))).collect()
+        common_details
+            .into_iter()
+            .chain(self.account.clone().map(|account| ("container_user", account)))
+            .collect()
     }
 
     /// The `exec` arguments that precede a program and its arguments; `variables` are passed on.
@@ -117,9 +120,9 @@ impl DatabaseContainer {
         dump.details.extend(
             self.exec.dump_details(&self.container).into_iter().map(|(name, value)| (name.to_owned(), value)),
         );
-        let outside =
+        let host_path =
             dump.details.remove("path").and_then(|path| self.container.host_path(&PathBuf::from(path)));
-        dump.details.extend(outside.map(|path| ("path".to_owned(), path.to_string_lossy().into_owned())));
+        dump.details.extend(host_path.map(|path| ("path".to_owned(), path.to_string_lossy().into_owned())));
     }
 }
 

@@ -22,10 +22,10 @@ use crate::freeze::FreezeSpec;
 use crate::model::containers::Container;
 
 const SCRIPT: &str = include_str!("pause.sh");
-const RESUME_LIMIT: Duration = Duration::from_secs(60);
+const RESUME_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The script of the job `job`, which exists while its containers may be paused.
-pub fn script_of(state_dir: &Path, job: &str) -> PathBuf {
+pub fn script_path(state_dir: &Path, job: &str) -> PathBuf {
     state_dir.join("paused").join(format!("{}.sh", &blake3::hash(job.as_bytes()).to_hex()[..32]))
 }
 
@@ -33,7 +33,7 @@ pub fn script_of(state_dir: &Path, job: &str) -> PathBuf {
 pub fn resume_leftovers(script: &Path) -> bool {
     let resume = Invocation::new("sh", [script.as_os_str(), "resume".as_ref()]).without_secrets();
     // If this fails, so does the next pause.
-    script.exists() && resume.with_timeout(RESUME_LIMIT).run(ChildInput::Nothing, None).is_ok()
+    script.exists() && resume.with_timeout(RESUME_TIMEOUT).run(ChildInput::Nothing, None).is_ok()
 }
 
 /// The containers to pause.
@@ -43,15 +43,15 @@ pub struct WriterContainers {
 }
 
 impl WriterContainers {
-    /// Writes `script`, and returns the commands that pause for at most `limit`.
-    pub fn prepare(&self, script: &Path, limit: Duration) -> SysResult<FreezeSpec> {
+    /// Writes `script`, and returns the commands that pause for at most `timeout`.
+    pub fn prepare(&self, script: &Path, timeout: Duration) -> SysResult<FreezeSpec> {
         let (processes, mut ids, mut freezers) =
             (ContainerProcesses::of(&self.containers), Vec::new(), Vec::new());
-        let spares_health =
+        let needs_cgroup_freezer =
             self.containers.iter().any(|one| one.has_health_check) && !self.runtime.is_podman();
         for container in &self.containers {
             let freezer =
-                processes.freezer(container).filter(|_| spares_health && container.has_health_check);
+                processes.freezer(container).filter(|_| needs_cgroup_freezer && container.has_health_check);
             // The script splits its lists at spaces.
             match freezer.and_then(|file| file.to_str().filter(|file| !file.contains(' ')).map(str::to_owned))
             {
@@ -65,11 +65,11 @@ impl WriterContainers {
         atomic_write(&script.with_extension("sh.pausing"), b"")?;
         let text = format!("runtime={runtime} owner={owner} ids={ids} freezers={freezers}\n{SCRIPT}");
         atomic_write(script, text.as_bytes())?;
-        let word = quote::for_display(script);
+        let quoted_script = quote::for_display(script);
         Ok(FreezeSpec {
-            freeze: vec![format!("sh {word} pause")],
-            thaw: vec![format!("test ! -e {word} || sh {word} resume")],
-            deadline: limit,
+            freeze: vec![format!("sh {quoted_script} pause")],
+            thaw: vec![format!("test ! -e {quoted_script} || sh {quoted_script} resume")],
+            deadline: timeout,
             variables: Vec::new(),
         })
     }

@@ -9,7 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use engine::repo::tree::sqlite::is_sqlite;
-use engine::sys::open_files::{OtherProcess, identity, other_processes, service};
+use engine::sys::open_files::{OtherProcess, identity, other_processes, systemd_service};
 
 use crate::container::record::ProjectRecord;
 use crate::model::containers::Container;
@@ -19,24 +19,24 @@ const CGROUP_ROOT: &str = "/sys/fs/cgroup";
 /// The id of the container that `process`, a directory of `/proc`, runs in; `None` for our own container.
 pub fn container_id(process: &Path) -> Option<String> {
     let groups = fs::read_to_string(process.join("cgroup")).ok()?;
-    let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    let is_id = |word: &&str| word.len() == 64 && !own.contains(word);
+    let own_cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let is_id = |word: &&str| word.len() == 64 && !own_cgroups.contains(word);
     groups.split(|letter: char| !letter.is_ascii_hexdigit()).rfind(is_id).map(str::to_owned)
 }
 
 /// The systemd service that runs `compose up` for the project in the foreground, if there is one.
 pub fn supervisor(record: &ProjectRecord) -> Option<String> {
     let directory = record.directory.as_ref()?;
-    let runs_it = |holder: &OtherProcess| {
-        let line = fs::read_to_string(format!("/proc/{}/cmdline", holder.pid)).unwrap_or_default();
+    let runs_project = |process: &OtherProcess| {
+        let line = fs::read_to_string(format!("/proc/{}/cmdline", process.pid)).unwrap_or_default();
         let is_named =
             |word: &Path| word == directory || record.compose_files.iter().any(|file| file == word);
         line.contains("compose\0")
             && line.contains("\0up\0")
-            && (holder.working_directory().is_some_and(|own| Some(own) == identity(directory))
+            && (process.working_directory().is_some_and(|own| Some(own) == identity(directory))
                 || line.split(['\0', '=']).map(Path::new).any(is_named))
     };
-    other_processes().into_iter().filter(runs_it).find_map(|holder| service(holder.pid))
+    other_processes().into_iter().filter(runs_project).find_map(|holder| systemd_service(holder.pid))
 }
 
 /// Each process of `containers`, as its directory in `/proc`.
@@ -45,11 +45,11 @@ pub(crate) struct ContainerProcesses<'c>(Vec<(&'c Container, PathBuf)>);
 impl<'c> ContainerProcesses<'c> {
     pub(crate) fn of(containers: &'c [Container]) -> Self {
         let all = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
-        let own = |process: PathBuf| {
+        let with_container = |process: PathBuf| {
             let id = container_id(&process)?;
             Some((containers.iter().find(|container| container.id == id)?, process))
         };
-        Self(all.filter_map(own).collect())
+        Self(all.filter_map(with_container).collect())
     }
 
     /// The inodes of the files that are mapped for writing. Device numbers are omitted, because on btrfs and overlayfs
@@ -88,13 +88,13 @@ impl<'c> ContainerProcesses<'c> {
     }
 }
 
-/// Whether file descriptor `number` of `process` refers to a database file. Nearly all engines lock their files;
+/// Whether file descriptor `fd` of `process` refers to a database file. Nearly all engines lock their files;
 /// PostgreSQL does not, and SQLite only while it is busy.
-fn is_database(process: &Path, number: &OsStr) -> bool {
-    let file = process.join("fd").join(number);
-    let state = fs::read_to_string(process.join("fdinfo").join(number)).unwrap_or_default();
+fn is_database(process: &Path, fd: &OsStr) -> bool {
+    let file = process.join("fd").join(fd);
+    let fd_info = fs::read_to_string(process.join("fdinfo").join(fd)).unwrap_or_default();
     file.is_file()
-        && (state.contains("\nlock:") || process.join("cwd/PG_VERSION").exists() || is_sqlite(&file))
+        && (fd_info.contains("\nlock:") || process.join("cwd/PG_VERSION").exists() || is_sqlite(&file))
 }
 
 /// The inode in a line of `maps`, if that is a shared and writable mapping of a file.

@@ -98,15 +98,15 @@ pub struct RootDirectory {
 impl RootDirectory {
     /// Uses defaults if `stat` fails; the backup reports that error, as for any source.
     pub fn of(path: &Path) -> Self {
-        let found = path.metadata().map(|found| (found.uid(), found.gid(), found.mode() & 0o7777));
-        let (uid, gid, mode) = found.unwrap_or((0, 0, 0o755));
+        let ownership = path.metadata().map(|found| (found.uid(), found.gid(), found.mode() & 0o7777));
+        let (uid, gid, mode) = ownership.unwrap_or((0, 0, 0o755));
         Self { path: path.to_owned(), uid, gid, mode }
     }
 
-    /// The arguments that call `function` of a script with `place`, the owner and the mode.
-    pub fn script_call(&self, function: &str, place: &Path) -> Vec<String> {
+    /// The arguments that call `function` of a script with `path`, the owner and the mode.
+    pub fn script_call(&self, function: &str, path: &Path) -> Vec<String> {
         let (owner, mode) = (format!("{}:{}", self.uid, self.gid), format!("{:o}", self.mode));
-        vec![function.to_owned(), place.display().to_string(), owner, mode]
+        vec![function.to_owned(), path.display().to_string(), owner, mode]
     }
 }
 
@@ -194,8 +194,8 @@ impl ProjectRecord {
 
     /// The files that compose reads.
     pub fn files(&self) -> impl Iterator<Item = PathBuf> {
-        let named = self.compose_files.iter().chain(&self.environment_files).chain(&self.named_files);
-        named.cloned().chain(self.directory.iter().map(|directory| directory.join(".env")))
+        let paths = self.compose_files.iter().chain(&self.environment_files).chain(&self.named_files);
+        paths.cloned().chain(self.directory.iter().map(|directory| directory.join(".env")))
     }
 
     /// Whether `path` is saved only because it is inside one of the project's folders, as another project's data may.
@@ -217,8 +217,9 @@ impl ProjectRecord {
 
     /// Whether the job is meant to save `path`.
     pub fn saves(&self, path: &Path) -> bool {
-        let is_below = |own: &PathBuf| {
-            path.starts_with(own) || self.real_paths.get(own).is_some_and(|own| path.starts_with(own))
+        let is_below = |saved_path: &PathBuf| {
+            path.starts_with(saved_path)
+                || self.real_paths.get(saved_path).is_some_and(|own| path.starts_with(own))
         };
         self.paths.iter().any(is_below) && !self.left_out.iter().any(|top| path.starts_with(&top.path))
     }
@@ -239,18 +240,16 @@ impl ProjectRecord {
     pub fn data_paths(&self) -> Vec<PathBuf> {
         let real = |path: &PathBuf| self.real_path(path);
         let volumes = self.volumes.iter().filter(|saved| saved.volume.backing() == VolumeBacking::Runtime);
-        let mut own: Vec<PathBuf> =
+        let mut project_paths: Vec<PathBuf> =
             volumes.filter_map(|saved| Some(saved.top.as_ref()?.path.clone())).collect();
-        own.extend(self.in_use.iter().chain(&self.directory).map(real));
+        project_paths.extend(self.in_use.iter().chain(&self.directory).map(real));
         let is_within =
             |source: &&PathBuf| self.directory.as_ref().is_some_and(|top| source.starts_with(top));
-        own.extend(self.real_paths.keys().filter(is_within).map(real));
+        project_paths.extend(self.real_paths.keys().filter(is_within).map(real));
         let written = self.containers.iter().flat_map(|container| self.writable_by(container));
-        outermost(
-            written.filter(|path| {
-                !self.is_shared_directory(path) && own.iter().any(|own| path.starts_with(own))
-            }),
-        )
+        outermost(written.filter(|path| {
+            !self.is_shared_directory(path) && project_paths.iter().any(|own| path.starts_with(own))
+        }))
     }
 
     /// The working directory and command line with which the compose `program` finds the project as it was started.

@@ -34,15 +34,15 @@ impl ComposeReferences {
             self.unresolved.insert(file.display().to_string());
             return;
         };
-        let mut found = Vec::new();
-        documents.iter().for_each(|document| search(document, "", &mut found));
+        let mut file_names = Vec::new();
+        documents.iter().for_each(|document| collect_file_names(document, "", &mut file_names));
         let services = documents.iter().filter_map(|document| document["services"].as_hash()).flatten();
         self.services.extend(services.filter_map(|(name, _)| name.as_str().map(str::to_owned)));
         self.shell_variables.extend(documents.iter().flat_map(shell_variables));
         let variables = read_text(&directory.join(".env"), FILE_MAX_BYTES)
             .map(|text| assignments(&text))
             .unwrap_or_default();
-        for (name, is_compose) in [(".env", false)].into_iter().chain(found) {
+        for (name, is_compose) in [(".env", false)].into_iter().chain(file_names) {
             let Some(name) = interpolate(name, &variables) else {
                 self.unresolved.insert(name.to_owned());
                 continue;
@@ -59,12 +59,12 @@ impl ComposeReferences {
 }
 
 /// Collects the file names in `value`, the value of `key`, each with a flag for compose files.
-fn search<'y>(value: &'y Yaml, key: &str, found: &mut Vec<(&'y str, bool)>) {
+fn collect_file_names<'y>(value: &'y Yaml, key: &str, file_names: &mut Vec<(&'y str, bool)>) {
     match value {
         Yaml::String(name) if ["include", "env_file", "label_file", "file"].contains(&key) => {
-            found.push((name, key == "include"))
+            file_names.push((name, key == "include"))
         }
-        Yaml::Array(items) => items.iter().for_each(|item| search(item, key, found)),
+        Yaml::Array(items) => items.iter().for_each(|item| collect_file_names(item, key, file_names)),
         Yaml::Hash(table) if !FREE_FORM_KEYS.contains(&key) => {
             for (inner, value) in table {
                 let inner = match (key, inner.as_str().unwrap_or_default()) {
@@ -72,7 +72,7 @@ fn search<'y>(value: &'y Yaml, key: &str, found: &mut Vec<(&'y str, bool)>) {
                     (_, "path") => key,
                     (_, inner) => inner,
                 };
-                search(value, inner, found);
+                collect_file_names(value, inner, file_names);
             }
         }
         _ => {}

@@ -19,7 +19,7 @@ pub const PINS_FILE_SUFFIX: &str = "lifeboat-images.yml";
 /// The output of `compose config`; `Ok(None)` if the project has no compose file here, or compose is not installed.
 pub fn resolved_config(record: &ProjectRecord) -> Result<Option<String>, String> {
     let Some((directory, call)) = record.compose_call(&record.compose_program) else { return Ok(None) };
-    let ask = |options: &[&str]| {
+    let run_compose = |options: &[&str]| {
         let words = call[1..].iter().map(String::as_str).chain(options.iter().copied());
         let mut invocation = Invocation::new(&call[0], words).without_secrets().with_timeout(QUERY_TIMEOUT);
         (invocation.environment.directory, invocation.output_max_bytes) =
@@ -31,12 +31,14 @@ pub fn resolved_config(record: &ProjectRecord) -> Result<Option<String>, String>
         }
     };
     // A service in a profile is omitted unless that profile is enabled. Not every compose version supports `*`.
-    let has_all = |text: &String| {
+    let has_all_services = |text: &String| {
         let document = parse(text);
         record.containers.iter().all(|one| !document["services"][one.service()].is_badvalue())
     };
-    match ask(&["config"]) {
-        Ok(text) if !has_all(&text) => Ok(Some(ask(&["--profile", "*", "config"]).unwrap_or(text))),
+    match run_compose(&["config"]) {
+        Ok(text) if !has_all_services(&text) => {
+            Ok(Some(run_compose(&["--profile", "*", "config"]).unwrap_or(text)))
+        }
         answer => answer.map(Some),
     }
 }
@@ -66,8 +68,8 @@ pub fn unapplied_variables_warning(record: &ProjectRecord, resolved: &str) -> Op
     let document = parse(resolved);
     let differs = |name: &&String| {
         record.containers.iter().any(|one| {
-            let given = document["services"][one.service()]["environment"][name.as_str()].as_str();
-            let values = given.zip(one.environment.get(*name).and_then(|value| value.expose()));
+            let configured = document["services"][one.service()]["environment"][name.as_str()].as_str();
+            let values = configured.zip(one.environment.get(*name).and_then(|value| value.expose()));
             // Not every compose version expands variables, or escapes `$` as `$$`.
             values.is_some_and(|(given, has)| given != has && !given.contains('$'))
         })
@@ -91,24 +93,32 @@ pub fn images(record: &ProjectRecord, resolved: Option<&str>) -> Vec<SavedImage>
         if images.iter().any(|known| known.id == *id) {
             continue;
         }
-        let answer = record.runtime.query(&["image", "inspect", "--", id]).ok().flatten().unwrap_or_default();
-        let found = parse_images(&answer).and_then(|mut all| all.pop());
-        let mut digests = found.map(|image| image.digests).unwrap_or_default();
+        let inspect_output =
+            record.runtime.query(&["image", "inspect", "--", id]).ok().flatten().unwrap_or_default();
+        let inspected_image = parse_images(&inspect_output).and_then(|mut all| all.pop());
+        let mut digests = inspected_image.map(|image| image.digests).unwrap_or_default();
         // podman names an image like this if it exists only locally.
         digests.retain(|digest| !digest.starts_with("localhost/"));
         let is_built = !document["services"][container.service()]["build"].is_badvalue();
-        let is_offered =
+        let is_in_registry =
             |digest: &str| matches!(record.runtime.query(&["manifest", "inspect", digest]), Ok(Some(_)));
-        let is_kept =
-            !is_built && digests.iter().any(|digest| is_in_remote_registry(digest, id, &answer, is_offered));
-        let file = (!is_kept).then(|| format!("images/{}.tar", id.replace(':', "-")));
+        let is_pullable = !is_built
+            && digests
+                .iter()
+                .any(|digest| is_in_remote_registry(digest, id, &inspect_output, is_in_registry));
+        let file = (!is_pullable).then(|| format!("images/{}.tar", id.replace(':', "-")));
         images.push(SavedImage { id: id.clone(), name: container.image.clone(), digests, file });
     }
     images
 }
 
 /// Whether a registry that outlives this machine has the image `id` as `digest`; `inspected` is the image's description.
-fn is_in_remote_registry(digest: &str, id: &str, inspected: &str, is_offered: impl Fn(&str) -> bool) -> bool {
+fn is_in_remote_registry(
+    digest: &str,
+    id: &str,
+    inspected: &str,
+    is_in_registry: impl Fn(&str) -> bool,
+) -> bool {
     if ["localhost:", "127.", "[::1]"].iter().any(|here| digest.starts_with(here)) {
         return false;
     }
@@ -117,7 +127,7 @@ fn is_in_remote_registry(digest: &str, id: &str, inspected: &str, is_offered: im
     let was_pulled = || {
         serde_json::from_str::<Value>(inspected).is_ok_and(|all| all[0]["Identity"]["Pull"][0].is_object())
     };
-    !digest.ends_with(id) || was_pulled() || is_offered(digest)
+    !digest.ends_with(id) || was_pulled() || is_in_registry(digest)
 }
 
 #[cfg(test)]

@@ -14,19 +14,19 @@ const SHOWN_MAX_CHARS: usize = 200;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum FlatItem {
     /// A list item as a whole. Its fields also have their own entries below its path.
-    Whole(Value),
+    ListItem(Value),
     /// A plain value, or a list of them.
     Leaf(Value),
     /// The hash of a sensitive value; `None` if the value was redacted.
-    Hidden(Option<[u8; 32]>),
+    Sensitive(Option<[u8; 32]>),
 }
 
 impl FlatItem {
     pub(crate) fn to_display_string(&self) -> String {
         let text = match self {
-            FlatItem::Whole(value) => summary(value),
+            FlatItem::ListItem(value) => summary(value),
             FlatItem::Leaf(value) => text(value),
-            FlatItem::Hidden(_) => "(not shown)".to_owned(),
+            FlatItem::Sensitive(_) => "(not shown)".to_owned(),
         };
         truncate(&text, SHOWN_MAX_CHARS)
     }
@@ -41,50 +41,50 @@ pub(crate) fn flatten(state: &Value) -> BTreeMap<String, FlatItem> {
     items
 }
 
-/// Adds `value` at `path`; `plain` is the path without keys. The model has at most a dozen levels.
-fn add(path: &str, plain: &str, value: &Value, items: &mut BTreeMap<String, FlatItem>) {
+/// Adds `value` at `path`; `schema_path` is the path without keys. The model has at most a dozen levels.
+fn add(path: &str, schema_path: &str, value: &Value, items: &mut BTreeMap<String, FlatItem>) {
     match value {
         Value::Object(fields) => {
             for (name, value) in fields {
                 // Names of settings may contain dots, so they are in brackets, like keys.
-                let (path, plain) = if keys::is_map(plain) {
-                    (format!("{path}[{name}]"), plain.to_owned())
+                let (path, schema_path) = if keys::is_map(schema_path) {
+                    (format!("{path}[{name}]"), schema_path.to_owned())
                 } else {
-                    (format!("{path}.{name}"), format!("{plain}.{name}"))
+                    (format!("{path}.{name}"), format!("{schema_path}.{name}"))
                 };
-                add(&path, &plain, value, items);
+                add(&path, &schema_path, value, items);
             }
         }
-        Value::Array(list) if list.iter().any(Value::is_object) => add_list(path, plain, list, items),
-        Value::Array(list) if keys::is_set(plain) => {
+        Value::Array(list) if list.iter().any(Value::is_object) => add_list(path, schema_path, list, items),
+        Value::Array(list) if keys::is_set(schema_path) => {
             for member in list {
                 let name = text(member).replace(['[', ']'], "_");
-                items.insert(format!("{path}[{name}]"), FlatItem::Whole(member.clone()));
+                items.insert(format!("{path}[{name}]"), FlatItem::ListItem(member.clone()));
             }
         }
-        value if keys::is_sensitive(plain) => {
+        value if keys::is_sensitive(schema_path) => {
             let text = value.as_str().unwrap_or_default();
             let hash = (text != SensitiveString::REDACTED).then(|| *blake3::hash(text.as_bytes()).as_bytes());
-            items.insert(path.to_owned(), FlatItem::Hidden(hash));
+            items.insert(path.to_owned(), FlatItem::Sensitive(hash));
         }
         value => {
-            items.insert(path.to_owned(), FlatItem::Leaf(keys::normalize(plain, value)));
+            items.insert(path.to_owned(), FlatItem::Leaf(keys::normalize(schema_path, value)));
         }
     }
 }
 
-fn add_list(path: &str, plain: &str, list: &[Value], items: &mut BTreeMap<String, FlatItem>) {
+fn add_list(path: &str, schema_path: &str, list: &[Value], items: &mut BTreeMap<String, FlatItem>) {
     for (index, value) in list.iter().enumerate() {
-        let key = keys::key(plain, value).unwrap_or_else(|| format!("#{index}"));
-        let mut place = format!("{path}[{key}]");
+        let key = keys::key(schema_path, value).unwrap_or_else(|| format!("#{index}"));
+        let mut item_path = format!("{path}[{key}]");
         let mut count = 1;
         // Keys can repeat: several versions of a package, or several routes to a destination.
-        while items.contains_key(&place) {
+        while items.contains_key(&item_path) {
             count += 1;
-            place = format!("{path}[{key} #{count}]");
+            item_path = format!("{path}[{key} #{count}]");
         }
-        items.insert(place.clone(), FlatItem::Whole(value.clone()));
-        add(&place, plain, value, items);
+        items.insert(item_path.clone(), FlatItem::ListItem(value.clone()));
+        add(&item_path, schema_path, value, items);
     }
 }
 
@@ -98,7 +98,7 @@ fn text(value: &Value) -> String {
 }
 
 fn summary(value: &Value) -> String {
-    const IDENTIFYING: [&str; 19] = [
+    const IDENTIFYING_FIELDS: [&str; 19] = [
         "version",
         "state",
         "source",
@@ -122,7 +122,7 @@ fn summary(value: &Value) -> String {
     if !value.is_object() {
         return text(value);
     }
-    let fields = IDENTIFYING.iter().filter_map(|name| {
+    let fields = IDENTIFYING_FIELDS.iter().filter_map(|name| {
         let value = value.get(name).filter(|value| !value.is_object())?;
         let is_list = value.as_array().is_some_and(|list| list.iter().any(Value::is_object));
         (!is_list).then(|| format!("{name} {}", text(value)))

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// Lists whose items are identified by fields other than `name`.
-const LISTS: [(&str, &[&str]); 24] = [
+const LIST_KEY_FIELDS: [(&str, &[&str]); 24] = [
     ("accounts.sub_gids", &["owner", "start"]),
     ("accounts.sub_uids", &["owner", "start"]),
     ("boot.efi.entries", &["number"]),
@@ -115,25 +115,28 @@ const LIVE_ONLY: [&str; 28] = [
 /// The path without bracketed keys: `accounts.users.shell` for `accounts.users[root].shell`.
 pub(crate) fn without_keys(path: &str) -> String {
     let mut depth = 0usize;
-    let mut plain = String::with_capacity(path.len());
+    let mut schema_path = String::with_capacity(path.len());
     for c in path.chars() {
         match c {
             '[' => depth += 1,
             ']' => depth = depth.saturating_sub(1),
-            c if depth == 0 => plain.push(c),
+            c if depth == 0 => schema_path.push(c),
             _ => {}
         }
     }
-    plain
+    schema_path
 }
 
-pub(crate) fn is_below(path: &str, stem: &str) -> bool {
-    path.strip_prefix(stem).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+pub(crate) fn is_below(path: &str, prefix: &str) -> bool {
+    path.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
-/// The key of an item in the list `plain`; `None` if it has none.
-pub(crate) fn key(plain: &str, item: &Value) -> Option<String> {
-    let fields = LISTS.iter().find(|(list, _)| *list == plain).map_or(&["name"][..], |(_, fields)| *fields);
+/// The key of an item in the list `schema_path`; `None` if it has none.
+pub(crate) fn key(schema_path: &str, item: &Value) -> Option<String> {
+    let fields = LIST_KEY_FIELDS
+        .iter()
+        .find(|(list, _)| *list == schema_path)
+        .map_or(&["name"][..], |(_, fields)| *fields);
     let texts = fields.iter().filter_map(|field| match item.get(field)? {
         Value::String(text) => Some(text.clone()),
         other => Some(other.to_string()),
@@ -144,33 +147,33 @@ pub(crate) fn key(plain: &str, item: &Value) -> Option<String> {
     (!key.is_empty()).then(|| key.replace(['[', ']'], "_"))
 }
 
-/// True if the keys of the object at `plain` come from the machine.
-pub(crate) fn is_map(plain: &str) -> bool {
-    MAPS.contains(&plain) || matches!(plain, "settings.locale" | "settings.keyboard")
+/// True if the keys of the object at `schema_path` come from the machine.
+pub(crate) fn is_map(schema_path: &str) -> bool {
+    MAPS.contains(&schema_path) || matches!(schema_path, "settings.locale" | "settings.keyboard")
 }
 
-/// True if the list at `plain` is an unordered set of names.
-pub(crate) fn is_set(plain: &str) -> bool {
-    SETS.contains(&plain)
+/// True if the list at `schema_path` is an unordered set of names.
+pub(crate) fn is_set(schema_path: &str) -> bool {
+    SETS.contains(&schema_path)
 }
 
-/// True if the value at `plain` must not be shown.
-pub(crate) fn is_sensitive(plain: &str) -> bool {
-    plain.ends_with(".password_hash") || plain == "containers.engines.containers.environment"
+/// True if the value at `schema_path` must not be shown.
+pub(crate) fn is_sensitive(schema_path: &str) -> bool {
+    schema_path.ends_with(".password_hash") || schema_path == "containers.engines.containers.environment"
 }
 
-pub(crate) fn is_ignored(plain: &str) -> bool {
-    IGNORED.iter().any(|(stem, _)| is_below(plain, stem))
+pub(crate) fn is_ignored(schema_path: &str) -> bool {
+    IGNORED.iter().any(|(stem, _)| is_below(schema_path, stem))
 }
 
-/// True if `plain` only exists for a running system.
-pub(crate) fn needs_running_system(plain: &str) -> bool {
-    LIVE_ONLY.iter().any(|stem| is_below(plain, stem))
+/// True if `schema_path` only exists for a running system.
+pub(crate) fn needs_running_system(schema_path: &str) -> bool {
+    LIVE_ONLY.iter().any(|stem| is_below(schema_path, stem))
 }
 
 /// Strips the volatile parts of a value: the counters and dates in iptables-save output.
-pub(crate) fn normalize(plain: &str, value: &Value) -> Value {
-    let text = match (plain, value) {
+pub(crate) fn normalize(schema_path: &str, value: &Value) -> Value {
+    let text = match (schema_path, value) {
         ("network.firewall.iptables" | "network.firewall.ip6tables", Value::String(text)) => text,
         _ => return value.clone(),
     };

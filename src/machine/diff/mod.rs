@@ -115,37 +115,45 @@ impl StateDiff {
 
 /// Compares two states. `names` holds the titles of the old and the new state.
 pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result<StateDiff, ModelError> {
-    let is_whole = old.root == "/" && new.root == "/" || old.root.is_empty() || new.root.is_empty();
+    let are_both_live = old.root == "/" && new.root == "/" || old.root.is_empty() || new.root.is_empty();
     let mut changes = Vec::new();
     let unknown = unknown_sections(old, new, names, &mut changes);
     let new = &with_old_disks(old, new.clone(), &mut changes);
     let (old_items, new_items) = (flatten(&old.to_value()?), flatten(&new.to_value()?));
     let paths: BTreeSet<&String> = old_items.keys().chain(new_items.keys()).collect();
-    let mut covered: Option<String> = None;
+    let mut covered_prefix: Option<String> = None;
     for path in paths {
         let section = section_of(path);
         // The contents of an added or removed item are reported with the item.
-        let is_covered = covered.as_ref().is_some_and(|whole| path.starts_with(whole.as_str()));
-        let plain = keys::without_keys(path);
-        let is_live_only = !is_whole && keys::needs_running_system(&plain);
+        let is_covered = covered_prefix.as_ref().is_some_and(|whole| path.starts_with(whole.as_str()));
+        let schema_path = keys::without_keys(path);
+        let is_live_only = !are_both_live && keys::needs_running_system(&schema_path);
         // Skip raw program output: its parsed form is already in the document.
         let is_output = path.starts_with("files[outputs/");
-        if is_covered || is_output || unknown.contains(section) || is_live_only || keys::is_ignored(&plain) {
+        if is_covered
+            || is_output
+            || unknown.contains(section)
+            || is_live_only
+            || keys::is_ignored(&schema_path)
+        {
             continue;
         }
         let (before, after) = (old_items.get(path), new_items.get(path));
         if before == after || is_redacted(before) || is_redacted(after) {
             continue;
         }
-        if matches!((before, after), (Some(FlatItem::Whole(_)), None) | (None, Some(FlatItem::Whole(_)))) {
-            covered = Some(path.clone());
-        } else if matches!(before, Some(FlatItem::Whole(_))) {
+        if matches!(
+            (before, after),
+            (Some(FlatItem::ListItem(_)), None) | (None, Some(FlatItem::ListItem(_)))
+        ) {
+            covered_prefix = Some(path.clone());
+        } else if matches!(before, Some(FlatItem::ListItem(_))) {
             // The item exists on both sides, so its fields are compared separately.
             continue;
         }
         changes.push(change(path, before, after));
     }
-    if !is_whole {
+    if !are_both_live {
         changes.push(StateChange {
             section: "host".to_owned(),
             path: "root".to_owned(),
@@ -158,15 +166,15 @@ pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result
         });
     }
     changes.sort_by(|left, right| (right.severity, &left.path).cmp(&(left.severity, &right.path)));
-    let mut found = StateDiff {
+    let mut state_diff = StateDiff {
         schema: SCHEMA,
         old: names.0.to_owned(),
         new: names.1.to_owned(),
         changes,
         counts: BTreeMap::new(),
     };
-    found.update_counts();
-    Ok(found)
+    state_diff.update_counts();
+    Ok(state_diff)
 }
 
 /// Reports each disk in `new` that has the partition table of a disk found only in `old`, as happens after a
@@ -176,28 +184,34 @@ fn with_old_disks(old: &SystemState, mut new: SystemState, changes: &mut Vec<Sta
         Some(DeviceContent::PartitionTable(table)) => table.uuid.clone(),
         _ => None,
     };
-    let lacks = |state: &SystemState, key: &str| state.storage.devices.iter().all(|one| one.key != key);
-    for lost in &old.storage.devices {
-        let is_lost = table(lost).is_some() && lacks(&new, &lost.key);
-        let replaces =
-            |one: &&mut StorageDevice| is_lost && table(one) == table(lost) && lacks(old, &one.key);
-        let Some(found) = new.storage.devices.iter_mut().find(replaces) else { continue };
-        let (DeviceKind::Disk(was), DeviceKind::Disk(is)) = (&lost.kind, &mut found.kind) else { continue };
-        *is = PhysicalDisk {
-            has_grub: is.has_grub,
-            logical_sector_bytes: is.logical_sector_bytes,
-            ..was.clone()
+    let is_missing_from =
+        |state: &SystemState, key: &str| state.storage.devices.iter().all(|one| one.key != key);
+    for old_device in &old.storage.devices {
+        let is_lost = table(old_device).is_some() && is_missing_from(&new, &old_device.key);
+        let replaces = |one: &&mut StorageDevice| {
+            is_lost && table(one) == table(old_device) && is_missing_from(old, &one.key)
         };
-        let key = std::mem::replace(&mut found.key, lost.key.clone());
+        let Some(replacement) = new.storage.devices.iter_mut().find(replaces) else { continue };
+        let (DeviceKind::Disk(old_disk), DeviceKind::Disk(new_disk)) =
+            (&old_device.kind, &mut replacement.kind)
+        else {
+            continue;
+        };
+        *new_disk = PhysicalDisk {
+            has_grub: new_disk.has_grub,
+            logical_sector_bytes: new_disk.logical_sector_bytes,
+            ..old_disk.clone()
+        };
+        let key = std::mem::replace(&mut replacement.key, old_device.key.clone());
         let parents = new.storage.devices.iter_mut().flat_map(|one| &mut one.parents);
         let names = parents.chain(new.boot.loaders.iter_mut().flat_map(|one| &mut one.disks));
-        names.filter(|name| **name == key).for_each(|name| name.clone_from(&lost.key));
+        names.filter(|name| **name == key).for_each(|name| name.clone_from(&old_device.key));
         changes.push(StateChange {
             section: "storage".to_owned(),
-            path: format!("storage.devices[{}]", lost.key),
+            path: format!("storage.devices[{}]", old_device.key),
             change: StateChangeKind::Changed,
             severity: ChangeSeverity::Info,
-            old: Some(lost.key.clone()),
+            old: Some(old_device.key.clone()),
             new: Some(key),
             meaning: "Expected after a rebuild: another disk has this partition table.",
         });
@@ -211,7 +225,7 @@ fn section_of(path: &str) -> &str {
 
 /// True if the value was redacted, and so cannot be compared.
 fn is_redacted(item: Option<&FlatItem>) -> bool {
-    matches!(item, Some(FlatItem::Hidden(None)))
+    matches!(item, Some(FlatItem::Sensitive(None)))
 }
 
 /// Sections that are missing on one side because their collector failed.
@@ -251,10 +265,10 @@ fn change(path: &str, before: Option<&FlatItem>, after: Option<&FlatItem>) -> St
     };
     let (old, new) = (before.map(FlatItem::to_display_string), after.map(FlatItem::to_display_string));
     // An added or removed field is a change of the item that it belongs to.
-    let is_item = [before, after].iter().any(|side| matches!(side, Some(FlatItem::Whole(_))));
+    let is_item = [before, after].iter().any(|side| matches!(side, Some(FlatItem::ListItem(_))));
     let kind = if is_item || !path.contains(['[', '.']) { kind } else { StateChangeKind::Changed };
-    let plain = keys::without_keys(path);
-    let (severity, meaning) = severity::classify(&plain, kind, old.as_deref(), new.as_deref());
+    let schema_path = keys::without_keys(path);
+    let (severity, meaning) = severity::classify(&schema_path, kind, old.as_deref(), new.as_deref());
     StateChange {
         section: section_of(path).to_owned(),
         path: path.to_owned(),

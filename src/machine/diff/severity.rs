@@ -15,7 +15,12 @@ const REMOVED: Option<StateChangeKind> = Some(StateChangeKind::Removed);
 const RULES: &[SeverityRule] = &[
     // Storage.
     ("storage.devices.name", None, Info, "The same device, under another kernel name."),
-    ("storage.devices.kind.state", None, Major, "The array's state differs; a rebuild creates the complete array."),
+    (
+        "storage.devices.kind.state",
+        None,
+        Major,
+        "The array's state differs; a rebuild creates the complete array.",
+    ),
     ("storage.devices.kind.members", None, Major, "A rebuild needs a device for each member of the array."),
     ("storage.devices.kind.by_path", None, Info, "The same disk, on another port."),
     ("storage.devices.kind.attributes", None, Minor, "Partition or volume attributes are set as captured."),
@@ -27,9 +32,19 @@ const RULES: &[SeverityRule] = &[
     ("storage.devices.content.free_bytes", None, Info, "Free space in LVM changes routinely."),
     ("storage.devices.content.inodes", None, Minor, "mkfs uses the captured number of inodes."),
     ("storage.devices.content.size_bytes", None, Major, "The captured files must fit in the file system."),
-    ("storage.devices.content.slots", None, Major, "Different passphrases or keys unlock the LUKS container."),
+    (
+        "storage.devices.content.slots",
+        None,
+        Major,
+        "Different passphrases or keys unlock the LUKS container.",
+    ),
     ("storage.devices.content.tokens", None, Major, "A different TPM or server unlocks the LUKS container."),
-    ("storage.devices.content.header_file", None, Info, "The LUKS header was saved in only one of the captures."),
+    (
+        "storage.devices.content.header_file",
+        None,
+        Info,
+        "The LUKS header was saved in only one of the captures.",
+    ),
     ("storage.devices.content.options", None, Minor, "mkfs uses the captured settings."),
     ("storage.devices.content.features", None, Minor, "mkfs uses the captured features."),
     ("storage.devices.content.subvolumes", None, Major, "Subvolumes are created as captured."),
@@ -106,12 +121,27 @@ const RULES: &[SeverityRule] = &[
     ("settings", None, Minor, "The setting is restored as captured."),
     // Network.
     ("network.interfaces.state", None, Info, "The interface was up on one side only."),
-    ("network.interfaces.mac", None, Major, "The MAC address differs: names and leases that depend on it change."),
-    ("network.interfaces.permanent_mac", None, Major, "Different hardware: interface names and DHCP leases may change."),
+    (
+        "network.interfaces.mac",
+        None,
+        Major,
+        "The MAC address differs: names and leases that depend on it change.",
+    ),
+    (
+        "network.interfaces.permanent_mac",
+        None,
+        Major,
+        "Different hardware: interface names and DHCP leases may change.",
+    ),
     ("network.interfaces.addresses.is_dynamic", None, Minor, "The address was leased on one side only."),
     ("network.interfaces.addresses.scope", None, Info, "The kernel assigns the address scope."),
     ("network.interfaces.driver", None, Minor, "The driver differs; the initial RAM disk may need it."),
-    ("network.interfaces.bus", None, Minor, "The bus address differs: predictable interface names depend on it."),
+    (
+        "network.interfaces.bus",
+        None,
+        Minor,
+        "The bus address differs: predictable interface names depend on it.",
+    ),
     ("network.interfaces", None, Major, "The network must be reachable with the captured configuration."),
     ("network.firewall.managers", None, Major, "Another program manages the firewall."),
     ("network.firewall", None, Major, "The firewall rules are restored as captured."),
@@ -128,7 +158,12 @@ const RULES: &[SeverityRule] = &[
     ("containers.engines.volumes", None, Major, "The volume's data must be included in the restore."),
     ("containers", None, Major, "Containers are recreated as captured."),
     // Host.
-    ("host.machine_id", None, Major, "Journals, leases and licences depend on the machine id; it is restored."),
+    (
+        "host.machine_id",
+        None,
+        Major,
+        "Journals, leases and licences depend on the machine id; it is restored.",
+    ),
     ("host.name", None, Major, "After a restore, the machine has its captured name."),
     ("host.architecture", None, Critical, "Programs of one architecture do not run on another."),
     ("host.os.title", None, Info, "A title."),
@@ -137,26 +172,32 @@ const RULES: &[SeverityRule] = &[
     ("host.hardware", None, Minor, "Different hardware: check drivers, names and licences."),
     ("host", None, Minor, "This is a different machine."),
     // Files kept beside the document.
-    ("files", None, Info, "A captured file or command output differs; see `lifeboat cat` or `lifeboat diff`."),
+    (
+        "files",
+        None,
+        Info,
+        "A captured file or command output differs; see `lifeboat cat` or `lifeboat diff`.",
+    ),
 ];
 
-/// The severity and meaning of a change at `plain`, a path without bracketed keys.
+/// The severity and meaning of a change at `schema_path`, a path without bracketed keys.
 pub(crate) fn classify(
-    plain: &str,
+    schema_path: &str,
     kind: StateChangeKind,
     old: Option<&str>,
     new: Option<&str>,
 ) -> (ChangeSeverity, &'static str) {
     // A larger device does no harm.
     let sizes = ["size_bytes", "content.size_bytes", "content.last_sector", "content.inodes"];
-    if plain.strip_prefix("storage.devices.").is_some_and(|field| sizes.contains(&field))
+    if schema_path.strip_prefix("storage.devices.").is_some_and(|field| sizes.contains(&field))
         && let (Some(Ok(old)), Some(Ok(new))) = (old.map(str::parse::<u64>), new.map(str::parse::<u64>))
         && new > old
     {
         return (Minor, "Expected on a larger disk: the captured contents fit.");
     }
-    let fits = |rule: &&SeverityRule| is_below(plain, rule.0) && rule.1.is_none_or(|wanted| wanted == kind);
-    let rule = RULES.iter().find(fits);
+    let applies =
+        |rule: &&SeverityRule| is_below(schema_path, rule.0) && rule.1.is_none_or(|wanted| wanted == kind);
+    let rule = RULES.iter().find(applies);
     rule.map_or((Minor, "The value is restored as captured."), |rule| (rule.2, rule.3))
 }
 

@@ -138,11 +138,11 @@ pub struct Firewall {
 impl InterfaceAddress {
     /// The address's subnet, such as `192.0.2.0/24`; `None` unless the address has global scope.
     fn subnet(&self) -> Option<String> {
-        let start = match self.address.parse().ok().filter(|_| self.scope == "global")? {
+        let network_address = match self.address.parse().ok().filter(|_| self.scope == "global")? {
             IpAddr::V4(one) => IpAddr::V4((one.to_bits() & !u32::MAX.unbounded_shr(self.prefix)).into()),
             IpAddr::V6(one) => IpAddr::V6((one.to_bits() & !u128::MAX.unbounded_shr(self.prefix)).into()),
         };
-        Some(format!("{start}/{}", self.prefix))
+        Some(format!("{network_address}/{}", self.prefix))
     }
 
     /// Whether it is a statically configured global address.
@@ -169,16 +169,16 @@ impl NetworkInterface {
 impl NetworkState {
     /// `top`, and the bonds, VLANs and physical interfaces below it.
     pub fn stack_of<'a>(&'a self, top: &'a NetworkInterface) -> Vec<&'a NetworkInterface> {
-        let mut found = vec![top];
+        let mut stack = vec![top];
         while let Some(next) = self.interfaces.iter().find(|one| {
             let is_above = |known: &&NetworkInterface| {
                 one.master.as_ref() == Some(&known.name) || known.link.as_ref() == Some(&one.name)
             };
-            found.iter().any(is_above) && found.iter().all(|known| known.name != one.name)
+            stack.iter().any(is_above) && stack.iter().all(|known| known.name != one.name)
         }) {
-            found.push(next);
+            stack.push(next);
         }
-        found
+        stack
     }
 
     /// The interfaces that have an address and are backed by a physical interface. The one with the default route comes
@@ -188,9 +188,9 @@ impl NetworkState {
             one.addresses.iter().any(|address| address.scope == "global")
                 && self.stack_of(one).iter().any(|below| below.hardware_mac().is_some())
         };
-        let mut all: Vec<&NetworkInterface> = self.interfaces.iter().filter(is_connected).collect();
-        all.sort_by_key(|one| self.gateways(one).next().is_none());
-        all
+        let mut connected: Vec<&NetworkInterface> = self.interfaces.iter().filter(is_connected).collect();
+        connected.sort_by_key(|one| self.gateways(one).next().is_none());
+        connected
     }
 
     /// The networks on which the physical interface `name` has an address, itself or through a bridge, bond or VLAN.
@@ -206,8 +206,10 @@ impl NetworkState {
 
     /// The gateways of the default routes through `interface`.
     pub fn gateways<'a>(&'a self, interface: &'a NetworkInterface) -> impl Iterator<Item = &'a String> {
-        let own = self.routes.iter().filter(|route| route.interface.as_ref() == Some(&interface.name));
-        own.filter(|route| route.destination == "default" && route.table == "main")
+        let interface_routes =
+            self.routes.iter().filter(|route| route.interface.as_ref() == Some(&interface.name));
+        interface_routes
+            .filter(|route| route.destination == "default" && route.table == "main")
             .flat_map(|route| &route.gateway)
     }
 }

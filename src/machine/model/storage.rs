@@ -255,21 +255,24 @@ impl StorageLayout {
 
     /// The device `key` and, if it belongs to a multi-device btrfs, the other members. A mount names any one of them.
     pub(crate) fn members(&self, key: &str) -> Vec<&StorageDevice> {
-        fn pool(device: &StorageDevice) -> Option<&str> {
+        fn btrfs_uuid(device: &StorageDevice) -> Option<&str> {
             let is_btrfs =
                 matches!(&device.content, Some(DeviceContent::FileSystem(fs)) if fs.fs_type == "btrfs");
             device.uuid().filter(|_| is_btrfs && !device.is_snapshot() && !device.is_lvm_internal())
         }
-        let own = self.device(key).and_then(pool);
-        self.devices.iter().filter(|one| one.key == key || own.is_some() && pool(one) == own).collect()
+        let own_uuid = self.device(key).and_then(btrfs_uuid);
+        self.devices
+            .iter()
+            .filter(|one| one.key == key || own_uuid.is_some() && btrfs_uuid(one) == own_uuid)
+            .collect()
     }
 
     /// The keys of the disks (and loop devices) that store the content of the device `key`, in order.
     pub fn disks_below(&self, key: &str) -> Vec<String> {
-        let mut open = Vec::from_iter(self.members(key).iter().rev().map(|one| one.key.clone()));
+        let mut pending = Vec::from_iter(self.members(key).iter().rev().map(|one| one.key.clone()));
         let mut seen: Vec<String> = Vec::new();
         let mut disks = Vec::new();
-        while let Some(key) = open.pop() {
+        while let Some(key) = pending.pop() {
             // A malicious document may contain cycles.
             if seen.contains(&key) {
                 continue;
@@ -278,7 +281,7 @@ impl StorageLayout {
                 if device.parents.is_empty() {
                     disks.push(key.clone())
                 } else {
-                    open.extend(device.parents.iter().rev().cloned())
+                    pending.extend(device.parents.iter().rev().cloned())
                 }
             }
             seen.push(key);

@@ -77,7 +77,7 @@ pub(crate) fn parse_groups(group: &str, gshadow: Option<&str>) -> Vec<UnixGroup>
     let list = |field: &str| -> Vec<String> {
         field.split(',').filter(|name| !name.is_empty()).map(str::to_owned).collect()
     };
-    let read = |line: &str| {
+    let parse_line = |line: &str| {
         let fields: Vec<&str> = line.split(':').collect();
         let [name, _, gid, members] = fields.as_slice() else { return None };
         let mut group = UnixGroup {
@@ -93,7 +93,7 @@ pub(crate) fn parse_groups(group: &str, gshadow: Option<&str>) -> Vec<UnixGroup>
         }
         (!name.is_empty()).then_some(group)
     };
-    group.lines().filter_map(read).collect()
+    group.lines().filter_map(parse_line).collect()
 }
 
 pub(crate) fn parse_ranges(file: &str) -> Vec<SubordinateRange> {

@@ -5,7 +5,7 @@ use crate::parse::text::{self, without_credentials};
 
 /// Reads a file with one repository per line.
 pub(crate) fn parse_list(file: &str, path: &str) -> Vec<PackageRepository> {
-    let mut found = Vec::new();
+    let mut repositories = Vec::new();
     for line in text::lines(file, "") {
         let (line, is_enabled) = match line.strip_prefix('#') {
             // A commented-out repository is recorded as disabled; other comments are skipped.
@@ -16,12 +16,12 @@ pub(crate) fn parse_list(file: &str, path: &str) -> Vec<PackageRepository> {
         if !matches!(kind, "deb" | "deb-src") {
             continue;
         }
-        found.extend(one_line(kind, rest.trim(), path, is_enabled));
+        repositories.extend(parse_one_line_entry(kind, rest.trim(), path, is_enabled));
     }
-    found
+    repositories
 }
 
-fn one_line(kind: &str, rest: &str, path: &str, is_enabled: bool) -> Option<PackageRepository> {
+fn parse_one_line_entry(kind: &str, rest: &str, path: &str, is_enabled: bool) -> Option<PackageRepository> {
     let (options, rest) = match rest.strip_prefix('[') {
         Some(rest) => rest.split_once(']')?,
         None => ("", rest),
@@ -62,7 +62,7 @@ fn one_line(kind: &str, rest: &str, path: &str, is_enabled: bool) -> Option<Pack
 }
 
 pub(crate) fn parse_sources(file: &str, path: &str) -> Vec<PackageRepository> {
-    let mut found = Vec::new();
+    let mut repositories = Vec::new();
     let without_comments: Vec<&str> = file.lines().filter(|line| !line.starts_with('#')).collect();
     for stanza in without_comments.join("\n").split("\n\n") {
         let fields = fields(stanza);
@@ -87,10 +87,10 @@ pub(crate) fn parse_sources(file: &str, path: &str) -> Vec<PackageRepository> {
                 }
             }
             assign_id(&mut repository);
-            found.extend((!repository.urls.is_empty()).then_some(repository));
+            repositories.extend((!repository.urls.is_empty()).then_some(repository));
         }
     }
-    found
+    repositories
 }
 
 /// The fields of a stanza, with lower-case names. An indented line continues the previous field.

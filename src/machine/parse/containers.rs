@@ -14,12 +14,12 @@ use crate::parse::{json, text};
 
 /// Pairs of restart count and seconds since the last restart that indicate a crash loop. A single restart is normal
 /// after a boot, when a service starts before its database.
-const CRASH_LOOPS: [(u64, i64); 2] = [(2, 60), (10, 600)];
+const CRASH_LOOP_THRESHOLDS: [(u64, i64); 2] = [(2, 60), (10, 600)];
 
-const NOTHING: &Value = &Value::Null;
+const NULL: &Value = &Value::Null;
 
 fn field<'a>(value: &'a Value, name: &str) -> &'a Value {
-    value.get(name).unwrap_or(NOTHING)
+    value.get(name).unwrap_or(NULL)
 }
 
 /// Reads a field that is either a string or a list of strings, since docker and podman differ.
@@ -36,10 +36,10 @@ fn sorted(mut list: Vec<String>) -> Vec<String> {
 }
 
 pub(crate) fn parse_containers(output: &str) -> Option<Vec<Container>> {
-    json::list(output, container)
+    json::list(output, parse_container)
 }
 
-fn container(item: &Value) -> Option<Container> {
+fn parse_container(item: &Value) -> Option<Container> {
     let (config, host) = (field(item, "Config"), field(item, "HostConfig"));
     let environment = json::texts(config, "Env").into_iter().map(|variable| {
         let (name, value) = variable.split_once('=').unwrap_or((&variable, ""));
@@ -47,18 +47,19 @@ fn container(item: &Value) -> Option<Container> {
     });
     let restart = json::text(field(host, "RestartPolicy"), "Name").unwrap_or_else(|| "no".into());
     let networks = field(field(item, "NetworkSettings"), "Networks").as_object();
-    let mut mounts: Vec<ContainerMount> = json::items(item, "Mounts").iter().filter_map(mount).collect();
+    let mut mounts: Vec<ContainerMount> =
+        json::items(item, "Mounts").iter().filter_map(parse_mount).collect();
     mounts.sort_by(|left, right| left.target.cmp(&right.target));
     let devices = json::items(host, "Devices").iter().filter_map(|device| json::text(device, "PathOnHost"));
     Some(Container {
         name: json::text(item, "Name")?.trim_start_matches('/').to_owned(),
         id: json::text(item, "Id")?,
         image: json::text(config, "Image").or_else(|| json::text(item, "ImageName")).unwrap_or_default(),
-        image_id: digest(json::text(item, "Image").unwrap_or_default()),
+        image_id: with_digest_prefix(json::text(item, "Image").unwrap_or_default()),
         is_running: json::flag(field(item, "State"), "Running"),
         is_paused: json::flag(field(item, "State"), "Paused"),
         has_health_check: json::text(field(field(item, "State"), "Health"), "Status").is_some(),
-        fault: fault(item, SystemClock.now()),
+        fault: describe_fault(item, SystemClock.now()),
         restart,
         entrypoint: words(config, "Entrypoint"),
         command: words(config, "Cmd"),
@@ -80,12 +81,12 @@ fn container(item: &Value) -> Option<Container> {
 
 /// Describes the fault of the container `item` at `now`, if any. A container that was stopped deliberately, or
 /// exited successfully, is healthy.
-fn fault(item: &Value, now: Timestamp) -> Option<String> {
+fn describe_fault(item: &Value, now: Timestamp) -> Option<String> {
     let state = field(item, "State");
     let status = field(state, "ExitCode").as_i64().unwrap_or(0);
     let started =
         json::text(state, "StartedAt").and_then(|text| chrono::DateTime::parse_from_rfc3339(&text).ok());
-    let is_in_loop = |(restarts, seconds): &(u64, i64)| {
+    let is_crash_looping = |(restarts, seconds): &(u64, i64)| {
         field(item, "RestartCount").as_u64() >= Some(*restarts)
             && started.is_some_and(|time| now.seconds - time.timestamp() < *seconds)
     };
@@ -99,7 +100,7 @@ fn fault(item: &Value, now: Timestamp) -> Option<String> {
     let was_stopped = matches!(policy.as_deref(), Some("always" | "unless-stopped" | "on-failure"))
         && field(item, "RestartCount").as_u64() == Some(0)
         && json::text(state, "Error").is_none_or(|error| error.is_empty());
-    if json::flag(state, "Restarting") || CRASH_LOOPS.iter().any(is_in_loop) {
+    if json::flag(state, "Restarting") || CRASH_LOOP_THRESHOLDS.iter().any(is_crash_looping) {
         Some("kept restarting".into())
     } else if json::flag(state, "Running") {
         ["Health", "Healthcheck"].iter().any(is_unhealthy).then(|| "failed its health check".into())
@@ -109,12 +110,12 @@ fn fault(item: &Value, now: Timestamp) -> Option<String> {
 }
 
 /// Adds the `sha256:` prefix, which podman omits.
-fn digest(id: String) -> String {
+fn with_digest_prefix(id: String) -> String {
     let is_bare = id.len() == 64 && id.chars().all(|c| c.is_ascii_hexdigit());
     if is_bare { format!("sha256:{id}") } else { id }
 }
 
-fn mount(item: &Value) -> Option<ContainerMount> {
+fn parse_mount(item: &Value) -> Option<ContainerMount> {
     let kind = json::text(item, "Type").unwrap_or_else(|| "bind".into());
     let source = if kind == "volume" { "Name" } else { "Source" };
     Some(ContainerMount {
@@ -131,13 +132,13 @@ fn mount(item: &Value) -> Option<ContainerMount> {
 /// `{"5432/tcp":[{"HostIp":"127.0.0.1","HostPort":"5432"}]}` as `127.0.0.1:5432:5432/tcp`.
 fn ports(bindings: &Value) -> Vec<String> {
     let mut ports = Vec::new();
-    for (inside, outside) in bindings.as_object().into_iter().flatten() {
-        for place in json::items(outside, "") {
-            let port = json::text(place, "HostPort").unwrap_or_default();
+    for (container_port, host_bindings) in bindings.as_object().into_iter().flatten() {
+        for binding in json::items(host_bindings, "") {
+            let port = json::text(binding, "HostPort").unwrap_or_default();
             let address =
-                json::text(place, "HostIp").map(|ip| if ip.contains(':') { format!("[{ip}]") } else { ip });
+                json::text(binding, "HostIp").map(|ip| if ip.contains(':') { format!("[{ip}]") } else { ip });
             let address = address.map(|ip| format!("{ip}:")).unwrap_or_default();
-            ports.push(format!("{address}{port}:{inside}"));
+            ports.push(format!("{address}{port}:{container_port}"));
         }
     }
     sorted(ports)
@@ -146,7 +147,7 @@ fn ports(bindings: &Value) -> Vec<String> {
 pub(crate) fn parse_images(output: &str) -> Option<Vec<ContainerImage>> {
     let mut images = json::list(output, |item| {
         Some(ContainerImage {
-            id: digest(json::text(item, "Id")?),
+            id: with_digest_prefix(json::text(item, "Id")?),
             tags: sorted(json::texts(item, "RepoTags")),
             digests: sorted(json::texts(item, "RepoDigests")),
             size_bytes: json::number(item, "Size").unwrap_or(0),
@@ -180,8 +181,8 @@ pub(crate) fn parse_networks(output: &str) -> Option<Vec<ContainerNetwork>> {
         }
         let docker = json::items(field(item, "IPAM"), "Config").iter();
         let podman = json::items(item, "subnets").iter();
-        let subnet = |place: &Value| {
-            let either = |one: &str, two: &str| json::text(place, one).or_else(|| json::text(place, two));
+        let subnet = |config: &Value| {
+            let either = |one: &str, two: &str| json::text(config, one).or_else(|| json::text(config, two));
             let subnet = either("Subnet", "subnet")?;
             Some(match either("Gateway", "gateway") {
                 Some(gateway) => format!("{subnet} via {gateway}"),
@@ -225,7 +226,7 @@ mod tests {
         ] {
             let item =
                 serde_json::from_str(&format!(r#"{{"State": {{{state}}}, "RestartCount": {restarts}}}"#));
-            assert_eq!(fault(&item.unwrap(), now).as_deref(), expected, "{state}");
+            assert_eq!(describe_fault(&item.unwrap(), now).as_deref(), expected, "{state}");
         }
         for (policy, restarts, error, has_fault) in [
             ("unless-stopped", 0, "", false),
@@ -238,7 +239,7 @@ mod tests {
                 "RestartCount": restarts,
                 "HostConfig": {"RestartPolicy": {"Name": policy}},
             });
-            assert_eq!(fault(&item, now).is_some(), has_fault, "{item}");
+            assert_eq!(describe_fault(&item, now).is_some(), has_fault, "{item}");
         }
     }
 

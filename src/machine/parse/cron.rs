@@ -8,17 +8,17 @@ pub(crate) fn parse(file: &str, path: &str, user: Option<&str>) -> CrontabFile {
     let mut table =
         CrontabFile { path: path.to_owned(), user: user.map(str::to_owned), ..CrontabFile::default() };
     for line in text::lines(file, "#") {
-        if let Some((name, value)) = variable(line) {
+        if let Some((name, value)) = parse_variable(line) {
             table.variables.push((name, value));
         } else {
-            table.entries.extend(entry(line, user));
+            table.entries.extend(parse_entry(line, user));
         }
     }
     table
 }
 
 /// Parses `NAME = value`; a job has five fields or an `@` before any `=`.
-fn variable(line: &str) -> Option<(String, String)> {
+fn parse_variable(line: &str) -> Option<(String, String)> {
     let (name, value) = line.split_once('=')?;
     let name = name.trim().trim_matches('"');
     let is_name = !name.is_empty()
@@ -27,13 +27,13 @@ fn variable(line: &str) -> Option<(String, String)> {
     is_name.then(|| (name.to_owned(), text::unquote(value.trim())))
 }
 
-fn entry(line: &str, user: Option<&str>) -> Option<CronEntry> {
-    let fields = if line.starts_with('@') { 1 } else { 5 };
-    let (when, rest) = take(line, fields)?;
+fn parse_entry(line: &str, user: Option<&str>) -> Option<CronEntry> {
+    let field_count = if line.starts_with('@') { 1 } else { 5 };
+    let (when, rest) = split_words(line, field_count)?;
     let (user, command) = match user {
         Some(user) => (user.to_owned(), rest),
         None => {
-            let (user, command) = take(rest, 1)?;
+            let (user, command) = split_words(rest, 1)?;
             (user, command)
         }
     };
@@ -41,7 +41,7 @@ fn entry(line: &str, user: Option<&str>) -> Option<CronEntry> {
 }
 
 /// The first `count` words, separated by single spaces, and the rest.
-fn take(line: &str, count: usize) -> Option<(String, &str)> {
+fn split_words(line: &str, count: usize) -> Option<(String, &str)> {
     let mut rest = line.trim_start();
     let mut words = Vec::new();
     for _ in 0..count {

@@ -4,7 +4,7 @@ use crate::model::packages::{Package, PackageRepository};
 use crate::parse::{dpkg, text};
 
 pub(crate) fn parse_repo(file: &str, path: &str) -> Vec<PackageRepository> {
-    let mut found = Vec::new();
+    let mut repositories = Vec::new();
     for (id, settings) in text::ini(file) {
         if id == "main" {
             continue;
@@ -14,12 +14,12 @@ pub(crate) fn parse_repo(file: &str, path: &str) -> Vec<PackageRepository> {
             get(key).unwrap_or("").split([',', '\n', ' ']).filter_map(text::non_empty).collect()
         };
         let urls = ["baseurl", "metalink", "mirrorlist"].iter().flat_map(|key| list(key));
-        let known =
+        let known_keys =
             ["name", "enabled", "gpgcheck", "repo_gpgcheck", "gpgkey", "baseurl", "metalink", "mirrorlist"];
-        let secret = ["password", "username", "sslclientkey", "proxy_password", "proxy_username"];
-        let options = settings.iter().filter(|(key, _)| !known.contains(&key.as_str()));
-        let options = options.filter(|(key, _)| !secret.contains(&key.as_str())).cloned().collect();
-        found.push(PackageRepository {
+        let secret_keys = ["password", "username", "sslclientkey", "proxy_password", "proxy_username"];
+        let options = settings.iter().filter(|(key, _)| !known_keys.contains(&key.as_str()));
+        let options = options.filter(|(key, _)| !secret_keys.contains(&key.as_str())).cloned().collect();
+        repositories.push(PackageRepository {
             file: path.to_owned(),
             kind: "rpm".to_owned(),
             name: get("name").map(str::to_owned),
@@ -32,7 +32,7 @@ pub(crate) fn parse_repo(file: &str, path: &str) -> Vec<PackageRepository> {
             ..PackageRepository::default()
         });
     }
-    found
+    repositories
 }
 
 /// Reads a file of `/etc/dnf/modules.d`: enabled streams, as `name:stream`.
@@ -48,26 +48,26 @@ pub(crate) fn parse_module(file: &str) -> Vec<String> {
 }
 
 pub(crate) fn parse_pacman(file: &str, path: &str) -> Vec<PackageRepository> {
-    let mut found = Vec::new();
-    let mut level = String::new();
+    let mut repositories = Vec::new();
+    let mut default_sig_level = String::new();
     for (id, settings) in text::ini(file) {
-        let own = text::setting(&settings, "SigLevel").map(str::to_owned);
+        let sig_level = text::setting(&settings, "SigLevel").map(str::to_owned);
         if id == "options" {
-            level = own.unwrap_or_default();
+            default_sig_level = sig_level.unwrap_or_default();
             continue;
         }
         let urls = settings.iter().filter(|(key, _)| key == "Server" || key == "Include");
-        found.push(PackageRepository {
+        repositories.push(PackageRepository {
             file: path.to_owned(),
             kind: "pacman".to_owned(),
             is_enabled: true,
             urls: urls.map(|(_, value)| text::without_credentials(value)).collect(),
-            is_verified: !own.as_deref().unwrap_or(&level).contains("Never"),
+            is_verified: !sig_level.as_deref().unwrap_or(&default_sig_level).contains("Never"),
             id,
             ..PackageRepository::default()
         });
     }
-    found
+    repositories
 }
 
 /// Reads the `desc` of a package in pacman's local database.

@@ -14,7 +14,7 @@ pub(crate) fn parse(output: &str) -> Option<EfiBoot> {
             Some(("Timeout", value)) => {
                 boot.timeout_seconds = value.split_whitespace().next().and_then(|number| number.parse().ok());
             }
-            _ => boot.entries.extend(entry(line)),
+            _ => boot.entries.extend(parse_entry(line)),
         }
     }
     boot.entries.sort_by(|left, right| left.number.cmp(&right.number));
@@ -22,7 +22,7 @@ pub(crate) fn parse(output: &str) -> Option<EfiBoot> {
 }
 
 /// Parses `Boot0001* debian\tHD(1,GPT,…)/File(\EFI\debian\shimx64.efi)`; a tab ends the label.
-fn entry(line: &str) -> Option<EfiEntry> {
+fn parse_entry(line: &str) -> Option<EfiEntry> {
     let rest = line.strip_prefix("Boot")?;
     let number = rest.get(..4).filter(|digits| digits.chars().all(|c| c.is_ascii_hexdigit()))?;
     let rest = &rest[4..];
@@ -34,13 +34,13 @@ fn entry(line: &str) -> Option<EfiEntry> {
         label: label.trim().to_owned(),
         is_active,
         device_path: path.trim().to_owned(),
-        partition: partition(path),
-        loader: loader(path),
+        partition: partition_uuid(path),
+        loader: loader_path(path),
     })
 }
 
 /// The partition's UUID in `HD(1,GPT,de9dc156-…,0x800,0x100000)`, the third field.
-fn partition(path: &str) -> Option<String> {
+fn partition_uuid(path: &str) -> Option<String> {
     let fields: Vec<&str> = path.split_once("HD(")?.1.split(')').next()?.split(',').collect();
     match fields.as_slice() {
         [_, "GPT", uuid, ..] => Some(uuid.to_ascii_lowercase()),
@@ -49,7 +49,7 @@ fn partition(path: &str) -> Option<String> {
 }
 
 /// The program in `File(\EFI\…)`, or `/\EFI\…` in newer versions.
-fn loader(path: &str) -> Option<String> {
+fn loader_path(path: &str) -> Option<String> {
     let program = match path.split_once("/File(") {
         Some((_, rest)) => rest.split(')').next()?,
         None => path.split_once("/\\").map(|(_, rest)| rest.split(['\t', ' ']).next().unwrap_or(rest))?,

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::model::storage::content::FileSystem;
 
-/// Adds metadata from the superblock to `system`.
-pub(crate) fn read(dump: &str, system: &mut FileSystem) {
+/// Adds metadata from the superblock to `file_system`.
+pub(crate) fn read(dump: &str, file_system: &mut FileSystem) {
     let fields: BTreeMap<&str, &str> = dump
         .lines()
         .filter_map(|line| line.split_once(':'))
@@ -13,17 +13,17 @@ pub(crate) fn read(dump: &str, system: &mut FileSystem) {
         .collect();
     let number =
         |key: &str| fields.get(key).and_then(|value| value.split_whitespace().next()?.parse::<u64>().ok());
-    let Some(block) = number("Block size") else { return };
-    system.block_bytes = u32::try_from(block).ok();
-    system.size_bytes = number("Block count").and_then(|count| count.checked_mul(block));
-    system.inodes = number("Inode count");
+    let Some(block_bytes) = number("Block size") else { return };
+    file_system.block_bytes = u32::try_from(block_bytes).ok();
+    file_system.size_bytes = number("Block count").and_then(|count| count.checked_mul(block_bytes));
+    file_system.inodes = number("Inode count");
     let mut features: Vec<String> =
         fields.get("Filesystem features").unwrap_or(&"").split_whitespace().map(str::to_owned).collect();
     // These flags are runtime state, not mkfs options.
     features.retain(|feature| feature != "needs_recovery" && feature != "orphan_present");
     features.sort_unstable();
-    system.features = features;
-    let copied = [
+    file_system.features = features;
+    let option_names = [
         ("Inode size", "inode_bytes"),
         ("Reserved block count", "reserved_blocks"),
         ("Default mount options", "default_mount_options"),
@@ -40,11 +40,11 @@ pub(crate) fn read(dump: &str, system: &mut FileSystem) {
         ("Reserved blocks gid", "reserved_gid"),
         ("Character encoding", "encoding"),
     ];
-    for (key, name) in copied {
+    for (key, name) in option_names {
         if let Some(value) = fields.get(key).filter(|value| !value.is_empty() && **value != "(none)") {
             // Drop the human-readable note in values such as `1800 (00:30:00)` and `0 (user root)`.
             let value = value.split(" (").next().unwrap_or(value);
-            system.options.insert(name.to_owned(), value.to_owned());
+            file_system.options.insert(name.to_owned(), value.to_owned());
         }
     }
 }

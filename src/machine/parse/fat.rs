@@ -2,39 +2,39 @@
 
 use crate::model::storage::content::FileSystem;
 
-/// Adds metadata from `sector` to `system`, if it is a valid boot sector.
-pub(crate) fn read(sector: &[u8], system: &mut FileSystem) {
+/// Adds metadata from `sector` to `file_system`, if it is a valid boot sector.
+pub(crate) fn read(sector: &[u8], file_system: &mut FileSystem) {
     let Some(sector) = sector.get(..512).filter(|sector| sector[510..] == [0x55, 0xaa]) else { return };
-    let word = |at: usize| u32::from(u16::from_le_bytes([sector[at], sector[at + 1]]));
-    let long = |at: usize| u32::from_le_bytes([sector[at], sector[at + 1], sector[at + 2], sector[at + 3]]);
-    let (bytes, per_cluster, reserved) = (word(11), u32::from(sector[13]), word(14));
-    let (fats, roots) = (u32::from(sector[16]), word(17));
-    if !bytes.is_power_of_two() || bytes < 512 || !per_cluster.is_power_of_two() {
+    let u16_at = |at: usize| u32::from(u16::from_le_bytes([sector[at], sector[at + 1]]));
+    let u32_at = |at: usize| u32::from_le_bytes([sector[at], sector[at + 1], sector[at + 2], sector[at + 3]]);
+    let (sector_bytes, per_cluster, reserved) = (u16_at(11), u32::from(sector[13]), u16_at(14));
+    let (fats, root_entries) = (u32::from(sector[16]), u16_at(17));
+    if !sector_bytes.is_power_of_two() || sector_bytes < 512 || !per_cluster.is_power_of_two() {
         return;
     }
-    let total = if word(19) == 0 { long(32) } else { word(19) };
-    let fat_sectors = if word(22) == 0 { long(36) } else { word(22) };
+    let total_sectors = if u16_at(19) == 0 { u32_at(32) } else { u16_at(19) };
+    let fat_sectors = if u16_at(22) == 0 { u32_at(36) } else { u16_at(22) };
     // According to Microsoft's specification, the number of clusters determines the width.
-    let used = u64::from(reserved)
+    let overhead_sectors = u64::from(reserved)
         + u64::from(fats) * u64::from(fat_sectors)
-        + u64::from((roots * 32).div_ceil(bytes));
-    let clusters = u64::from(total).saturating_sub(used) / u64::from(per_cluster);
+        + u64::from((root_entries * 32).div_ceil(sector_bytes));
+    let clusters = u64::from(total_sectors).saturating_sub(overhead_sectors) / u64::from(per_cluster);
     let bits = match clusters {
         0..4085 => "12",
         4085..65525 => "16",
         _ => "32",
     };
-    let bits = if word(22) == 0 { "32" } else { bits };
-    system.block_bytes = bytes.checked_mul(per_cluster);
-    system.size_bytes = Some(u64::from(total) * u64::from(bytes));
+    let bits = if u16_at(22) == 0 { "32" } else { bits };
+    file_system.block_bytes = sector_bytes.checked_mul(per_cluster);
+    file_system.size_bytes = Some(u64::from(total_sectors) * u64::from(sector_bytes));
     let options = [
         ("fat_bits", bits.to_owned()),
-        ("sector_bytes", bytes.to_string()),
+        ("sector_bytes", sector_bytes.to_string()),
         ("sectors_per_cluster", per_cluster.to_string()),
         ("reserved_sectors", reserved.to_string()),
         ("tables", fats.to_string()),
     ];
-    system.options.extend(options.map(|(name, value)| (name.to_owned(), value)));
+    file_system.options.extend(options.map(|(name, value)| (name.to_owned(), value)));
 }
 
 #[cfg(test)]

@@ -8,10 +8,10 @@ use crate::model::network::{InterfaceAddress, NetworkInterface, NetworkRoute, Ro
 use crate::parse::json;
 
 pub(crate) fn parse_addresses(output: &str) -> Option<Vec<NetworkInterface>> {
-    json::list(output, interface)
+    json::list(output, parse_interface)
 }
 
-fn interface(item: &Value) -> Option<NetworkInterface> {
+fn parse_interface(item: &Value) -> Option<NetworkInterface> {
     let info = item.get("linkinfo").unwrap_or(&Value::Null);
     let mac = json::text(item, "address");
     let permanent = json::text(item, "permaddr");
@@ -28,7 +28,7 @@ fn interface(item: &Value) -> Option<NetworkInterface> {
         master: json::text(item, "master"),
         link: json::text(item, "link"),
         settings: settings(info.get("info_data").unwrap_or(&Value::Null)),
-        addresses: json::items(item, "addr_info").iter().filter_map(address).collect(),
+        addresses: json::items(item, "addr_info").iter().filter_map(parse_address).collect(),
         ..NetworkInterface::default()
     })
 }
@@ -51,7 +51,7 @@ fn settings(data: &Value) -> BTreeMap<String, String> {
     kept.map(|(key, value)| (key.clone(), json::value_to_string(value))).collect()
 }
 
-fn address(item: &Value) -> Option<InterfaceAddress> {
+fn parse_address(item: &Value) -> Option<InterfaceAddress> {
     Some(InterfaceAddress {
         family: json::text(item, "family")?,
         address: json::text(item, "local")?,
@@ -83,9 +83,10 @@ pub(crate) fn parse_routes(output: &str, family: &str) -> Option<Vec<NetworkRout
             next_hops: json::items(item, "nexthops").iter().map(hop).collect(),
             table,
         };
-        let is_own = matches!(route.table.as_str(), "local" | "255");
-        let is_cast = matches!(route.route_type.as_str(), "multicast" | "local" | "broadcast" | "anycast");
-        (!is_own && !is_cast).then_some(route)
+        let is_kernel_table = matches!(route.table.as_str(), "local" | "255");
+        let is_kernel_route_type =
+            matches!(route.route_type.as_str(), "multicast" | "local" | "broadcast" | "anycast");
+        (!is_kernel_table && !is_kernel_route_type).then_some(route)
     })
 }
 

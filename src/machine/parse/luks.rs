@@ -82,8 +82,8 @@ fn read_version_2(dump: &str, luks: &mut Luks) {
             }
             ("Keyslots", false, "Priority" | "PBKDF") => {
                 if let Some(slot) = luks.slots.last_mut() {
-                    let place = if key == "PBKDF" { &mut slot.kdf } else { &mut slot.priority };
-                    *place = text::non_empty(value);
+                    let slot_field = if key == "PBKDF" { &mut slot.kdf } else { &mut slot.priority };
+                    *slot_field = text::non_empty(value);
                 }
             }
             ("Tokens", true, _) => luks.tokens.extend(text::non_empty(value)),

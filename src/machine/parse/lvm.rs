@@ -73,14 +73,14 @@ pub(crate) struct LvsEntry {
 /// Logical volumes in the order listed. Only the first row of a multi-segment volume is used.
 pub(crate) fn parse_lvs(text: &str) -> Option<Vec<LvsEntry>> {
     let value = json::read(text)?;
-    let mut listed: Vec<LvsEntry> = Vec::new();
+    let mut entries: Vec<LvsEntry> = Vec::new();
     for row in rows(&value, "lv") {
         let (Some(group), Some(name), Some(uuid)) =
             (json::text(row, "vg_name"), json::text(row, "lv_name"), json::text(row, "lv_uuid"))
         else {
             continue;
         };
-        if listed.last().is_some_and(|last| last.volume.uuid == uuid) {
+        if entries.last().is_some_and(|last| last.volume.uuid == uuid) {
             continue;
         }
         let (size_bytes, metadata_bytes) =
@@ -101,9 +101,9 @@ pub(crate) fn parse_lvs(text: &str) -> Option<Vec<LvsEntry>> {
             tags: tags(row, "lv_tags"),
         };
         let node = json::text(row, "lv_path").unwrap_or_default();
-        listed.push(LvsEntry { node, size_bytes, volume });
+        entries.push(LvsEntry { node, size_bytes, volume });
     }
-    Some(listed)
+    Some(entries)
 }
 
 /// The device-mapper name of a volume: `vg-a` and `root` become `vg--a-root`.

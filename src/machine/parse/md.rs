@@ -71,8 +71,8 @@ fn members(variables: &BTreeMap<String, String>, detail: &str) -> Vec<RaidMember
 }
 
 /// The array's UUID in mdadm's format, from any form with 32 hexadecimal digits.
-pub(crate) fn uuid(any: &str) -> Option<String> {
-    let digits: String = any.chars().filter(char::is_ascii_hexdigit).collect();
+pub(crate) fn normalize_uuid(text: &str) -> Option<String> {
+    let digits: String = text.chars().filter(char::is_ascii_hexdigit).collect();
     let groups = || (0..4).map(|group| digits[group * 8..group * 8 + 8].to_ascii_lowercase());
     (digits.len() == 32).then(|| groups().collect::<Vec<_>>().join(":"))
 }
@@ -132,8 +132,8 @@ mod tests {
     #[test]
     fn an_array_has_one_spelling_of_its_uuid() {
         let spelled = "3aaa0122:29827cfa:5331ad66:ca767371";
-        assert_eq!(uuid("3aaa0122-2982-7cfa-5331-ad66ca767371").as_deref(), Some(spelled));
-        assert_eq!(uuid("3AAA012229827CFA5331AD66CA767371").as_deref(), Some(spelled));
-        assert_eq!(uuid("3aaa"), None);
+        assert_eq!(normalize_uuid("3aaa0122-2982-7cfa-5331-ad66ca767371").as_deref(), Some(spelled));
+        assert_eq!(normalize_uuid("3AAA012229827CFA5331AD66CA767371").as_deref(), Some(spelled));
+        assert_eq!(normalize_uuid("3aaa"), None);
     }
 }

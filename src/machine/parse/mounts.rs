@@ -57,13 +57,15 @@ pub(crate) fn parse_mountinfo(file: &str) -> Vec<CapturedMount> {
         let (head, tail) = line.split_once(" - ")?;
         let head: Vec<&str> = head.split(' ').collect();
         let tail: Vec<&str> = tail.split(' ').collect();
-        let ([_, _, _, fs_root, target, options, flags @ ..], [fs_type, source, more, ..]) =
+        let ([_, _, _, fs_root, target, options, flags @ ..], [fs_type, source, super_options, ..]) =
             (head.as_slice(), tail.as_slice())
         else {
             return None;
         };
         let mut options = list(options);
-        options.extend(list(more).into_iter().filter(|option| !options.contains(option)).collect::<Vec<_>>());
+        options.extend(
+            list(super_options).into_iter().filter(|option| !options.contains(option)).collect::<Vec<_>>(),
+        );
         let is_shared = flags.iter().any(|flag| flag.starts_with("shared:"));
         Some(CapturedMount {
             target: unescape(target),

@@ -13,12 +13,12 @@ pub(crate) fn parse(output: &str) -> Option<Vec<String>> {
     for item in json::items(&value, "nftables") {
         let Some((kind, object)) = item.as_object().and_then(|object| object.iter().next()) else { continue };
         let Some(object) = object.as_object().filter(|_| kind != "metainfo") else { continue };
-        lines.push(line(kind, object));
+        lines.push(format_object(kind, object));
     }
     Some(lines)
 }
 
-fn line(kind: &str, object: &Map<String, Value>) -> String {
+fn format_object(kind: &str, object: &Map<String, Value>) -> String {
     let mut line = kind.to_owned();
     for key in ["family", "table", "chain", "name"] {
         if let Some(value) = object.get(key) {
@@ -28,26 +28,26 @@ fn line(kind: &str, object: &Map<String, Value>) -> String {
     }
     let is_dynamic = object.get("flags").is_some_and(|flags| flags.to_string().contains("dynamic"));
     for (key, value) in object {
-        let is_named = matches!(key.as_str(), "family" | "table" | "chain" | "name" | "handle");
-        if is_named || key == "elem" && is_dynamic {
+        let is_identity_key = matches!(key.as_str(), "family" | "table" | "chain" | "name" | "handle");
+        if is_identity_key || key == "elem" && is_dynamic {
             continue;
         }
         let mut value = value.clone();
-        without_counters(&mut value);
+        clear_counters(&mut value);
         line.push_str(&format!(" {key}={value}"));
     }
     line
 }
 
 /// Clears counters such as `{"counter":{"packets":5,"bytes":6}}`. The parser limits the depth to 128.
-fn without_counters(value: &mut Value) {
+fn clear_counters(value: &mut Value) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(without_counters),
+        Value::Array(items) => items.iter_mut().for_each(clear_counters),
         Value::Object(fields) => {
             if let Some(counter) = fields.get_mut("counter").filter(|counter| counter.is_object()) {
                 *counter = Value::Null;
             }
-            fields.values_mut().for_each(without_counters);
+            fields.values_mut().for_each(clear_counters);
         }
         _ => {}
     }

@@ -41,8 +41,9 @@ pub(crate) fn mark_manual(packages: &mut [Package], user_installed: &str) {
         return;
     }
     for package in packages {
-        let full = format!("{}.{}", package.name, package.architecture);
-        package.is_manual = Some(names.contains(package.name.as_str()) || names.contains(full.as_str()));
+        let qualified_name = format!("{}.{}", package.name, package.architecture);
+        package.is_manual =
+            Some(names.contains(package.name.as_str()) || names.contains(qualified_name.as_str()));
     }
 }
 

@@ -5,21 +5,21 @@ use std::collections::BTreeMap;
 use crate::model::settings::{KernelModules, Sysctl};
 use crate::parse::text;
 
-/// Adds the parameters of one file to `found`; later values replace earlier ones.
-pub(crate) fn read_sysctl(file: &str, path: &str, found: &mut BTreeMap<String, Sysctl>) {
+/// Adds the parameters of one file to `parameters`; later values replace earlier ones.
+pub(crate) fn read_sysctl(file: &str, path: &str, parameters: &mut BTreeMap<String, Sysctl>) {
     for line in text::lines(file, "#;") {
         let Some((key, value)) = line.split_once('=') else { continue };
-        let key = dotted(key.trim().trim_start_matches('-'));
+        let key = to_dotted_key(key.trim().trim_start_matches('-'));
         if key.is_empty() {
             continue;
         }
         let value = value.split_whitespace().collect::<Vec<_>>().join(" ");
-        found.insert(key.clone(), Sysctl { key, value, file: path.to_owned(), running: None });
+        parameters.insert(key.clone(), Sysctl { key, value, file: path.to_owned(), running: None });
     }
 }
 
 /// Converts a key like `net/ipv4/conf/eth0.1/x` to dotted form. Its first dot or slash is the separator.
-fn dotted(key: &str) -> String {
+fn to_dotted_key(key: &str) -> String {
     let swap = |c| match c {
         '/' => '.',
         '.' => '/',
@@ -31,7 +31,7 @@ fn dotted(key: &str) -> String {
     }
 }
 
-pub(crate) fn parse_running(output: &str) -> BTreeMap<String, String> {
+pub(crate) fn parse_running_sysctl(output: &str) -> BTreeMap<String, String> {
     let pair = |line: &str| {
         let (key, value) = line.split_once(" =")?;
         Some((key.trim().to_owned(), value.split_whitespace().collect::<Vec<_>>().join(" ")))
@@ -40,7 +40,7 @@ pub(crate) fn parse_running(output: &str) -> BTreeMap<String, String> {
 }
 
 /// Reads `/proc/modules` or `lsmod`: names, sorted.
-pub(crate) fn parse_loaded(file: &str) -> Vec<String> {
+pub(crate) fn parse_loaded_modules(file: &str) -> Vec<String> {
     let name = |line: &str| line.split_whitespace().next().map(str::to_owned);
     let mut names: Vec<String> = file.lines().filter_map(name).filter(|name| name != "Module").collect();
     names.sort_unstable();
@@ -48,7 +48,7 @@ pub(crate) fn parse_loaded(file: &str) -> Vec<String> {
 }
 
 /// Adds the module names listed in a `modules-load.d` file.
-pub(crate) fn read_at_boot(file: &str, modules: &mut KernelModules) {
+pub(crate) fn read_modules_load(file: &str, modules: &mut KernelModules) {
     for line in text::lines(file, "#;") {
         let name = line.split_whitespace().next().unwrap_or_default().to_owned();
         if !modules.at_boot.contains(&name) {
@@ -100,13 +100,13 @@ mod tests {
         assert_eq!((found["net.ipv4.ip_forward"].value.as_str(), found.len()), ("1", 3));
         assert_eq!(found["kernel.printk"].value, "4 4 1 7");
         assert!(found.contains_key("net.ipv4.conf.eth0/1.rp_filter"));
-        assert_eq!(parse_running("kernel.printk = 4\t4\t1\t7\nx\n")["kernel.printk"], "4 4 1 7");
+        assert_eq!(parse_running_sysctl("kernel.printk = 4\t4\t1\t7\nx\n")["kernel.printk"], "4 4 1 7");
     }
 
     #[test]
     fn modules_are_read_from_all_their_files() {
         let mut modules = KernelModules::default();
-        read_at_boot("# c\nloop\nbonding mode=1\nloop\n", &mut modules);
+        read_modules_load("# c\nloop\nbonding mode=1\nloop\n", &mut modules);
         read_modprobe(
             "blacklist pcspkr\ninstall usb-storage /bin/false\noptions kvm nested=1\noptions kvm x=2\n",
             &mut modules,
@@ -114,7 +114,7 @@ mod tests {
         assert_eq!(modules.at_boot, ["loop", "bonding"]);
         assert_eq!(modules.blacklisted, ["pcspkr", "usb-storage"]);
         assert_eq!(modules.options["kvm"], "nested=1 x=2");
-        assert_eq!(parse_loaded("Module Size Used\nxfs 1 0 - Live\next4 2 1\n"), ["ext4", "xfs"]);
+        assert_eq!(parse_loaded_modules("Module Size Used\nxfs 1 0 - Live\next4 2 1\n"), ["ext4", "xfs"]);
         assert_eq!(parse_time_zone("../usr/share/zoneinfo/Europe/Berlin").as_deref(), Some("Europe/Berlin"));
         assert_eq!(parse_locale_gen("# de_DE\nen_US.UTF-8  UTF-8\n"), ["en_US.UTF-8 UTF-8"]);
     }

@@ -20,7 +20,7 @@ pub(crate) fn parse(dump: &str, sector_bytes: u32) -> Option<(PartitionTable, Ve
     let mut partitions = Vec::new();
     for line in text::lines(dump, "#") {
         if let Some((node, rest)) = line.split_once(" : ") {
-            partitions.extend(partition(node.trim(), rest, &device, &table));
+            partitions.extend(parse_partition(node.trim(), rest, &device, &table));
             continue;
         }
         let Some((key, value)) = line.split_once(':') else { continue };
@@ -39,51 +39,52 @@ pub(crate) fn parse(dump: &str, sector_bytes: u32) -> Option<(PartitionTable, Ve
     (!table.label.is_empty()).then_some((table, partitions))
 }
 
-fn partition(node: &str, rest: &str, device: &str, table: &PartitionTable) -> Option<SfdiskPartition> {
+fn parse_partition(node: &str, rest: &str, device: &str, table: &PartitionTable) -> Option<SfdiskPartition> {
     let number =
         node.strip_prefix(device)?.trim_start_matches("-part").trim_start_matches('p').parse().ok()?;
-    let mut dumped = SfdiskPartition {
+    let mut entry = SfdiskPartition {
         node: node.to_owned(),
         partition: Partition { number, ..Partition::default() },
         size_bytes: 0,
     };
-    let sector = u64::from(table.sector_bytes.max(1));
-    let one = &mut dumped.partition;
+    let sector_bytes = u64::from(table.sector_bytes.max(1));
+    let partition = &mut entry.partition;
     for (key, value) in fields(rest) {
-        let bytes = || value.parse::<u64>().ok().and_then(|sectors| sectors.checked_mul(sector));
+        let bytes = || value.parse::<u64>().ok().and_then(|sectors| sectors.checked_mul(sector_bytes));
         match key.as_str() {
-            "start" => one.start_bytes = bytes()?,
-            "size" => dumped.size_bytes = bytes()?,
+            "start" => partition.start_bytes = bytes()?,
+            "size" => entry.size_bytes = bytes()?,
             // `Id` in old versions.
-            "type" | "Id" => one.partition_type = value,
-            "uuid" => one.uuid = text::non_empty(&value.to_ascii_lowercase()),
-            "name" => one.name = text::non_empty(&unescape(&value)),
-            "attrs" => one.attributes = value.split([' ', ',']).filter_map(text::non_empty).collect(),
-            "bootable" => one.is_bootable = true,
+            "type" | "Id" => partition.partition_type = value,
+            "uuid" => partition.uuid = text::non_empty(&value.to_ascii_lowercase()),
+            "name" => partition.name = text::non_empty(&unescape(&value)),
+            "attrs" => partition.attributes = value.split([' ', ',']).filter_map(text::non_empty).collect(),
+            "bootable" => partition.is_bootable = true,
             _ => {}
         }
     }
-    one.is_extended = table.label == "dos" && matches!(one.partition_type.as_str(), "5" | "f" | "85");
-    if one.uuid.is_none()
+    partition.is_extended =
+        table.label == "dos" && matches!(partition.partition_type.as_str(), "5" | "f" | "85");
+    if partition.uuid.is_none()
         && table.label == "dos"
         && let Some(id) = &table.uuid
     {
         // Derive the PARTUUID as the kernel does for a DOS table.
-        one.uuid = Some(format!("{}-{number:02x}", id.trim_start_matches("0x")));
+        partition.uuid = Some(format!("{}-{number:02x}", id.trim_start_matches("0x")));
     }
-    Some(dumped)
+    Some(entry)
 }
 
 /// Splits `key=value` pairs at unquoted commas. A bare word gets an empty value.
 fn fields(rest: &str) -> Vec<(String, String)> {
     let mut fields = Vec::new();
     let mut word = String::new();
-    let mut quoted = false;
+    let mut in_quotes = false;
     let mut characters = rest.chars();
     loop {
         match characters.next() {
-            Some('"') => quoted = !quoted,
-            Some(c) if c != ',' || quoted => word.push(c),
+            Some('"') => in_quotes = !in_quotes,
+            Some(c) if c != ',' || in_quotes => word.push(c),
             end => {
                 let (key, value) = word.split_once('=').unwrap_or((&word, ""));
                 fields.push((key.trim().to_owned(), value.trim().to_owned()));

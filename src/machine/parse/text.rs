@@ -1,24 +1,24 @@
 //! Small formats that many files share: shell `KEY=value`, `key: value`, INI, quoted words.
 
-/// Trimmed lines, skipping blank lines and lines that start with any character in `comment`.
-pub(crate) fn lines<'a>(text: &'a str, comment: &'a str) -> impl Iterator<Item = &'a str> {
+/// Trimmed lines, skipping blank lines and lines that start with any character in `comment_chars`.
+pub(crate) fn lines<'a>(text: &'a str, comment_chars: &'a str) -> impl Iterator<Item = &'a str> {
     text.lines()
         .map(str::trim)
-        .filter(move |line| !line.is_empty() && !line.starts_with(|c| comment.contains(c)))
+        .filter(move |line| !line.is_empty() && !line.starts_with(|c| comment_chars.contains(c)))
 }
 
 /// `KEY=value` as in os-release and /etc/default, in order; quotes and backslashes are decoded.
 pub(crate) fn assignments(text: &str) -> Vec<(String, String)> {
-    let mut found = Vec::new();
+    let mut pairs = Vec::new();
     for line in lines(text, "#;") {
         let line = line.strip_prefix("export ").unwrap_or(line);
         let Some((key, value)) = line.split_once('=') else { continue };
         let key = key.trim();
         if !key.is_empty() && key.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | '-' | '.')) {
-            found.push((key.to_owned(), unquote(value.trim())));
+            pairs.push((key.to_owned(), unquote(value.trim())));
         }
     }
-    found
+    pairs
 }
 
 /// The last value assigned to `key`.

@@ -2,10 +2,10 @@
 
 use crate::model::storage::content::FileSystem;
 
-/// Adds metadata from the superblock to `system`.
-pub(crate) fn read(info: &str, system: &mut FileSystem) {
+/// Adds metadata from the superblock to `file_system`.
+pub(crate) fn read(info: &str, file_system: &mut FileSystem) {
     let mut section = String::new();
-    let mut found: Vec<(String, String)> = Vec::new();
+    let mut fields: Vec<(String, String)> = Vec::new();
     for line in info.lines() {
         // `section =fixed key=value, key=value blks`
         let Some((head, rest)) = line.split_once('=') else { continue };
@@ -13,19 +13,19 @@ pub(crate) fn read(info: &str, system: &mut FileSystem) {
             section = head.trim().to_owned();
         }
         if let Some((_, version)) = rest.split_once("version ").filter(|_| section == "naming") {
-            found.extend(version.split_whitespace().next().map(|n| ("naming.version".into(), n.into())));
+            fields.extend(version.split_whitespace().next().map(|n| ("naming.version".into(), n.into())));
         }
         for word in rest.split([' ', ',']).filter(|word| !word.is_empty()) {
             if let Some((key, value)) = word.split_once('=') {
-                found.push((format!("{section}.{key}"), value.to_owned()));
+                fields.push((format!("{section}.{key}"), value.to_owned()));
             }
         }
     }
-    let get = |name: &str| found.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str());
+    let get = |name: &str| fields.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str());
     let number = |name: &str| get(name).and_then(|value| value.parse::<u64>().ok());
-    let Some(block) = number("data.bsize") else { return };
-    system.block_bytes = u32::try_from(block).ok();
-    system.size_bytes = number("data.blocks").and_then(|count| count.checked_mul(block));
+    let Some(block_bytes) = number("data.bsize") else { return };
+    file_system.block_bytes = u32::try_from(block_bytes).ok();
+    file_system.size_bytes = number("data.blocks").and_then(|count| count.checked_mul(block_bytes));
     const FEATURES: [&str; 15] = [
         "meta-data.crc",
         "meta-data.finobt",
@@ -44,10 +44,10 @@ pub(crate) fn read(info: &str, system: &mut FileSystem) {
         "log.lazy-count",
     ];
     let name = |path: &str| path.rsplit('.').next().unwrap_or(path).to_owned();
-    system.features =
+    file_system.features =
         FEATURES.iter().filter(|feature| get(feature) == Some("1")).map(|path| name(path)).collect();
-    system.features.sort_unstable();
-    system.features.dedup();
+    file_system.features.sort_unstable();
+    file_system.features.dedup();
     let options = [
         ("meta-data.isize", "inode_bytes"),
         ("meta-data.agcount", "allocation_groups"),
@@ -62,7 +62,7 @@ pub(crate) fn read(info: &str, system: &mut FileSystem) {
     ];
     for (key, name) in options {
         if let Some(value) = get(key) {
-            system.options.insert(name.to_owned(), value.to_owned());
+            file_system.options.insert(name.to_owned(), value.to_owned());
         }
     }
 }

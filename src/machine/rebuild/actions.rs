@@ -19,14 +19,14 @@ pub(super) fn creation(
     }
 }
 
-/// A volatile action that activates what `made` created, and is released at the end of the run.
+/// A volatile action that activates what `create_action` created, and is released at the end of the run.
 pub(super) fn activation(
     id: String,
     title: String,
-    made: &PlanAction,
+    create_action: &PlanAction,
     commands: Vec<CommandLine>,
 ) -> PlanAction {
-    let needs = vec![made.id.clone()];
+    let needs = vec![create_action.id.clone()];
     PlanAction { volatile: true, needs, ..PlanAction::new(id, title, RestoreStage::Disks, commands) }
 }
 
@@ -38,21 +38,21 @@ pub(super) fn guarded_command(test: &str, then: &str, words: &[&str]) -> Command
         "" => test.to_owned(),
         then => format!("if {test}; then {then}; fi"),
     };
-    let fixed = ["sh".to_owned(), "-c".to_owned(), script];
-    CommandLine::new(fixed.into_iter().chain(words.iter().map(|word| (*word).to_owned())))
+    let prefix = ["sh".to_owned(), "-c".to_owned(), script];
+    CommandLine::new(prefix.into_iter().chain(words.iter().map(|word| (*word).to_owned())))
 }
 
 /// Whether `$0` is a mount with the same contents as `$1`. `mountpoint` compares device numbers, so it does
 /// not recognise a bind mount within one file system.
-const IS_BOUND: &str = script!("boot/is_bound.sh").trim_ascii();
+const IS_BOUND_SCRIPT: &str = script!("boot/is_bound.sh").trim_ascii();
 
 /// Makes the bind mount `action` volatile, so that it is unmounted at the end of the run.
-pub(super) fn volatile_bind(action: PlanAction, from: &str, place: &str) -> PlanAction {
-    let check = Some(DoneCheck::Succeeds(guarded_command(IS_BOUND, "", &[place, from])));
+pub(super) fn volatile_bind(action: PlanAction, from: &str, mount_point: &str) -> PlanAction {
+    let check = Some(DoneCheck::Succeeds(guarded_command(IS_BOUND_SCRIPT, "", &[mount_point, from])));
     PlanAction {
         check,
         volatile: true,
-        release: vec![guarded_command(IS_BOUND, "umount \"$0\"", &[place, from])],
+        release: vec![guarded_command(IS_BOUND_SCRIPT, "umount \"$0\"", &[mount_point, from])],
         ..action
     }
 }

@@ -49,9 +49,9 @@ pub(crate) fn rebuild_blocker(state: &SystemState) -> Option<RebuildError> {
         return Some(blocker);
     }
     let root = storage.mounts.iter().rfind(|mount| mount.target == "/")?.device.as_ref()?;
-    let used = storage.fstab.iter().flat_map(|entry| &entry.device).chain([root]);
-    let keys: BTreeSet<String> = used.flat_map(|key| storage.disks_below(key)).collect();
-    let alike = |(number, device): (usize, &StorageDevice)| {
+    let used_devices = storage.fstab.iter().flat_map(|entry| &entry.device).chain([root]);
+    let keys: BTreeSet<String> = used_devices.flat_map(|key| storage.disks_below(key)).collect();
+    let identical_mapping = |(number, device): (usize, &StorageDevice)| {
         let DeviceKind::Disk(disk) = &device.kind else { return None };
         let name = format!("disk{number}");
         let to = TargetDisk {
@@ -62,45 +62,46 @@ pub(crate) fn rebuild_blocker(state: &SystemState) -> Option<RebuildError> {
         Some(DiskMapping { from: device.key.clone(), to, sector_bytes: disk.logical_sector_bytes })
     };
     let devices = storage.devices.iter().filter(|device| keys.contains(&device.key));
-    let disks: Vec<DiskMapping> = devices.enumerate().filter_map(alike).collect();
+    let disks: Vec<DiskMapping> = devices.enumerate().filter_map(identical_mapping).collect();
     plan(&BareMetalRequest { state, disks: &disks, root: "/mnt", options: &RebuildOptions::default() }).err()
 }
 
-/// Finds the captured disk `wanted`: by path only if it has no WWN or serial, and never by size.
+/// Finds the captured disk `identity`: by path only if it has no WWN or serial, and never by size.
 pub fn captured_disk<'a>(
     storage: &'a StorageLayout,
-    wanted: &DiskIdentity,
+    identity: &DiskIdentity,
 ) -> Result<&'a StorageDevice, RebuildError> {
     let disks = storage.devices.iter().filter_map(|device| match &device.kind {
         DeviceKind::Disk(disk) => Some((device, disk)),
         _ => None,
     });
-    let matches: Vec<_> = disks.clone().filter(|(device, disk)| is_selected(device, disk, wanted)).collect();
+    let matches: Vec<_> =
+        disks.clone().filter(|(device, disk)| is_selected(device, disk, identity)).collect();
     let show = |(device, disk): &(&StorageDevice, &PhysicalDisk)| identity_of(device, disk).to_string();
     match matches.as_slice() {
         [(device, _)] => Ok(device),
         [] => Err(RebuildError::NoSuchDisk {
-            identity: wanted.clone(),
+            identity: identity.clone(),
             known: disks.map(|pair| show(&pair)).collect(),
         }),
         several => Err(RebuildError::Ambiguous {
-            identity: wanted.clone(),
+            identity: identity.clone(),
             matches: several.iter().map(show).collect(),
         }),
     }
 }
 
-/// True if `wanted` identifies this disk, by WWN and serial number if given, otherwise by path.
-fn is_selected(device: &StorageDevice, disk: &PhysicalDisk, wanted: &DiskIdentity) -> bool {
-    let own = identity_of(device, disk);
-    if !wanted.is_anonymous() {
-        return wanted.identifies(&own);
+/// True if `identity` identifies this disk, by WWN and serial number if given, otherwise by path.
+fn is_selected(device: &StorageDevice, disk: &PhysicalDisk, identity: &DiskIdentity) -> bool {
+    let disk_identity = identity_of(device, disk);
+    if !identity.is_anonymous() {
+        return identity.identifies(&disk_identity);
     }
-    let Some(path) = &wanted.path else { return false };
-    let below = |dir: &str, names: &[String]| names.iter().any(|name| *path == format!("{dir}{name}"));
+    let Some(path) = &identity.path else { return false };
+    let matches_link = |dir: &str, names: &[String]| names.iter().any(|name| *path == format!("{dir}{name}"));
     *path == device.name
-        || below("/dev/disk/by-id/", &disk.by_id)
-        || below("/dev/disk/by-path/", &disk.by_path)
+        || matches_link("/dev/disk/by-id/", &disk.by_id)
+        || matches_link("/dev/disk/by-path/", &disk.by_path)
 }
 
 /// The properties that distinguish the disk from all others.
@@ -115,28 +116,28 @@ pub fn identity_of(device: &StorageDevice, disk: &PhysicalDisk) -> DiskIdentity 
 
 fn check_mapping(request: &BareMetalRequest<'_>) -> Result<(), RebuildError> {
     let mut seen = BTreeSet::new();
-    for mapped in request.disks {
-        let (from, to) = (format!("the captured disk {}", mapped.from), mapped.to.place.to_string());
-        if request.state.storage.device(&mapped.from).is_none() {
+    for mapping in request.disks {
+        let (from, to) = (format!("the captured disk {}", mapping.from), mapping.to.place.to_string());
+        if request.state.storage.device(&mapping.from).is_none() {
             return Err(RebuildError::NoSuchDisk {
-                identity: DiskIdentity { path: Some(mapped.from.clone()), ..DiskIdentity::default() },
+                identity: DiskIdentity { path: Some(mapping.from.clone()), ..DiskIdentity::default() },
                 known: request.state.storage.devices.iter().map(|device| device.key.clone()).collect(),
             });
         }
-        for what in [from, to.clone(), format!("the target named {}", mapped.to.name)] {
+        for what in [from, to.clone(), format!("the target named {}", mapping.to.name)] {
             if !seen.insert(what.clone()) {
                 return Err(RebuildError::MappedTwice { what });
             }
         }
-        if let DiskLocation::Device(identity) = &mapped.to.place {
-            if request.options.protected.iter().any(|protected| protected.may_match(identity)) {
+        if let DiskLocation::Device(identity) = &mapping.to.place {
+            if request.options.protected_disks.iter().any(|protected| protected.may_match(identity)) {
                 return Err(RebuildError::Protected { target: to });
             }
-            let twice = request.disks.iter().filter(|other| match &other.to.place {
+            let duplicates = request.disks.iter().filter(|other| match &other.to.place {
                 DiskLocation::Device(other) => other.may_match(identity),
                 DiskLocation::Image { .. } => false,
             });
-            if twice.count() > 1 {
+            if duplicates.count() > 1 {
                 return Err(RebuildError::MappedTwice { what: to });
             }
         }

@@ -28,21 +28,21 @@ const EFI_DIRECTORY: &str = "/boot/efi";
 
 /// Creates the swap file `$0` of `$1` bytes, since backups exclude it, unless its disk is not rebuilt. On btrfs, a swap
 /// file must have copy-on-write disabled.
-const SWAP_FILE: &str = script!("boot/swap_file.sh").trim_ascii();
+const SWAP_FILE_SCRIPT: &str = script!("boot/swap_file.sh").trim_ascii();
 
 /// With `MODULES=dep`, the drivers would be those for the rescue system's loop device.
-const FOR_ANY_HARDWARE: &str = script!("boot/any_hardware.sh").trim_ascii();
+const ANY_HARDWARE_SCRIPT: &str = script!("boot/any_hardware.sh").trim_ascii();
 
 /// Replaces the root device `$1` with `$2` in the file `$0`. Unless udev runs, grub-mkconfig names the rescue system's
 /// device.
-const ROOT_BY_NAME: &str =
+const ROOT_BY_NAME_SCRIPT: &str =
     r#"for node in "$1" "$(readlink -f "$1")"; do sed -i "s|root=$node\\b|root=$2|" "$0"; done"#;
 
 /// Adds the key file `$1` to the LUKS container `$0`. Reads the passphrase from standard input.
-const ADD_KEY: &str = script!("boot/add_key.sh").trim_ascii();
+const ADD_KEY_SCRIPT: &str = script!("boot/add_key.sh").trim_ascii();
 
 pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
-    let mut needs = rebuild.mounts.clone();
+    let mut needs = rebuild.mount_action_ids.clone();
     needs.extend(
         rebuild
             .actions
@@ -50,12 +50,12 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
             .filter(|action| action.stage == RestoreStage::Boot)
             .map(|action| action.id.clone()),
     );
-    let has_variables = stack.options.firmware == Firmware::Uefi;
-    let bound = BIND_MOUNTS.iter().chain(has_variables.then_some(&EFI_VARIABLES));
-    for path in bound {
+    let has_efi_variables = stack.options.firmware == Firmware::Uefi;
+    let bind_paths = BIND_MOUNTS.iter().chain(has_efi_variables.then_some(&EFI_VARIABLES));
+    for path in bind_paths {
         let action = bind(stack.root, path, &needs);
         needs.push(action.id.clone());
-        rebuild.binds.push(action.id.clone());
+        rebuild.bind_action_ids.push(action.id.clone());
         rebuild.actions.push(action);
     }
     let planner = BootPlanner { stack, is_rpm: stack.state.packages.manager == PackageManager::Rpm };
@@ -83,7 +83,7 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
     let loaders = &stack.state.boot.loaders;
     let mut installed = Vec::new();
     for loader in loaders {
-        match planner.loader(loader) {
+        match planner.loader_steps(loader) {
             Ok(steps) => {
                 steps.into_iter().for_each(|(id, title, commands)| add(&id, &title, commands));
                 installed.push(loader);
@@ -105,7 +105,7 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
     for swap in stack.storage().swaps.iter().filter(|swap| swap.is_file && swap.name.starts_with('/')) {
         // The kernel does not count the header page.
         let bytes = swap.size_bytes.div_ceil(1 << 20).saturating_mul(1 << 20).to_string();
-        let command = planner.in_chroot(&["sh", "-c", SWAP_FILE, &swap.name, &bytes]);
+        let command = planner.in_chroot(&["sh", "-c", SWAP_FILE_SCRIPT, &swap.name, &bytes]);
         add(&format!("swap:{}", swap.name), &format!("create the swap file {}", swap.name), vec![command]);
     }
     let inspect = ActionOperation::Inspect(planner.inspection(installed.first().copied()));
@@ -114,13 +114,13 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
 }
 
 fn bind(root: &str, path: &str, needs: &[String]) -> PlanAction {
-    let place = format!("{root}{path}");
+    let mount_point = format!("{root}{path}");
     let operation =
-        ActionOperation::Run { commands: vec![CommandLine::new(["mount", "--bind", path, &place])] };
+        ActionOperation::Run { commands: vec![CommandLine::new(["mount", "--bind", path, &mount_point])] };
     volatile_bind(
         step(&format!("bind:{path}"), &format!("bind-mount {path} below the new root"), operation, needs),
         path,
-        &place,
+        &mount_point,
     )
 }
 
@@ -145,11 +145,11 @@ impl BootPlanner<'_> {
             match &device.kind {
                 DeviceKind::Volume(volume) => paths.push(format!("/dev/{}/{}", volume.group, volume.name)),
                 DeviceKind::Raid(raid) => {
-                    let own = raid
+                    let array_names = raid
                         .name
                         .iter()
                         .flat_map(|name| [name.as_str()].into_iter().chain(name.rsplit(':').next()));
-                    paths.extend(own.map(|name| format!("/dev/md/{name}")));
+                    paths.extend(array_names.map(|name| format!("/dev/md/{name}")));
                 }
                 DeviceKind::Opened(_) => {}
                 _ => continue,
@@ -161,7 +161,7 @@ impl BootPlanner<'_> {
             root: stack.root.to_owned(),
             nodes: stack.devices().map(|device| stack.node(device)).collect(),
             paths,
-            grub: loader.filter(|loader| loader.name == "grub").map(|loader| self.grub_file(loader)),
+            grub: loader.filter(|loader| loader.name == "grub").map(|loader| self.grub_config_path(loader)),
             efi: efi.map(|loader| loader.efi_directory.as_deref().unwrap_or(EFI_DIRECTORY).to_owned()),
             kernels: stack
                 .state
@@ -178,14 +178,16 @@ impl BootPlanner<'_> {
     /// Each half of a mirror has an EFI system partition, but only one is mounted, and so in the backup.
     fn other_efi_partitions(&self) -> Vec<BootStep> {
         let stack = self.stack;
-        let all = || {
+        let efi_partitions = || {
             stack.devices().filter(|one| {
                 one.is_efi_partition() && matches!(one.content, Some(DeviceContent::FileSystem(_)))
             })
         };
-        let Some(first) = all().filter_map(|one| stack.mounted_at(&one.key)).min() else { return Vec::new() };
+        let Some(first) = efi_partitions().filter_map(|one| stack.mounted_at(&one.key)).min() else {
+            return Vec::new();
+        };
         let from = format!("{}{first}", stack.root);
-        let others = all()
+        let others = efi_partitions()
             .filter(|one| stack.storage().mounts.iter().all(|mount| mount.device.as_ref() != Some(&one.key)));
         let copy = |device: &StorageDevice| {
             let command =
@@ -201,7 +203,7 @@ impl BootPlanner<'_> {
 
     /// Adds the key files to newly formatted LUKS containers, which only have the passphrase that the user entered.
     fn key_files(&self) -> Vec<(&str, CommandLine)> {
-        let (stack, mut all) = (self.stack, Vec::new());
+        let (stack, mut commands) = (self.stack, Vec::new());
         for entry in stack.storage().crypttab.iter().filter(|entry| entry.key_file.starts_with('/')) {
             let is_new = |key: &&str| stack.is_rebuilt(key) && stack.storage().children(key).next().is_some();
             let Some(device) =
@@ -211,25 +213,25 @@ impl BootPlanner<'_> {
             };
             if matches!(&device.content, Some(DeviceContent::Luks(luks)) if luks.header_file.is_none()) {
                 let file = format!("{}{}", stack.root, entry.key_file);
-                let command = CommandLine::new(["sh", "-c", ADD_KEY, &stack.node(device), &file]);
+                let command = CommandLine::new(["sh", "-c", ADD_KEY_SCRIPT, &stack.node(device), &file]);
                 let stdin = StdinSource::Secret(format!("luks-{}", entry.name));
-                all.push((entry.name.as_str(), CommandLine { stdin, ..command }));
+                commands.push((entry.name.as_str(), CommandLine { stdin, ..command }));
             }
         }
-        all
+        commands
     }
 
     fn initramfs(&self) -> Option<CommandLine> {
         let captured = self.stack.state.boot.initramfs.as_ref().map(|initramfs| initramfs.tool.as_str());
-        let usual = match self.stack.state.packages.manager {
+        let default_tool = match self.stack.state.packages.manager {
             PackageManager::Dpkg => Some("initramfs-tools"),
             PackageManager::Rpm => Some("dracut"),
             PackageManager::Pacman => Some("mkinitcpio"),
             PackageManager::Unknown => None,
         };
-        match captured.or(usual)? {
+        match captured.or(default_tool)? {
             "initramfs-tools" if self.stack.targets_only_images() => {
-                Some(self.in_chroot(&["sh", "-c", FOR_ANY_HARDWARE]))
+                Some(self.in_chroot(&["sh", "-c", ANY_HARDWARE_SCRIPT]))
             }
             "dracut" if self.stack.targets_only_images() => {
                 Some(self.in_chroot(&["dracut", "--force", "--regenerate-all", "--no-hostonly"]))
@@ -242,7 +244,7 @@ impl BootPlanner<'_> {
         }
     }
 
-    fn loader(&self, loader: &BootLoader) -> Result<Vec<BootStep>, String> {
+    fn loader_steps(&self, loader: &BootLoader) -> Result<Vec<BootStep>, String> {
         match (loader.name.as_str(), loader.platform.as_str()) {
             ("grub", "bios" | "i386-pc") => Ok(self.grub_bios(loader)),
             ("grub", platform) if platform == "efi" || platform.ends_with("-efi") => {
@@ -255,7 +257,7 @@ impl BootPlanner<'_> {
         }
     }
 
-    fn grub(&self, tool: &str) -> String {
+    fn grub_program(&self, tool: &str) -> String {
         format!("{}-{tool}", if self.is_rpm { "grub2" } else { "grub" })
     }
 
@@ -268,35 +270,35 @@ impl BootPlanner<'_> {
                 .is_some_and(|device| matches!(&device.kind, DeviceKind::Disk(disk) if disk.has_grub));
             has_grub || loader.disks.iter().any(|disk| disk == *key)
         });
-        let mut chosen: Vec<_> = disks.map(|(_, mapped)| mapped).collect();
-        if chosen.is_empty() {
-            chosen = stack
+        let mut target_disks: Vec<_> = disks.map(|(_, mapped)| mapped).collect();
+        if target_disks.is_empty() {
+            target_disks = stack
                 .mapping
                 .iter()
                 .filter(|(key, _)| stack.holds_root(key))
                 .map(|(_, mapped)| mapped)
                 .collect();
         }
-        let mut made = vec![self.grub_config(loader)];
-        for mapped in chosen {
+        let mut steps = vec![self.grub_config(loader)];
+        for mapped in target_disks {
             let name = &mapped.to.name;
-            let (install, node) = (self.grub("install"), disk_placeholder(name));
-            made.push((
+            let (install, node) = (self.grub_program("install"), disk_placeholder(name));
+            steps.push((
                 format!("boot-loader:bios:{name}"),
                 format!("install GRUB for BIOS on {name}"),
                 vec![self.in_chroot(&[&install, "--target=i386-pc", "--no-floppy", &node])],
             ));
         }
-        made
+        steps
     }
 
     fn grub_directory(&self) -> &'static str {
         if self.is_rpm { "/boot/grub2" } else { "/boot/grub" }
     }
 
-    fn grub_file(&self, loader: &BootLoader) -> String {
-        let own = loader.configuration.clone().filter(|path| path.starts_with("/boot/"));
-        own.unwrap_or_else(|| format!("{}/grub.cfg", self.grub_directory()))
+    fn grub_config_path(&self, loader: &BootLoader) -> String {
+        let captured_path = loader.configuration.clone().filter(|path| path.starts_with("/boot/"));
+        captured_path.unwrap_or_else(|| format!("{}/grub.cfg", self.grub_directory()))
     }
 
     /// The node of the root file system while it is rebuilt, and a name that its kernel will find it by.
@@ -309,45 +311,52 @@ impl BootPlanner<'_> {
         }
         let is_plain = |name: &&str| name.chars().all(|c| c.is_ascii_alphanumeric() || "=-_/.".contains(c));
         let words = stack.state.boot.command_line.iter().flat_map(|line| line.split_whitespace());
-        let was = words.filter_map(|word| word.strip_prefix("root=")).next_back();
+        let captured_root = words.filter_map(|word| word.strip_prefix("root=")).next_back();
         // A kernel without an initial RAM disk finds only a PARTUUID.
-        let was = was.filter(|name| name.starts_with("PARTUUID=")).filter(is_plain);
-        let name = was.map(str::to_owned).or_else(|| Some(format!("UUID={}", uuid_of(stack, key)?)))?;
+        let captured_root = captured_root.filter(|name| name.starts_with("PARTUUID=")).filter(is_plain);
+        let name =
+            captured_root.map(str::to_owned).or_else(|| Some(format!("UUID={}", uuid_of(stack, key)?)))?;
         Some((stack.node(device), name))
     }
 
     /// Regenerates GRUB's configuration. Removes any `device.map`, which still refers to the old disks.
     fn grub_config(&self, loader: &BootLoader) -> BootStep {
-        let (directory, config) = (self.grub_directory(), &self.grub_file(loader));
-        let make = self.in_chroot(&[&self.grub("mkconfig"), "-o", config]);
+        let (directory, config) = (self.grub_directory(), &self.grub_config_path(loader));
+        let mkconfig = self.in_chroot(&[&self.grub_program("mkconfig"), "-o", config]);
         // The rescue system must not appear in the menu.
-        let make = make.variable("GRUB_DISABLE_OS_PROBER", "true");
-        let mut commands = vec![self.in_chroot(&["rm", "-f", &format!("{directory}/device.map")]), make];
-        let renaming = |(node, name): (String, String)| {
-            self.in_chroot(&["sh", "-c", ROOT_BY_NAME, config, &node, &name])
+        let mkconfig = mkconfig.with_env("GRUB_DISABLE_OS_PROBER", "true");
+        let mut commands = vec![self.in_chroot(&["rm", "-f", &format!("{directory}/device.map")]), mkconfig];
+        let rename_root = |(node, name): (String, String)| {
+            self.in_chroot(&["sh", "-c", ROOT_BY_NAME_SCRIPT, config, &node, &name])
         };
-        commands.extend(self.root_names().map(renaming));
+        commands.extend(self.root_names().map(rename_root));
         let id = format!("boot-loader:config:{}", loader.platform);
         (id, "write the boot loader's configuration".to_owned(), commands)
     }
 
     fn grub_efi(&self, loader: &BootLoader) -> Vec<BootStep> {
         let directory = loader.efi_directory.as_deref().unwrap_or(EFI_DIRECTORY);
-        let own = self.vendor(loader);
+        let vendor = self.vendor(loader);
         let mut commands = Vec::new();
         if self.is_rpm {
             // The signed binaries were restored with the files; grub2-install would overwrite them.
-            commands.push(self.fallback(directory, &own));
+            commands.push(self.fallback_loader_command(directory, &vendor));
         } else {
-            let install = self.grub("install");
-            let (target, into) =
+            let install = self.grub_program("install");
+            let (target, directory_option) =
                 (format!("--target={}", self.efi_target(loader)), format!("--efi-directory={directory}"));
-            let id = format!("--bootloader-id={own}");
-            commands.push(self.in_chroot(&[&install, &target, &into, &id, "--no-nvram"]));
-            commands.push(self.in_chroot(&[&install, &target, &into, "--removable", "--no-nvram"]));
+            let id = format!("--bootloader-id={vendor}");
+            commands.push(self.in_chroot(&[&install, &target, &directory_option, &id, "--no-nvram"]));
+            commands.push(self.in_chroot(&[
+                &install,
+                &target,
+                &directory_option,
+                "--removable",
+                "--no-nvram",
+            ]));
         }
-        let made = ("boot-loader:efi".to_owned(), "install GRUB for UEFI".to_owned(), commands);
-        if self.is_rpm { vec![made] } else { vec![self.grub_config(loader), made] }
+        let install_step = ("boot-loader:efi".to_owned(), "install GRUB for UEFI".to_owned(), commands);
+        if self.is_rpm { vec![install_step] } else { vec![self.grub_config(loader), install_step] }
     }
 
     /// The directory below `EFI` with the loader's own programs.
@@ -363,17 +372,17 @@ impl BootPlanner<'_> {
         if loader.platform.ends_with("-efi") {
             return loader.platform.clone();
         }
-        let is_narrow = self.stack.state.boot.firmware_bits == Some(32);
+        let is_32_bit = self.stack.state.boot.firmware_bits == Some(32);
         match self.stack.state.host.architecture.as_str() {
             "aarch64" => "arm64-efi".to_owned(),
             "riscv64" => "riscv64-efi".to_owned(),
-            _ if is_narrow => "i386-efi".to_owned(),
+            _ if is_32_bit => "i386-efi".to_owned(),
             _ => "x86_64-efi".to_owned(),
         }
     }
 
     /// Copies the vendor's programs to the firmware's default path, unless a loader is already there.
-    fn fallback(&self, directory: &str, vendor: &str) -> CommandLine {
+    fn fallback_loader_command(&self, directory: &str, vendor: &str) -> CommandLine {
         let script = script!("boot/removable.sh");
         self.in_chroot(&["sh", "-c", script, directory, vendor])
     }
@@ -390,8 +399,8 @@ impl BootPlanner<'_> {
         let efi =
             self.stack.state.boot.efi.as_ref().filter(|_| self.stack.options.firmware == Firmware::Uefi)?;
         let by_number = |number: &String| efi.entries.iter().find(|entry| entry.number == *number);
-        let tried = efi.current.iter().chain(&efi.order).filter_map(by_number);
-        let (entry, name, number) = tried.filter_map(|entry| self.entry_partition(entry)).next()?;
+        let boot_order = efi.current.iter().chain(&efi.order).filter_map(by_number);
+        let (entry, name, number) = boot_order.filter_map(|entry| self.entry_partition(entry)).next()?;
         let (uuid, loader) = (entry.partition.as_deref()?, entry.loader.as_deref()?);
         // The machine also boots from the removable path, so a full variable store is not an error.
         let script = script!("boot/firmware_entry.sh");
@@ -406,8 +415,8 @@ impl BootPlanner<'_> {
         self.stack.devices().find_map(|device| match &device.kind {
             DeviceKind::Partition(part) if part.uuid.as_deref() == Some(uuid) => {
                 let mapped = self.stack.mapping.get(device.parents.first()?.as_str())?;
-                let is_here = matches!(mapped.to.place, DiskLocation::Device(_));
-                is_here.then(|| (entry, mapped.to.name.clone(), part.number))
+                let is_local_device = matches!(mapped.to.place, DiskLocation::Device(_));
+                is_local_device.then(|| (entry, mapped.to.name.clone(), part.number))
             }
             _ => None,
         })

@@ -22,15 +22,16 @@ const NAME_MIN_BYTES: usize = 8;
 pub(super) fn compare_disks(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
     let storage = stack.storage();
     for disk in storage.devices.iter().filter(|device| matches!(device.kind, DeviceKind::Disk(_))) {
-        let above =
+        let devices_on_disk =
             || storage.devices.iter().filter(|device| storage.disks_below(&device.key).contains(&disk.key));
-        let points: BTreeSet<&str> = above().filter_map(|device| stack.mounted_at(&device.key)).collect();
-        let found = [disk]
+        let mount_points: BTreeSet<&str> =
+            devices_on_disk().filter_map(|device| stack.mounted_at(&device.key)).collect();
+        let candidates = [disk]
             .into_iter()
             .chain(storage.children(&disk.key))
             .filter(|one| !matches!(one.kind, DeviceKind::Raid(_)));
-        let found = found.filter_map(|one| stack.survivors.get(one.key.as_str())).next();
-        let new = match (stack.mapping.get(disk.key.as_str()), found) {
+        let survivor = candidates.filter_map(|one| stack.survivors.get(one.key.as_str())).next();
+        let new = match (stack.mapping.get(disk.key.as_str()), survivor) {
             (Some(mapped), _) => {
                 let node = stack.options.machine.nodes.get(&mapped.to.name).cloned();
                 format!(
@@ -39,7 +40,7 @@ pub(super) fn compare_disks(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) 
                     size(mapped.to.size_bytes)
                 )
             }
-            _ if points.is_empty() => continue,
+            _ if mount_points.is_empty() => continue,
             (None, Some(here)) if has_fully_survived(storage, &stack.survivors, &disk.key) => {
                 rebuild.hardware.kept_disks.push(disk.key.clone());
                 format!("{here}, KEPT unchanged")
@@ -47,8 +48,12 @@ pub(super) fn compare_disks(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) 
             (None, Some(here)) => format!("{here}, incomplete, left unchanged"),
             (None, None) => "NONE".into(),
         };
-        let points = Vec::from_iter(points).join(" ");
-        rebuild.hardware.add("disk", format!("{}, {}: {points}", disk.name, size(disk.size_bytes)), new);
+        let mount_points = Vec::from_iter(mount_points).join(" ");
+        rebuild.hardware.add(
+            "disk",
+            format!("{}, {}: {mount_points}", disk.name, size(disk.size_bytes)),
+            new,
+        );
     }
     rebuild.hardware.kept_nodes =
         stack.survivors.keys().filter_map(|key| storage.device(key)).flat_map(StorageDevice::nodes).collect();
@@ -67,9 +72,9 @@ pub(super) fn compare_disks(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) 
             size(stack.size(&device.key)),
         );
     }
-    let doubtful =
+    let maybe_unfinished =
         BTreeSet::from_iter(stack.survivors.values().filter(|here| may_be_unfinished(stack, here)));
-    rebuild.hardware.lacks.extend(doubtful.into_iter().map(|here| {
+    rebuild.hardware.lacks.extend(maybe_unfinished.into_iter().map(|here| {
         format!("{here} is kept, but an earlier rebuild may have left it partly restored; if so, rebuild on it too")
     }));
     check_duplicate_uuids(stack, &mut rebuild.warnings)
@@ -77,30 +82,36 @@ pub(super) fn compare_disks(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) 
 
 /// A rebuild gives its disks the old UUIDs before it restores their data. If serial numbers cannot distinguish such a disk from
 /// the original, it is suspect if a target disk also has old UUIDs.
-fn may_be_unfinished(stack: &DeviceStack<'_>, here: &str) -> bool {
-    let present = &stack.options.machine;
+fn may_be_unfinished(stack: &DeviceStack<'_>, disk_node: &str) -> bool {
+    let machine = &stack.options.machine;
     let old = Vec::from_iter(stack.storage().devices.iter().filter_map(|device| match &device.kind {
         DeviceKind::Disk(disk) if !stack.is_rebuilt(&device.key) => disk.serial.as_ref(),
         _ => None,
     }));
-    match present.signatures.iter().find(|one| one.disk == here).and_then(|one| one.serial.as_ref()) {
+    match machine.signatures.iter().find(|one| one.disk == disk_node).and_then(|one| one.serial.as_ref()) {
         Some(serial) if !old.is_empty() => !old.iter().any(|old| is_same_serial(old, serial)),
-        _ => present.overwritten.iter().any(|one| stack.devices().any(|device| one.matches(device))),
+        _ => {
+            machine.overwritten_signatures.iter().any(|one| stack.devices().any(|device| one.matches(device)))
+        }
     }
 }
 
 /// Detects a replaced disk that is still connected, and so has the same UUIDs as its replacement.
 fn check_duplicate_uuids(stack: &DeviceStack<'_>, warnings: &mut Vec<String>) -> Result<(), RebuildError> {
     let mut disks = BTreeSet::new();
-    for here in &stack.options.machine.signatures {
-        match stack.devices().find(|device| here.matches(device)).and_then(|device| device.content.as_ref()) {
+    for signature in &stack.options.machine.signatures {
+        match stack
+            .devices()
+            .find(|device| signature.matches(device))
+            .and_then(|device| device.content.as_ref())
+        {
             Some(DeviceContent::PhysicalVolume(volume)) => {
                 return Err(RebuildError::DuplicateGroup {
-                    disk: here.disk.clone(),
+                    disk: signature.disk.clone(),
                     group: volume.group.clone().unwrap_or_default(),
                 });
             }
-            Some(_) => drop(disks.insert(&here.disk)),
+            Some(_) => drop(disks.insert(&signature.disk)),
             None => {}
         }
     }
@@ -116,22 +127,22 @@ fn check_duplicate_uuids(stack: &DeviceStack<'_>, warnings: &mut Vec<String>) ->
 pub(super) fn compare_firmware(stack: &DeviceStack<'_>, hardware: &mut HardwareComparison) {
     let (boot, is_uefi) = (&stack.state.boot, stack.options.firmware == Firmware::Uefi);
     let Some(first) = boot.loaders.first() else { return };
-    let word = |is_uefi: bool, is_secure: bool| match (is_uefi, is_secure) {
+    let firmware_label = |is_uefi: bool, is_secure: bool| match (is_uefi, is_secure) {
         (true, true) => "UEFI with Secure Boot",
         (true, false) => "UEFI",
         (false, _) => "BIOS",
     };
-    let was = word(first.platform.ends_with("efi"), boot.secure_boot == Some(true));
+    let old_firmware = firmware_label(first.platform.ends_with("efi"), boot.secure_boot == Some(true));
     if stack.targets_only_images() {
-        return hardware.add("firmware", was.into(), "unknown".into());
+        return hardware.add("firmware", old_firmware.into(), "unknown".into());
     }
     let is_secure = stack.options.machine.has_secure_boot;
-    let is = word(is_uefi, is_secure);
-    hardware.add("firmware", was.into(), is.into());
+    let new_firmware = firmware_label(is_uefi, is_secure);
+    hardware.add("firmware", old_firmware.into(), new_firmware.into());
     let has_shim =
         boot.loaders.iter().flat_map(|loader| &loader.efi_programs).any(|program| program.contains("/shim"));
     hardware.lacks.extend(if boot.loaders.iter().all(|loader| loader.platform.ends_with("efi") != is_uefi) {
-        Some(format!("the old machine booted with {was}, but this rescue system uses {is}: set the firmware to {was} before rebooting"))
+        Some(format!("the old machine booted with {old_firmware}, but this rescue system uses {new_firmware}: set the firmware to {old_firmware} before rebooting"))
     } else if is_secure && boot.secure_boot != Some(true) && !has_shim {
         Some("the machine has no signed boot loader: disable Secure Boot before rebooting".into())
     } else if !is_uefi && stack.mapping.iter().any(|(key, new)| stack.holds_root(key) && new.sector_bytes > 512) {
@@ -170,14 +181,16 @@ pub(super) fn expectations(stack: &DeviceStack<'_>) -> RebuildExpectations {
                 .extend(device.uuid().map(|uuid| format!("UUID={uuid}")).into_iter().chain([source.clone()]));
         }
     }
-    let here = &stack.options.machine.interfaces;
+    let target_interfaces = &stack.options.machine.interfaces;
     for old in interfaces::used_interfaces(&stack.state.network) {
-        let Some(mac) = old.hardware_mac().filter(|mac| here.iter().all(|new| new.mac != *mac)) else {
+        let Some(mac) = old.hardware_mac().filter(|mac| target_interfaces.iter().all(|new| new.mac != *mac))
+        else {
             continue;
         };
         likeness.old_names.push(mac.to_owned());
-        let driver = old.driver.iter().filter(|_| here.iter().all(|new| new.driver != old.driver));
-        likeness.old_cards.extend(driver.chain(&old.bus).filter(|_| !here.is_empty()).cloned());
+        let driver =
+            old.driver.iter().filter(|_| target_interfaces.iter().all(|new| new.driver != old.driver));
+        likeness.old_cards.extend(driver.chain(&old.bus).filter(|_| !target_interfaces.is_empty()).cloned());
     }
     likeness
 }

@@ -71,27 +71,25 @@ impl ExpectedDevice {
         Some(expected).filter(|expected| !expected.facts.is_empty())
     }
 
-    /// Lists how the newly created device `made` differs from the expected one.
-    pub fn differences(&self, made: Option<&StorageDevice>) -> Vec<String> {
+    /// Lists how the newly created device `created` differs from the expected one.
+    pub fn differences(&self, created: Option<&StorageDevice>) -> Vec<String> {
         let title = &self.title;
-        let Some(made) = made else {
+        let Some(created) = created else {
             return vec![format!("{title} is not listed by lsblk")];
         };
-        let has = facts(made);
+        let actual_facts = facts(created);
         let lost = self
             .facts
             .iter()
-            .filter(|fact| !has.contains(fact))
+            .filter(|fact| !actual_facts.contains(fact))
             .map(|fact| format!("{title} no longer has {fact}"));
         let is_new = |feature: &&String| {
             !self.features.is_empty() && !self.features.contains(feature) && is_mkfs_feature(feature)
         };
-        let gained = features(made).iter().filter(is_new);
-        lost.chain(
-            gained.map(|name| {
-                format!("{title} has gained the feature {name}, which the restored kernel may not support")
-            }),
-        )
+        let gained = features(created).iter().filter(is_new);
+        lost.chain(gained.map(|name| {
+            format!("{title} has gained the feature {name}, which the restored kernel may not support")
+        }))
         .collect()
     }
 }

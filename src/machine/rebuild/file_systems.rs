@@ -13,7 +13,7 @@ use crate::rebuild::stack::DeviceStack;
 use crate::script;
 
 pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
-    let mut made: BTreeMap<&str, String> = BTreeMap::new();
+    let mut mkfs_action_ids: BTreeMap<&str, String> = BTreeMap::new();
     let mut seen: BTreeSet<&str> = BTreeSet::new();
     // Skip thin pools: a pool's device exposes the signature of one of its volumes.
     for device in stack.devices().filter(|device| !device.is_thin_pool()) {
@@ -43,11 +43,11 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
             _ => None,
         };
         if let Some(action) = action {
-            made.insert(&device.key, action.id.clone());
+            mkfs_action_ids.insert(&device.key, action.id.clone());
             rebuild.actions.push(action);
         }
     }
-    mounts::plan(stack, &made, rebuild);
+    mounts::plan(stack, &mkfs_action_ids, rebuild);
     Ok(())
 }
 
@@ -63,7 +63,7 @@ fn unmounted(stack: &DeviceStack<'_>, device: &StorageDevice) -> Option<Unmounte
     (!is_used).then(|| UnmountedDevice { names: device.nodes(), node: stack.node(device) })
 }
 
-fn step(
+fn mkfs_action(
     stack: &DeviceStack<'_>,
     device: &StorageDevice,
     title: String,
@@ -94,7 +94,7 @@ fn swap_area(stack: &DeviceStack<'_>, device: &StorageDevice, swap: &SwapArea) -
     PlanAction {
         id: format!("mkswap:{}", device.name),
         check,
-        ..step(stack, device, title, vec![CommandLine::new(argv)])
+        ..mkfs_action(stack, device, title, vec![CommandLine::new(argv)])
     }
 }
 
@@ -104,7 +104,7 @@ fn file_system(
     fs: &FileSystem,
     rebuild: &mut RebuildPlan,
 ) -> Result<PlanAction, RebuildError> {
-    let nodes = members(stack, device)?;
+    let nodes = member_nodes(stack, device)?;
     if nodes.len() > 1 && fs.profiles.is_empty() {
         let title = stack.title(device);
         rebuild.hardware.lacks.push(format!(
@@ -117,12 +117,12 @@ fn file_system(
     };
     let mut commands = vec![CommandLine::new(argv.into_iter().chain(nodes.iter().cloned()))];
     if fs.fs_type == "btrfs" {
-        commands.extend(subvolumes(fs, &nodes[0], &mut rebuild.warnings));
+        commands.extend(subvolume_commands(fs, &nodes[0], &mut rebuild.warnings));
     }
     let title = format!("create the {} file system of {}", fs.fs_type, stack.title(device));
     // blkid cannot tell whether the subvolumes exist, so a btrfs with subvolumes gets no check.
     let check = uuid_check(&nodes[0], fs.uuid.as_deref()).filter(|_| fs.subvolumes.is_empty());
-    let mut action = PlanAction { check, ..step(stack, device, title, commands) };
+    let mut action = PlanAction { check, ..mkfs_action(stack, device, title, commands) };
     for other in stack.storage().members(&device.key).into_iter().filter(|other| other.key != device.key) {
         action.needs.push(stack.ready_action_id(&other.key));
     }
@@ -130,7 +130,7 @@ fn file_system(
     Ok(action)
 }
 
-fn members(stack: &DeviceStack<'_>, first: &StorageDevice) -> Result<Vec<String>, RebuildError> {
+fn member_nodes(stack: &DeviceStack<'_>, first: &StorageDevice) -> Result<Vec<String>, RebuildError> {
     let mut nodes = vec![stack.node(first)];
     for device in stack.storage().members(&first.key).into_iter().filter(|device| device.key != first.key) {
         if !stack.is_rebuilt(&device.key) {
@@ -143,10 +143,11 @@ fn members(stack: &DeviceStack<'_>, first: &StorageDevice) -> Result<Vec<String>
 }
 
 /// Creates the subvolumes, except read-only snapshots, whose contents are not restored.
-fn subvolumes(fs: &FileSystem, node: &str, warnings: &mut Vec<String>) -> Vec<CommandLine> {
-    let (left, wanted): (Vec<_>, Vec<_>) = fs.subvolumes.iter().partition(|subvolume| subvolume.is_read_only);
-    if !left.is_empty() {
-        let names: Vec<&str> = left.iter().map(|subvolume| subvolume.path.as_str()).collect();
+fn subvolume_commands(fs: &FileSystem, node: &str, warnings: &mut Vec<String>) -> Vec<CommandLine> {
+    let (skipped, wanted): (Vec<_>, Vec<_>) =
+        fs.subvolumes.iter().partition(|subvolume| subvolume.is_read_only);
+    if !skipped.is_empty() {
+        let names: Vec<&str> = skipped.iter().map(|subvolume| subvolume.path.as_str()).collect();
         warnings.push(format!("read-only snapshots of btrfs are not restored: {}", names.join(", ")));
     }
     let wanted: Vec<_> = wanted.into_iter().filter(|subvolume| is_safe_path(&subvolume.path)).collect();
@@ -156,9 +157,9 @@ fn subvolumes(fs: &FileSystem, node: &str, warnings: &mut Vec<String>) -> Vec<Co
     let script = script!("file_systems/subvolumes.sh");
     let default =
         wanted.iter().find(|subvolume| subvolume.is_default).map_or("", |found| found.path.as_str());
-    let fixed = words(&["sh", "-c", script, "sh", node, default.trim_matches('/')]);
+    let prefix = words(&["sh", "-c", script, "sh", node, default.trim_matches('/')]);
     let paths = wanted.iter().map(|subvolume| subvolume.path.trim_matches('/').to_owned());
-    vec![CommandLine::new(fixed.into_iter().chain(paths))]
+    vec![CommandLine::new(prefix.into_iter().chain(paths))]
 }
 
 /// True if a subvolume's path is not empty and cannot escape the file system's root.

@@ -10,52 +10,52 @@ pub(super) fn steps(
     stack: &DeviceStack<'_>,
     warnings: &mut Vec<String>,
 ) -> Vec<(&'static str, &'static str, Vec<CommandLine>)> {
-    let has =
-        |start: &str| stack.state.packages.installed.iter().any(|package| package.name.starts_with(start));
-    let inside = |script: &str, words: Vec<String>| {
+    let has_package =
+        |prefix: &str| stack.state.packages.installed.iter().any(|package| package.name.starts_with(prefix));
+    let in_chroot = |script: &str, words: Vec<String>| {
         CommandLine::new(["sh", "-c", script, "sh"].map(str::to_owned).into_iter().chain(words))
             .with_chroot(stack.root)
     };
     let mut steps = Vec::new();
     if !stack.storage().volume_groups.is_empty() {
-        let command = inside(script!("fixups/lvm_devices.sh"), Vec::new());
+        let command = in_chroot(script!("fixups/lvm_devices.sh"), Vec::new());
         steps.push(("lvm-devices", "set aside any list of the old disks in /etc/lvm/devices", vec![command]));
     }
-    if has("debconf") && has("grub") {
-        let answer = |question: &str, is_meant: fn(&StorageDevice) -> bool| {
+    if has_package("debconf") && has_package("grub") {
+        let debconf_answer = |question: &str, is_target: fn(&StorageDevice) -> bool| {
             // The future device name of an image is unknown. Without a debconf answer, the next upgrade asks.
             let nodes = stack
                 .devices()
-                .filter(|one| is_meant(one) && !stack.targets_only_images())
+                .filter(|one| is_target(one) && !stack.targets_only_images())
                 .map(|one| stack.node(one));
-            inside(
+            in_chroot(
                 script!("fixups/install_devices.sh"),
                 [question.to_owned()].into_iter().chain(nodes).collect(),
             )
         };
         let commands = vec![
-            answer(
+            debconf_answer(
                 "grub-pc/install_devices",
                 |one| matches!(&one.kind, DeviceKind::Disk(disk) if disk.has_grub),
             ),
-            answer("grub-efi/install_devices", StorageDevice::is_efi_partition),
+            debconf_answer("grub-efi/install_devices", StorageDevice::is_efi_partition),
         ];
         steps.push(("install-devices", "configure GRUB upgrades to use the new disks", commands));
     }
-    if has("cloud-init") {
+    if has_package("cloud-init") {
         let mut addresses = stack.state.network.uplink().into_iter().flat_map(|uplink| &uplink.addresses);
-        let is_fixed = addresses.any(|address| address.family == "inet" && address.is_static());
+        let has_static_address = addresses.any(|address| address.family == "inet" && address.is_static());
         let mut lines = vec!["preserve_hostname: true".to_owned(), "ssh_deletekeys: false".to_owned()];
-        lines.extend(is_fixed.then(|| "network: {config: disabled}".to_owned()));
+        lines.extend(has_static_address.then(|| "network: {config: disabled}".to_owned()));
         steps.push((
             "cloud-init",
             "prevent cloud-init from resetting the machine's identity",
-            vec![inside(script!("fixups/cloud_init.sh"), lines)],
+            vec![in_chroot(script!("fixups/cloud_init.sh"), lines)],
         ));
         warnings.push(format!(
             "on a new instance, cloud-init runs its user data again; /etc/cloud/cloud.cfg.d/99_lifeboat.cfg keeps the host name{} \
              and the SSH host keys",
-            if is_fixed { ", the IP address" } else { "" }
+            if has_static_address { ", the IP address" } else { "" }
         ));
     }
     steps

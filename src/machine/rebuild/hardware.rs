@@ -17,7 +17,7 @@ pub struct TargetMachine {
     /// The signatures on the disks that are not overwritten.
     pub signatures: Vec<DeviceSignature>,
     /// The signatures on the disks that are overwritten.
-    pub overwritten: Vec<DeviceSignature>,
+    pub overwritten_signatures: Vec<DeviceSignature>,
     pub has_secure_boot: bool,
     /// The `mkfs` help text that lists its features, by file system type.
     pub mkfs_help: BTreeMap<String, String>,

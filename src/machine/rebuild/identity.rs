@@ -9,16 +9,18 @@ use crate::rebuild::rewrite::Rewrite;
 use crate::rebuild::stack::DeviceStack;
 
 pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
-    let needs = rebuild.mounts.clone();
+    let needs = rebuild.mount_action_ids.clone();
     let mut add = |id: &str, title: &str, operation: ActionOperation| {
         rebuild.actions.push(step(id, title, operation, &needs));
     };
-    add("skeleton", "create the mount points for virtual file systems", skeleton(stack.root));
+    add("skeleton", "create the mount points for virtual file systems", skeleton_operation(stack.root));
     if !rebuild.hardware.kept.is_empty() {
         // The next steps need /var/tmp, which may be on such a disk.
-        let points = rebuild.hardware.kept.iter().map(String::as_str);
-        let points = points.chain(rebuild.hardware.is_on_surviving_fs("/var/tmp").then_some("/var/tmp"));
-        let command = CommandLine::new(["mkdir", "-p"].into_iter().chain(points)).with_chroot(stack.root);
+        let mount_points = rebuild.hardware.kept.iter().map(String::as_str);
+        let mount_points =
+            mount_points.chain(rebuild.hardware.is_on_surviving_fs("/var/tmp").then_some("/var/tmp"));
+        let command =
+            CommandLine::new(["mkdir", "-p"].into_iter().chain(mount_points)).with_chroot(stack.root);
         add("skeleton:kept", "create the mount points for the surviving disks", vec![command].into());
     }
     rewrite_tables(stack, &mut add);
@@ -35,7 +37,7 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
         add(
             "relabel",
             "schedule SELinux relabelling for the first boot",
-            file(stack, "/.autorelabel", "", 0o644),
+            write_file_operation(stack, "/.autorelabel", "", 0o644),
         );
     }
     Ok(())
@@ -46,7 +48,12 @@ pub(super) fn step(id: &str, title: &str, operation: ActionOperation, needs: &[S
     PlanAction { needs: needs.to_vec(), ..PlanAction::new(id, title, RestoreStage::Boot, operation) }
 }
 
-pub(super) fn file(stack: &DeviceStack<'_>, path: &str, contents: &str, mode: u32) -> ActionOperation {
+pub(super) fn write_file_operation(
+    stack: &DeviceStack<'_>,
+    path: &str,
+    contents: &str,
+    mode: u32,
+) -> ActionOperation {
     ActionOperation::WriteFile {
         root: stack.root.to_owned(),
         path: path.to_owned(),
@@ -55,14 +62,14 @@ pub(super) fn file(stack: &DeviceStack<'_>, path: &str, contents: &str, mode: u3
     }
 }
 
-fn skeleton(root: &str) -> ActionOperation {
+fn skeleton_operation(root: &str) -> ActionOperation {
     let below = |names: &[&str]| names.iter().map(|name| format!("{root}/{name}")).collect::<Vec<_>>();
-    let made = |mode: &str, names: &[&str]| {
-        let fixed = ["install", "-d", "-m", mode].map(str::to_owned);
-        CommandLine::new(fixed.into_iter().chain(below(names)))
+    let create_dirs = |mode: &str, names: &[&str]| {
+        let prefix = ["install", "-d", "-m", mode].map(str::to_owned);
+        CommandLine::new(prefix.into_iter().chain(below(names)))
     };
     ActionOperation::Run {
-        commands: vec![made("755", &["dev", "proc", "sys", "run"]), made("1777", &["tmp"])],
+        commands: vec![create_dirs("755", &["dev", "proc", "sys", "run"]), create_dirs("1777", &["tmp"])],
     }
 }
 
@@ -74,11 +81,11 @@ fn rewrite_tables(stack: &DeviceStack<'_>, add: &mut impl FnMut(&str, &str, Acti
     let tables = [("fstab", 0, fstab.collect::<Vec<_>>()), ("crypttab", 1, crypttab.collect())];
     for (name, field, entries) in tables {
         let mut values = BTreeMap::new();
-        let mut gone = BTreeSet::new();
+        let mut omitted = BTreeSet::new();
         for (source, key) in entries {
             let Some(key) = key else { continue };
             match (stack.is_rebuilt(key) || stack.has_survived(key), uuid_of(stack, key)) {
-                (false, _) => drop(gone.insert(source.to_owned())),
+                (false, _) => drop(omitted.insert(source.to_owned())),
                 (true, Some(uuid)) if is_hardware_dependent(source) => {
                     values.insert(source.to_owned(), format!("UUID={uuid}"));
                 }
@@ -95,9 +102,9 @@ fn rewrite_tables(stack: &DeviceStack<'_>, add: &mut impl FnMut(&str, &str, Acti
             let title = format!("refer to disks by UUID in {path}");
             add(name, &title, rewrite(Rewrite::Field { field, values }));
         }
-        if !gone.is_empty() {
+        if !omitted.is_empty() {
             let title = format!("disable the entries for omitted disks in {path}");
-            add(&format!("{name}:left-out"), &title, rewrite(Rewrite::Disable { field, values: gone }));
+            add(&format!("{name}:left-out"), &title, rewrite(Rewrite::Disable { field, values: omitted }));
         }
     }
 }
@@ -165,14 +172,14 @@ fn change_identity(
 ) -> Result<(), RebuildError> {
     let identity = &stack.options.identity;
     if let Some(new) = &identity.host_name {
-        let is_name = |c: char| c.is_ascii_alphanumeric() || "-.".contains(c);
-        if new.is_empty() || new.starts_with('-') || !new.chars().all(is_name) {
+        let is_name_char = |c: char| c.is_ascii_alphanumeric() || "-.".contains(c);
+        if new.is_empty() || new.starts_with('-') || !new.chars().all(is_name_char) {
             return Err(RebuildError::InvalidName { what: "host name", name: new.clone() });
         }
         add(
             "host-name",
             &format!("set the host name to {new}"),
-            file(stack, "/etc/hostname", &format!("{new}\n"), 0o644),
+            write_file_operation(stack, "/etc/hostname", &format!("{new}\n"), 0o644),
         );
         let old = stack.state.host.name.clone();
         if !old.is_empty() {
@@ -190,7 +197,7 @@ fn change_identity(
         add(
             "machine-id",
             "generate a new machine-id at the first boot",
-            file(stack, "/etc/machine-id", "", 0o444),
+            write_file_operation(stack, "/etc/machine-id", "", 0o444),
         );
         let script = "test -L \"$0\" || rm -f \"$0\"";
         let path = format!("{}/var/lib/dbus/machine-id", stack.root);

@@ -21,7 +21,8 @@ const TAGS: [(&str, &str, &str); 4] = [
     ("PART_ENTRY_NAME", "PARTLABEL", "by-partlabel"),
 ];
 /// Devices that exist without a disk.
-const DISKLESS: [&str; 6] = ["/dev/zram", "/dev/root", "/dev/shm", "/dev/cdrom", "/dev/sr", "/dev/fuse"];
+const DISKLESS_DEVICES: [&str; 6] =
+    ["/dev/zram", "/dev/root", "/dev/shm", "/dev/cdrom", "/dev/sr", "/dev/fuse"];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -46,13 +47,13 @@ pub struct BootInspection {
 
 struct BootInspector<'a> {
     inspection: &'a BootInspection,
-    names: BTreeSet<String>,
-    faults: Vec<String>,
+    device_names: BTreeSet<String>,
+    problems: Vec<String>,
 }
 
 impl BootInspection {
     /// Lists the problems that would prevent booting. `probed` is the output of `blkid -p -o export` for the new devices.
-    pub fn faults(&self, probed: &str) -> Vec<String> {
+    pub fn find_problems(&self, probed: &str) -> Vec<String> {
         let tag = |line: &str| {
             let (key, value) = line.split_once('=')?;
             let (_, name, _) = TAGS.iter().find(|(own, ..)| *own == key)?;
@@ -61,12 +62,12 @@ impl BootInspection {
         let survivors = self.likeness.survivors.iter().map(|name| canonical_name(name));
         let names =
             probed.lines().filter_map(tag).chain(self.paths.iter().cloned()).chain(survivors).collect();
-        let mut inspector = BootInspector { inspection: self, names, faults: Vec::new() };
-        inspector.tables();
+        let mut inspector = BootInspector { inspection: self, device_names: names, problems: Vec::new() };
+        inspector.check_tables();
         if self.has_loader {
-            inspector.loader();
+            inspector.check_loader();
         }
-        inspector.faults
+        inspector.problems
     }
 }
 
@@ -90,7 +91,7 @@ impl BootInspector<'_> {
         Path::new(&self.inspection.root).join(path.trim_start_matches('/'))
     }
 
-    fn has(&self, path: &str) -> bool {
+    fn exists(&self, path: &str) -> bool {
         self.in_root(path).symlink_metadata().is_ok()
     }
 
@@ -108,16 +109,16 @@ impl BootInspector<'_> {
     }
 
     fn expect_device(&mut self, file: &str, name: &str) {
-        let known = canonical_name(name);
-        let is_device = known.starts_with("/dev/")
-            || TAGS.iter().any(|(_, tag, _)| known.starts_with(&format!("{tag}=")));
-        let is_diskless = DISKLESS.iter().any(|start| name.starts_with(start));
-        if is_device && !is_diskless && !name.contains('$') && !self.names.contains(&known) {
-            self.faults.push(format!("{file} refers to {name}, which is not on the new disks"));
+        let canonical = canonical_name(name);
+        let is_device = canonical.starts_with("/dev/")
+            || TAGS.iter().any(|(_, tag, _)| canonical.starts_with(&format!("{tag}=")));
+        let is_diskless = DISKLESS_DEVICES.iter().any(|start| name.starts_with(start));
+        if is_device && !is_diskless && !name.contains('$') && !self.device_names.contains(&canonical) {
+            self.problems.push(format!("{file} refers to {name}, which is not on the new disks"));
         }
     }
 
-    fn tables(&mut self) {
+    fn check_tables(&mut self) {
         let is_optional = |options: &[String]| {
             options.iter().any(|one| ["noauto", "nofail", "_netdev", "bind"].contains(&one.as_str()))
         };
@@ -125,38 +126,40 @@ impl BootInspector<'_> {
             if !is_optional(&entry.options) {
                 self.expect_device("/etc/crypttab", &entry.source);
             }
-            self.names.insert(format!("/dev/mapper/{}", entry.name));
+            self.device_names.insert(format!("/dev/mapper/{}", entry.name));
         }
         for entry in parse_fstab(&self.text("/etc/fstab")).iter().filter(|one| !is_optional(&one.options)) {
             self.expect_device("/etc/fstab", &entry.source);
         }
     }
 
-    fn loader(&mut self) {
+    fn check_loader(&mut self) {
         let efi = self.inspection.efi.as_deref();
         if let Some(efi) = efi.filter(|efi| self.files_in(&format!("{efi}/EFI/BOOT"), ".efi").is_empty()) {
-            self.faults.push(format!("{efi}/EFI/BOOT contains no EFI program for the firmware to boot"));
+            self.problems.push(format!("{efi}/EFI/BOOT contains no EFI program for the firmware to boot"));
         }
-        let places = || ["/boot"].into_iter().chain(efi);
-        let entries = places().flat_map(|place| self.files_in(&format!("{place}/loader/entries"), ".conf"));
+        let boot_dirs = || ["/boot"].into_iter().chain(efi);
+        let entries =
+            boot_dirs().flat_map(|place| self.files_in(&format!("{place}/loader/entries"), ".conf"));
         let files: Vec<String> = self.inspection.grub.iter().cloned().chain(entries).collect();
-        let has_whole_kernel =
-            places().any(|place| !self.files_in(&format!("{place}/EFI/Linux"), ".efi").is_empty());
-        if !files.iter().any(|file| self.first_entry(file)) && !has_whole_kernel {
-            self.faults.push("the boot loader has no entry that boots a kernel".into());
+        let has_unified_kernel =
+            boot_dirs().any(|place| !self.files_in(&format!("{place}/EFI/Linux"), ".efi").is_empty());
+        if !files.iter().any(|file| self.check_first_entry(file)) && !has_unified_kernel {
+            self.problems.push("the boot loader has no entry that boots a kernel".into());
         }
         for (kernel, initramfs) in &self.inspection.kernels {
-            if self.has(kernel) && !self.has(initramfs) {
-                self.faults.push(format!("{kernel} lacks its initial RAM disk {initramfs}"));
+            if self.exists(kernel) && !self.exists(initramfs) {
+                self.problems.push(format!("{kernel} lacks its initial RAM disk {initramfs}"));
             }
         }
-        if !["/sbin/init", "/usr/sbin/init", "/usr/lib/systemd/systemd"].iter().any(|init| self.has(init)) {
-            self.faults.push("/sbin/init is missing".into());
+        if !["/sbin/init", "/usr/sbin/init", "/usr/lib/systemd/systemd"].iter().any(|init| self.exists(init))
+        {
+            self.problems.push("/sbin/init is missing".into());
         }
     }
 
     /// Checks `file` up to the end of its first entry; later entries may boot other systems. False if it has no entry.
-    fn first_entry(&mut self, file: &str) -> bool {
+    fn check_first_entry(&mut self, file: &str) -> bool {
         let mut has_kernel = false;
         for line in self.text(file).lines() {
             let words: Vec<&str> = line.split_whitespace().collect();
@@ -181,18 +184,19 @@ impl BootInspector<'_> {
                     .for_each(|root| self.expect_device(file, root));
             }
         }
-        self.faults.dedup();
+        self.problems.dedup();
         has_kernel
     }
 
     /// `path` is relative to the root of a file system, which may be /boot, or a parent of the mounted subvolume.
     fn expect_file(&mut self, file: &str, path: &str) {
-        let ends = || path.match_indices('/').map(|(at, _)| &path[at..]);
-        let places = ["", "/boot"].into_iter().chain(self.inspection.efi.as_deref());
-        let is_there =
-            places.flat_map(|place| ends().map(move |end| format!("{place}{end}"))).any(|it| self.has(&it));
-        if !is_there && !path.contains('$') {
-            self.faults.push(format!("{file} refers to {path}, which is missing"));
+        let suffixes = || path.match_indices('/').map(|(at, _)| &path[at..]);
+        let roots = ["", "/boot"].into_iter().chain(self.inspection.efi.as_deref());
+        let is_present = roots
+            .flat_map(|place| suffixes().map(move |end| format!("{place}{end}")))
+            .any(|it| self.exists(&it));
+        if !is_present && !path.contains('$') {
+            self.problems.push(format!("{file} refers to {path}, which is missing"));
         }
     }
 }
@@ -235,7 +239,7 @@ mod tests {
             has_loader: true,
             ..BootInspection::default()
         };
-        inspection.faults("DEVNAME=/dev/loop0p1\nUUID=AB-12\nLABEL=my\\ data\nPART_ENTRY_UUID=77-01")
+        inspection.find_problems("DEVNAME=/dev/loop0p1\nUUID=AB-12\nLABEL=my\\ data\nPART_ENTRY_UUID=77-01")
     }
 
     #[test]

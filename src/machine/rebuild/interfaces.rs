@@ -10,7 +10,7 @@ use crate::action::ActionOperation;
 use crate::model::network::{NetworkInterface, NetworkState};
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::hardware::TargetInterface;
-use crate::rebuild::identity::{file, step};
+use crate::rebuild::identity::{step, write_file_operation};
 use crate::rebuild::request::RebuildPlan;
 use crate::rebuild::rewrite::Rewrite;
 use crate::rebuild::stack::DeviceStack;
@@ -39,17 +39,17 @@ pub fn used_interfaces(network: &NetworkState) -> Vec<&NetworkInterface> {
     used
 }
 
-/// Picks an interface from `here` for each old name. `decided` has explicit pairs of name and MAC address. The rest are
+/// Picks an interface from `available` for each old name. `explicit` has explicit pairs of name and MAC address. The rest are
 /// matched by the old MAC address, then by subnet, link state, name and order.
 pub fn match_interfaces<'a>(
     network: &'a NetworkState,
-    here: &[TargetInterface],
-    decided: impl Iterator<Item = (&'a String, &'a String)>,
+    available: &[TargetInterface],
+    explicit: impl Iterator<Item = (&'a String, &'a String)>,
 ) -> BTreeMap<&'a str, TargetInterface> {
-    let (mut free, mut chosen) = (here.to_vec(), BTreeMap::new());
-    for (name, mac) in decided {
-        let at = free.iter().position(|card| card.mac.eq_ignore_ascii_case(mac));
-        chosen.insert(
+    let (mut free, mut matched) = (available.to_vec(), BTreeMap::new());
+    for (name, mac) in explicit {
+        let at = free.iter().position(|interface| interface.mac.eq_ignore_ascii_case(mac));
+        matched.insert(
             name.as_str(),
             at.map_or_else(
                 || TargetInterface { mac: mac.clone(), ..TargetInterface::default() },
@@ -66,33 +66,33 @@ pub fn match_interfaces<'a>(
         &|_, _| true,
     ];
     let is_wireless = |name: &str| name.starts_with("wl");
-    for fits in rules {
+    for rule in rules {
         for old in used_interfaces(network) {
             let at = free
                 .iter()
-                .position(|new| fits(old, new) && is_wireless(&old.name) == is_wireless(&new.name));
-            if let Some(at) = at.filter(|_| !chosen.contains_key(old.name.as_str())) {
-                chosen.insert(&old.name, free.remove(at));
+                .position(|new| rule(old, new) && is_wireless(&old.name) == is_wireless(&new.name));
+            if let Some(at) = at.filter(|_| !matched.contains_key(old.name.as_str())) {
+                matched.insert(&old.name, free.remove(at));
             }
         }
     }
-    chosen
+    matched
 }
 
 pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
-    let (network, decided) =
+    let (network, explicit) =
         (&stack.state.network, stack.options.interfaces.iter().map(|one| (&one.name, &one.mac)));
-    let chosen = match_interfaces(network, &stack.options.machine.interfaces, decided);
+    let matched = match_interfaces(network, &stack.options.machine.interfaces, explicit);
     used_interfaces(network)
         .into_iter()
-        .for_each(|old| compare(stack, old, chosen.get(old.name.as_str()), rebuild));
-    let mut words = BTreeMap::new();
+        .for_each(|old| compare(stack, old, matched.get(old.name.as_str()), rebuild));
+    let mut replacements = BTreeMap::new();
     let mut links = Vec::new();
-    for (name, new) in &chosen {
+    for (name, new) in &matched {
         let old = network.interfaces.iter().find(|old| old.name == *name);
         match old.and_then(|old| old.permanent_mac.as_ref().or(old.mac.as_ref())) {
             Some(mac) if !mac.eq_ignore_ascii_case(&new.mac) => {
-                drop(words.insert(mac.clone(), new.mac.clone()))
+                drop(replacements.insert(mac.clone(), new.mac.clone()))
             }
             Some(_) if new.name == *name || new.name.is_empty() => continue,
             _ => {}
@@ -108,24 +108,24 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
         }
         links.push(((*name).to_owned(), &new.mac));
     }
-    let is_in_the_way = |card: &&TargetInterface| {
-        chosen.contains_key(card.name.as_str()) && chosen.values().all(|one| one.mac != card.mac)
+    let has_name_conflict = |interface: &&TargetInterface| {
+        matched.contains_key(interface.name.as_str()) && matched.values().all(|one| one.mac != interface.mac)
     };
-    let spares = stack.options.machine.interfaces.iter().filter(is_in_the_way);
-    links.extend(spares.enumerate().map(|(number, card)| (format!("spare{number}"), &card.mac)));
-    let mut needs = rebuild.mounts.clone();
+    let displaced = stack.options.machine.interfaces.iter().filter(has_name_conflict);
+    links.extend(displaced.enumerate().map(|(number, card)| (format!("spare{number}"), &card.mac)));
+    let mut needs = rebuild.mount_action_ids.clone();
     let paths = network.configuration.iter().map(String::as_str).chain(OTHER_FILES);
-    for path in paths
-        .filter(|path| path.starts_with('/') && !path.starts_with("/etc/network/if-") && !words.is_empty())
-    {
-        let rewrite = Rewrite::Words { words: words.clone(), ignore_case: true };
+    for path in paths.filter(|path| {
+        path.starts_with('/') && !path.starts_with("/etc/network/if-") && !replacements.is_empty()
+    }) {
+        let rewrite = Rewrite::Words { words: replacements.clone(), ignore_case: true };
         let operation =
             ActionOperation::RewriteFile { root: stack.root.to_owned(), path: path.to_owned(), rewrite };
         let action = step(
             &format!("network:{path}"),
             &format!("update the MAC addresses in {path}"),
             operation,
-            &rebuild.mounts,
+            &rebuild.mount_action_ids,
         );
         needs.push(action.id.clone());
         rebuild.actions.push(action);
@@ -139,7 +139,12 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
         }
         // A bridge, bond or VLAN inherits its interface's MAC address, but has no path.
         let text = format!("[Match]\nMACAddress={mac}\nPath=*\n\n[Link]\nName={name}\n");
-        let operation = file(stack, &format!("/etc/systemd/network/10-lifeboat-{name}.link"), &text, 0o644);
+        let operation = write_file_operation(
+            stack,
+            &format!("/etc/systemd/network/10-lifeboat-{name}.link"),
+            &text,
+            0o644,
+        );
         rebuild.actions.push(step(
             &format!("network:{name}"),
             &format!("keep the name {name} for {mac}"),
@@ -151,9 +156,9 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
 }
 
 /// The interface that has `name` before udev runs.
-fn named_by_kernel<'a>(name: &str, here: &'a [TargetInterface]) -> Option<&'a TargetInterface> {
+fn named_by_kernel<'a>(name: &str, available: &'a [TargetInterface]) -> Option<&'a TargetInterface> {
     let number: usize = name.strip_prefix("eth")?.parse().ok()?;
-    here.iter().find(|card| card.name == name).or(here.get(number)).filter(|_| here.len() > 1)
+    available.iter().find(|card| card.name == name).or(available.get(number)).filter(|_| available.len() > 1)
 }
 
 fn compare(
@@ -163,8 +168,8 @@ fn compare(
     rebuild: &mut RebuildPlan,
 ) {
     let (network, name) = (&stack.state.network, &old.name);
-    let above = network.connected().into_iter().filter(|top| network.stack_of(top).contains(&old));
-    let address = above.flat_map(|top| &top.addresses).find(|address| address.scope == "global");
+    let upper_interfaces = network.connected().into_iter().filter(|top| network.stack_of(top).contains(&old));
+    let address = upper_interfaces.flat_map(|top| &top.addresses).find(|address| address.scope == "global");
     let is_leased = address.is_some_and(|address| address.is_dynamic);
     let address = address
         .map(|one| if is_leased { ", DHCP".into() } else { format!(", {}", one.with_prefix()) })
@@ -178,7 +183,9 @@ fn compare(
                 ));
             }
             if new.has_link == Some(false) {
-                rebuild.warnings.push(format!("the interface that replaces {name}, {}, has no link", new.mac));
+                rebuild
+                    .warnings
+                    .push(format!("the interface that replaces {name}, {}, has no link", new.mac));
             }
             format!("{} {}{}", new.name, new.mac, if new.has_link == Some(false) { ", NO LINK" } else { "" })
         }

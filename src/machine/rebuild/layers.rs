@@ -17,20 +17,20 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
     let mut groups: Vec<&str> = Vec::new();
     for device in stack.devices() {
         match &device.kind {
-            DeviceKind::Raid(raid) => rebuild.actions.extend(array(stack, device, raid)?),
+            DeviceKind::Raid(raid) => rebuild.actions.extend(raid_actions(stack, device, raid)?),
             DeviceKind::Opened(opened) => {
-                let below = device.parents.first().and_then(|key| stack.storage().device(key));
-                let Some((below, DeviceContent::Luks(luks))) =
-                    below.and_then(|below| Some((below, below.content.as_ref()?)))
+                let parent = device.parents.first().and_then(|key| stack.storage().device(key));
+                let Some((parent, DeviceContent::Luks(luks))) =
+                    parent.and_then(|below| Some((below, below.content.as_ref()?)))
                 else {
                     return Err(unsupported(device, "a dm-crypt mapping without a LUKS header"));
                 };
-                rebuild.actions.extend(container(stack, below, luks, opened, &mut rebuild.warnings));
+                rebuild.actions.extend(luks_actions(stack, parent, luks, opened, &mut rebuild.warnings));
             }
             // Create a group on reaching its first volume, when all its physical volumes are planned.
             DeviceKind::Volume(volume) if !groups.contains(&volume.group.as_str()) => {
                 groups.push(&volume.group);
-                rebuild.actions.extend(lvm::group(stack, &volume.group)?);
+                rebuild.actions.extend(lvm::group_actions(stack, &volume.group)?);
             }
             DeviceKind::Other { name } => {
                 return Err(unsupported(device, &format!("a device of type {name}")));
@@ -49,11 +49,11 @@ fn unsupported(device: &StorageDevice, what: &str) -> RebuildError {
 // they fall back to the plain path; otherwise two missing paths would compare equal.
 
 /// Tests that array `$0` has UUID `$1` and uses only the listed devices: the old disks may be attached.
-const ASSEMBLED: &str = script!("layers/assembled.sh").trim_ascii();
+const IS_ASSEMBLED_SCRIPT: &str = script!("layers/assembled.sh").trim_ascii();
 /// Whether the mapping `$0` is open, and belongs to the device `$1`.
-const OPENED: &str = script!("layers/opened.sh").trim_ascii();
+const IS_OPEN_SCRIPT: &str = script!("layers/opened.sh").trim_ascii();
 
-fn array(
+fn raid_actions(
     stack: &DeviceStack<'_>,
     device: &StorageDevice,
     raid: &Raid,
@@ -73,9 +73,9 @@ fn array(
     }
     if let Some(name) = raid.name.as_deref() {
         // mdadm prints `HOST:NAME`, but takes the two parts as separate options.
-        let (host, own) = name.split_once(':').unwrap_or(("any", name));
+        let (host, array_name) = name.split_once(':').unwrap_or(("any", name));
         option("homehost", host);
-        option("name", own);
+        option("name", array_name);
     }
     // mdadm prints `-unknown-` for a RAID 0 array that needs no layout.
     if let Some(layout) = raid.layout.as_deref().filter(|name| raid.level != "raid1" && *name != "-unknown-")
@@ -93,11 +93,11 @@ fn array(
     let mut needs = Vec::new();
     let mut slots = vec!["missing".to_owned(); raid.devices as usize];
     let mut spares = Vec::new();
-    for (place, key) in device.parents.iter().enumerate() {
+    for (index, key) in device.parents.iter().enumerate() {
         let Some(member) = stack.storage().device(key).filter(|_| stack.is_rebuilt(key)) else { continue };
         needs.push(stack.ready_action_id(key));
         let role = raid.members.iter().find(|member| member.device == *key).map(|member| member.role);
-        match role.unwrap_or(Some(place as u32)).and_then(|role| slots.get_mut(role as usize)) {
+        match role.unwrap_or(Some(index as u32)).and_then(|role| slots.get_mut(role as usize)) {
             Some(slot) => *slot = stack.node(member),
             None => spares.push(stack.node(member)),
         }
@@ -107,10 +107,11 @@ fn array(
     }
     let members = slots.iter().filter(|slot| *slot != "missing").chain(&spares).cloned();
     let members: Vec<String> = members.collect();
-    let own: Vec<&str> = [name, &raid.uuid].into_iter().chain(members.iter().map(String::as_str)).collect();
+    let check_args: Vec<&str> =
+        [name, &raid.uuid].into_iter().chain(members.iter().map(String::as_str)).collect();
     argv.extend(slots);
     argv.extend(spares);
-    let exists = DoneCheck::Succeeds(guarded_command(ASSEMBLED, "", &own));
+    let exists = DoneCheck::Succeeds(guarded_command(IS_ASSEMBLED_SCRIPT, "", &check_args));
     let title = format!("create the {} array {name}", raid.level);
     let create = PlanAction {
         check: Some(exists.clone()),
@@ -118,11 +119,12 @@ fn array(
         ..creation(stack, device, format!("raid:{name}"), title, vec![CommandLine::new(argv)])
     };
     let uuid = format!("--uuid={}", raid.uuid);
-    let assemble = ["mdadm", "--assemble", "--run", name, &uuid].into_iter().chain(own[2..].iter().copied());
+    let assemble =
+        ["mdadm", "--assemble", "--run", name, &uuid].into_iter().chain(check_args[2..].iter().copied());
     let (id, title) = (format!("assemble:{name}"), format!("assemble the array {name}"));
     let assemble = PlanAction {
         check: Some(exists),
-        release: vec![guarded_command(ASSEMBLED, "mdadm --stop \"$0\"", &own)],
+        release: vec![guarded_command(IS_ASSEMBLED_SCRIPT, "mdadm --stop \"$0\"", &check_args)],
         ..activation(id, title, &create, vec![CommandLine::new(assemble)])
     };
     Ok([create, assemble])
@@ -139,14 +141,14 @@ fn layout_option(device: &StorageDevice, layout: &str) -> Result<String, Rebuild
     }
 }
 
-fn container(
+fn luks_actions(
     stack: &DeviceStack<'_>,
-    below: &StorageDevice,
+    parent: &StorageDevice,
     luks: &Luks,
-    opened: &CryptMapping,
+    mapping: &CryptMapping,
     warnings: &mut Vec<String>,
 ) -> [PlanAction; 2] {
-    let (name, node) = (opened.name.as_str(), stack.node(below));
+    let (name, node) = (mapping.name.as_str(), stack.node(parent));
     let secret = format!("luks-{name}");
     let commands = match &luks.header_file {
         Some(file) => restore_header(&node, &luks.uuid, &format!("{DIRECTORY}/{file}")),
@@ -157,7 +159,7 @@ fn container(
             ));
             vec![CommandLine {
                 stdin: StdinSource::Secret(secret.clone()),
-                ..format_luks(&node, luks, stack.sector_bytes(&below.key))
+                ..format_luks(&node, luks, stack.sector_bytes(&parent.key))
             }]
         }
     };
@@ -165,15 +167,15 @@ fn container(
     let (id, title) = (format!("luks:{name}"), format!("create the LUKS container {name}"));
     let create = PlanAction {
         check: Some(DoneCheck::Prints { command: uuid, text: luks.uuid.clone() }),
-        needs: vec![stack.ready_action_id(&below.key)],
-        ..creation(stack, below, id, title, commands)
+        needs: vec![stack.ready_action_id(&parent.key)],
+        ..creation(stack, parent, id, title, commands)
     };
     let open = CommandLine::new(["cryptsetup", "open", "--key-file=-", &node, name]);
     let open = CommandLine { stdin: StdinSource::Secret(secret), ..open };
     let (id, title) = (format!("open:{name}"), format!("open the LUKS container {name}"));
     let open = PlanAction {
-        check: Some(DoneCheck::Succeeds(guarded_command(OPENED, "", &[name, &node]))),
-        release: vec![guarded_command(OPENED, "cryptsetup close \"$0\"", &[name, &node])],
+        check: Some(DoneCheck::Succeeds(guarded_command(IS_OPEN_SCRIPT, "", &[name, &node]))),
+        release: vec![guarded_command(IS_OPEN_SCRIPT, "cryptsetup close \"$0\"", &[name, &node])],
         ..activation(id, title, &create, vec![open])
     };
     [create, open]

@@ -17,7 +17,7 @@ const ALIGN_BYTES: u64 = 1 << 20;
 /// The size of a GPT's entry array, which has a backup copy at the end of the disk.
 const GPT_ENTRIES_BYTES: u64 = 16 << 10;
 /// Maximum number of sectors that a DOS table can address.
-const DOS_SECTORS: u64 = 1 << 32;
+const DOS_SECTORS_MAX: u64 = 1 << 32;
 const FIRST_LOGICAL: u32 = 5;
 
 impl DeviceStack<'_> {
@@ -87,54 +87,58 @@ fn place_partitions<'a>(
 ) -> Result<Vec<(&'a str, PartitionExtent)>, RebuildError> {
     let Some(mapped) = stack.mapping.get(disk.key.as_str()) else { return Ok(Vec::new()) };
     let children: Vec<(&StorageDevice, &Partition)> = partitions(stack, disk).collect();
-    let end = end_of(table, mapped);
-    let old = |(device, part): &(&StorageDevice, &Partition)| PartitionExtent {
+    let end = usable_end_bytes(table, mapped);
+    let old_extent = |(device, part): &(&StorageDevice, &Partition)| PartitionExtent {
         start_bytes: part.start_bytes,
         size_bytes: if part.is_extended { extended_bytes(table, part, &children) } else { device.size_bytes },
     };
-    let used = children.iter().map(|child| old(child).end_bytes()).max().unwrap_or(0);
-    let flexible = growable_partition(stack, &children);
+    let used_bytes = children.iter().map(|child| old_extent(child).end_bytes()).max().unwrap_or(0);
+    let growable = growable_partition(stack, &children);
     // Round down, so that growth never exceeds the free space and shrinking always covers the shortfall.
-    let room = (i128::from(end) - i128::from(used)).div_euclid(i128::from(ALIGN_BYTES));
-    let room = room * i128::from(ALIGN_BYTES);
-    let changes: Vec<i128> = if room < 0 {
+    let free_units = (i128::from(end) - i128::from(used_bytes)).div_euclid(i128::from(ALIGN_BYTES));
+    let free_bytes = free_units * i128::from(ALIGN_BYTES);
+    let changes: Vec<i128> = if free_bytes < 0 {
         let devices: Vec<&StorageDevice> = children.iter().map(|(device, _)| *device).collect();
-        let refuse = |missing: u64| {
-            let (missing, hint) = match (stack.options.resize, flexible) {
-                (_, None) => (used - end, ""),
+        let too_small_error = |missing: u64| {
+            let (missing, hint) = match (stack.options.resize, growable) {
+                (_, None) => (used_bytes - end, ""),
                 (ResizePolicy::Fit, _) => (missing, ", even after shrinking its file systems"),
-                _ => (used - end, "; or allow file systems to shrink with room = \"fit\""),
+                _ => (used_bytes - end, "; or allow file systems to shrink with room = \"fit\""),
             };
             too_small(mapped, disk, mapped.to.size_bytes.saturating_add(missing), hint)
         };
-        distribute_shrinkage(stack, &devices, used - end, ALIGN_BYTES)
-            .map_err(refuse)?
+        distribute_shrinkage(stack, &devices, used_bytes - end, ALIGN_BYTES)
+            .map_err(too_small_error)?
             .into_iter()
             .map(|cut| -i128::from(cut))
             .collect()
     } else {
         let growing =
-            flexible.filter(|_| stack.options.resize != ResizePolicy::Keep).map(|(_, part)| part.number);
-        children.iter().map(|(_, part)| if Some(part.number) == growing { room } else { 0 }).collect()
+            growable.filter(|_| stack.options.resize != ResizePolicy::Keep).map(|(_, part)| part.number);
+        children.iter().map(|(_, part)| if Some(part.number) == growing { free_bytes } else { 0 }).collect()
     };
-    let changes: Vec<(PartitionExtent, i128)> = children.iter().map(old).zip(changes).collect();
-    let new = |child: &(&'a StorageDevice, &'a Partition)| {
-        (child.0.key.as_str(), align_to_sectors(shifted(old(child), &changes), child.1, table, mapped))
+    let changes: Vec<(PartitionExtent, i128)> = children.iter().map(old_extent).zip(changes).collect();
+    let new_extent = |child: &(&'a StorageDevice, &'a Partition)| {
+        (child.0.key.as_str(), align_to_sectors(shifted(old_extent(child), &changes), child.1, table, mapped))
     };
-    Ok(children.iter().map(new).collect())
+    Ok(children.iter().map(new_extent).collect())
 }
 
 /// The size of an extended partition. Its device cannot be used for that: the kernel shows only the first sectors.
-fn extended_bytes(table: &PartitionTable, extended: &Partition, all: &[(&StorageDevice, &Partition)]) -> u64 {
+fn extended_bytes(
+    table: &PartitionTable,
+    extended: &Partition,
+    partitions: &[(&StorageDevice, &Partition)],
+) -> u64 {
     let dumped = table.dump.as_deref().and_then(|dump| sfdisk::parse(dump, table.sector_bytes));
     let dumped =
         dumped.into_iter().flat_map(|(_, all)| all).filter(|one| one.partition.number == extended.number);
-    let inside =
-        all.iter().filter(|(_, part)| part.number >= FIRST_LOGICAL || part.number == extended.number);
-    let reached = inside.map(|(device, part)| {
+    let logical_partitions =
+        partitions.iter().filter(|(_, part)| part.number >= FIRST_LOGICAL || part.number == extended.number);
+    let end_offsets = logical_partitions.map(|(device, part)| {
         part.start_bytes.saturating_add(device.size_bytes).saturating_sub(extended.start_bytes)
     });
-    dumped.map(|one| one.size_bytes).chain(reached).max().unwrap_or(0)
+    dumped.map(|one| one.size_bytes).chain(end_offsets).max().unwrap_or(0)
 }
 
 /// The partitions of `disk` in the order of their numbers.
@@ -142,7 +146,7 @@ pub(super) fn partitions<'a>(
     stack: &DeviceStack<'a>,
     disk: &'a StorageDevice,
 ) -> impl Iterator<Item = (&'a StorageDevice, &'a Partition)> {
-    let mut found: Vec<_> = stack
+    let mut partitions: Vec<_> = stack
         .storage()
         .children(&disk.key)
         .filter_map(|device| match &device.kind {
@@ -150,19 +154,21 @@ pub(super) fn partitions<'a>(
             _ => None,
         })
         .collect();
-    found.sort_by_key(|(_, part)| part.number);
-    found.into_iter()
+    partitions.sort_by_key(|(_, part)| part.number);
+    partitions.into_iter()
 }
 
-fn end_of(table: &PartitionTable, mapped: &DiskMapping) -> u64 {
-    let sector = u64::from(mapped.sector_bytes.max(512));
-    let size = mapped.to.size_bytes / sector * sector;
+fn usable_end_bytes(table: &PartitionTable, mapped: &DiskMapping) -> u64 {
+    let sector_bytes = u64::from(mapped.sector_bytes.max(512));
+    let size = mapped.to.size_bytes / sector_bytes * sector_bytes;
     match table.label.as_str() {
         "gpt" => {
-            let entries = table.length.map_or(GPT_ENTRIES_BYTES, |length| u64::from(length) * 128);
-            size.saturating_sub(sector + entries.max(GPT_ENTRIES_BYTES).next_multiple_of(sector))
+            let entries_bytes = table.length.map_or(GPT_ENTRIES_BYTES, |length| u64::from(length) * 128);
+            size.saturating_sub(
+                sector_bytes + entries_bytes.max(GPT_ENTRIES_BYTES).next_multiple_of(sector_bytes),
+            )
         }
-        _ => size.min(DOS_SECTORS * sector),
+        _ => size.min(DOS_SECTORS_MAX * sector_bytes),
     }
 }
 
@@ -171,7 +177,7 @@ fn growable_partition<'a>(
     stack: &DeviceStack<'a>,
     children: &[(&'a StorageDevice, &'a Partition)],
 ) -> Option<(&'a StorageDevice, &'a Partition)> {
-    let can = children.iter().filter(|(device, part)| {
+    let candidates = children.iter().filter(|(device, part)| {
         !part.is_extended
             && match &device.content {
                 Some(DeviceContent::FileSystem(fs)) => fs.fs_type != "vfat",
@@ -183,7 +189,7 @@ fn growable_partition<'a>(
                 _ => false,
             }
     });
-    can.max_by_key(|(device, _)| (stack.holds_root(&device.key), device.size_bytes)).copied()
+    candidates.max_by_key(|(device, _)| (stack.holds_root(&device.key), device.size_bytes)).copied()
 }
 
 /// The position of a partition after applying `changes` in size. An extended partition resizes with its logical ones.
@@ -198,28 +204,31 @@ fn shifted(old: PartitionExtent, changes: &[(PartitionExtent, i128)]) -> Partiti
 }
 
 /// The first sector available for partitions in a GPT.
-pub(super) fn first_usable(sector_bytes: u64) -> u64 {
+pub(super) fn first_usable_sector(sector_bytes: u64) -> u64 {
     2 + GPT_ENTRIES_BYTES.div_ceil(sector_bytes)
 }
 
 /// Aligns a partition to the larger sectors of its new disk. An extended partition starts earlier instead, because its
 /// first sector contains a partition table.
 fn align_to_sectors(
-    place: PartitionExtent,
+    extent: PartitionExtent,
     part: &Partition,
     table: &PartitionTable,
     mapped: &DiskMapping,
 ) -> PartitionExtent {
-    let sector = u64::from(mapped.sector_bytes);
-    if sector <= u64::from(table.sector_bytes.max(512)) {
-        return place;
+    let sector_bytes = u64::from(mapped.sector_bytes);
+    if sector_bytes <= u64::from(table.sector_bytes.max(512)) {
+        return extent;
     }
-    let start =
-        if part.is_extended { place.start_bytes / sector } else { place.start_bytes.div_ceil(sector) };
-    let start_bytes = start.max(first_usable(sector)).saturating_mul(sector);
+    let start = if part.is_extended {
+        extent.start_bytes / sector_bytes
+    } else {
+        extent.start_bytes.div_ceil(sector_bytes)
+    };
+    let start_bytes = start.max(first_usable_sector(sector_bytes)).saturating_mul(sector_bytes);
     PartitionExtent {
         start_bytes,
-        size_bytes: (place.end_bytes() / sector * sector).saturating_sub(start_bytes),
+        size_bytes: (extent.end_bytes() / sector_bytes * sector_bytes).saturating_sub(start_bytes),
     }
 }
 

@@ -19,9 +19,9 @@ use crate::script;
 const INTERNAL_TYPES: &[&str] = &["cache-pool", "error"];
 
 /// Tests that group `$0` is on exactly the listed devices: the running machine may use the same name.
-const ON_TARGETS: &str = script!("lvm/on_targets.sh").trim_ascii();
+const IS_ON_TARGETS_SCRIPT: &str = script!("lvm/on_targets.sh").trim_ascii();
 
-pub(super) fn group(stack: &DeviceStack<'_>, name: &str) -> Result<Vec<PlanAction>, RebuildError> {
+pub(super) fn group_actions(stack: &DeviceStack<'_>, name: &str) -> Result<Vec<PlanAction>, RebuildError> {
     let Some(group) = stack.storage().volume_groups.iter().find(|group| group.name == name) else {
         return Err(RebuildError::NotCaptured { what: "volume groups", why: format!("{name} is missing") });
     };
@@ -39,19 +39,22 @@ pub(super) fn group(stack: &DeviceStack<'_>, name: &str) -> Result<Vec<PlanActio
         return Err(RebuildError::NotCaptured { what: "volume groups", why });
     };
     let volumes = stack.volumes(name);
-    let plain =
+    let has_only_plain_volumes =
         volumes.iter().all(|(_, volume)| !volume.segment_type.starts_with("thin") && volume.pool.is_none());
     let has_snapshots = stack.storage().children(&first.key).any(StorageDevice::is_snapshot);
-    let holds = physical.iter().all(|(device, _)| stack.size(&device.key) >= device.size_bytes);
-    let mut commands = match group.backup.as_deref().filter(|_| plain && holds && !has_snapshots) {
-        Some(backup) => restore_commands(stack, name, backup, &physical),
-        None => recreate_commands(stack, group, &physical, &volumes)?,
-    };
+    let still_fits = physical.iter().all(|(device, _)| stack.size(&device.key) >= device.size_bytes);
+    let mut commands =
+        match group.backup.as_deref().filter(|_| has_only_plain_volumes && still_fits && !has_snapshots) {
+            Some(backup) => restore_commands(stack, name, backup, &physical),
+            None => recreate_commands(stack, group, &physical, &volumes)?,
+        };
     commands.extend(grow_commands(stack, group, &physical, &volumes));
-    let on: Vec<String> = physical.iter().map(|(device, _)| stack.node(device)).collect();
-    let own: Vec<&str> = std::iter::once(name).chain(on.iter().map(String::as_str)).collect();
-    let elsewhere = "{ echo \"the volume group $0 is not on the target disks alone\" >&2; exit 1; }";
-    let known = guarded_command(&format!("{ON_TARGETS} || {elsewhere}"), "", &own);
+    let physical_nodes: Vec<String> = physical.iter().map(|(device, _)| stack.node(device)).collect();
+    let check_args: Vec<&str> =
+        std::iter::once(name).chain(physical_nodes.iter().map(String::as_str)).collect();
+    let fail_script = "{ echo \"the volume group $0 is not on the target disks alone\" >&2; exit 1; }";
+    let assert_on_targets =
+        guarded_command(&format!("{IS_ON_TARGETS_SCRIPT} || {fail_script}"), "", &check_args);
     let (id, title) = (format!("volumes:{name}"), format!("create the volume group {name}"));
     let create = PlanAction {
         // No check: an interruption may leave volumes missing, so the action must be repeated.
@@ -65,14 +68,14 @@ pub(super) fn group(stack: &DeviceStack<'_>, name: &str) -> Result<Vec<PlanActio
         .filter(|(device, _)| !device.is_thin_pool())
         .map(|(device, _)| stack.node(device))
         .collect();
-    let all_there = "printenv VOLUMES | while read -r at; do test -b \"$at\" || exit 1; done";
-    let check = guarded_command(&format!("{all_there} && {ON_TARGETS}"), "", &own);
-    let check = check.variable("VOLUMES", &nodes.join("\n"));
+    let all_exist_script = "printenv VOLUMES | while read -r at; do test -b \"$at\" || exit 1; done";
+    let check = guarded_command(&format!("{all_exist_script} && {IS_ON_TARGETS_SCRIPT}"), "", &check_args);
+    let check = check.with_env("VOLUMES", &nodes.join("\n"));
     let (id, title) = (format!("activate:{name}"), format!("activate the volume group {name}"));
-    let commands = vec![known, CommandLine::new(["vgchange", "--activate", "y", name])];
+    let commands = vec![assert_on_targets, CommandLine::new(["vgchange", "--activate", "y", name])];
     let activate = PlanAction {
         check: Some(DoneCheck::Succeeds(check)),
-        release: vec![guarded_command(ON_TARGETS, "vgchange --activate n \"$0\"", &own)],
+        release: vec![guarded_command(IS_ON_TARGETS_SCRIPT, "vgchange --activate n \"$0\"", &check_args)],
         ..activation(id, title, &create, commands)
     };
     Ok(vec![create, activate])
@@ -85,10 +88,10 @@ fn wipe_commands(
     physical: &[(&StorageDevice, &PhysicalVolume)],
 ) -> Vec<CommandLine> {
     // A group of that name that is not on the targets belongs to the current machine, and is left alone.
-    let gone = script!("lvm/deactivate.sh");
+    let deactivate_script = script!("lvm/deactivate.sh");
     let mut commands = Vec::new();
     for (device, _) in physical {
-        commands.push(CommandLine::new(["sh", "-c", gone, name, &stack.node(device)]));
+        commands.push(CommandLine::new(["sh", "-c", deactivate_script, name, &stack.node(device)]));
     }
     for (device, _) in physical {
         commands.push(CommandLine::new(["wipefs", "--quiet", "--all", "--force", &stack.node(device)]));
@@ -162,28 +165,28 @@ fn create_volume(volume: &LogicalVolume, size_bytes: u64) -> Result<CommandLine,
     }
     argv.extend(["--name".to_owned(), volume.name.clone()]);
     argv.extend(volume.tags.iter().map(|tag| format!("--addtag={tag}")));
-    let mut more = |words: &[&str]| argv.extend(words.iter().map(|word| (*word).to_owned()));
+    let mut add_args = |words: &[&str]| argv.extend(words.iter().map(|word| (*word).to_owned()));
     match (volume.segment_type.as_str(), &volume.pool) {
-        ("linear", _) => more(&["--size", &size]),
+        ("linear", _) => add_args(&["--size", &size]),
         (kind, _) if kind == "striped" || kind.starts_with("raid") && kind != "raid1" => {
             // The stripe count of lvs includes parity and mirror stripes.
             let stripes = data_members(kind.split('_').next().unwrap_or(kind), volume.stripes);
-            more(&["--size", &size, "--type", kind, "--stripes", &stripes.to_string()]);
+            add_args(&["--size", &size, "--type", kind, "--stripes", &stripes.to_string()]);
             if volume.stripe_bytes > 0 {
-                more(&["--stripesize", &format!("{}b", volume.stripe_bytes)]);
+                add_args(&["--stripesize", &format!("{}b", volume.stripe_bytes)]);
             }
         }
         ("raid1", _) => {
             let mirrors = volume.stripes.saturating_sub(1).max(1).to_string();
-            more(&["--size", &size, "--type", "raid1", "--mirrors", &mirrors]);
+            add_args(&["--size", &size, "--type", "raid1", "--mirrors", &mirrors]);
         }
         ("thin-pool", _) => {
-            more(&["--size", &size, "--type", "thin-pool"]);
+            add_args(&["--size", &size, "--type", "thin-pool"]);
             if let Some(bytes) = volume.metadata_bytes {
-                more(&["--poolmetadatasize", &format!("{bytes}b")]);
+                add_args(&["--poolmetadatasize", &format!("{bytes}b")]);
             }
         }
-        ("thin", Some(pool)) => more(&["--virtualsize", &size, "--thinpool", pool]),
+        ("thin", Some(pool)) => add_args(&["--virtualsize", &size, "--thinpool", pool]),
         (segment_type, _) => {
             return Err(RebuildError::Volume {
                 volume: format!("{}/{}", volume.group, volume.name),
@@ -203,8 +206,9 @@ fn grow_commands(
     volumes: &[(&StorageDevice, &LogicalVolume)],
 ) -> Vec<CommandLine> {
     let gain = gain_bytes(stack, group);
-    let can = volumes.iter().filter(|(_, volume)| volume.segment_type == "linear" && volume.origin.is_none());
-    let chosen = can.max_by_key(|(device, _)| (stack.holds_root(&device.key), device.size_bytes));
+    let candidates =
+        volumes.iter().filter(|(_, volume)| volume.segment_type == "linear" && volume.origin.is_none());
+    let chosen = candidates.max_by_key(|(device, _)| (stack.holds_root(&device.key), device.size_bytes));
     let Some((_, volume)) = chosen.filter(|_| gain > 0) else { return Vec::new() };
     let mut commands: Vec<CommandLine> =
         physical.iter().map(|(device, _)| CommandLine::new(["pvresize", &stack.node(device)])).collect();

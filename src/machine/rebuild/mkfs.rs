@@ -68,12 +68,12 @@ fn ext(fs: &FileSystem, old_size_bytes: u64, size_bytes: u64) -> Vec<String> {
 fn inode_ratio(fs: &FileSystem, old_size_bytes: u64, size_bytes: u64) -> Option<u64> {
     let inodes = fs.inodes.filter(|inodes| *inodes > 0)?;
     let ratio = fs.size_bytes.unwrap_or(old_size_bytes) / inodes;
-    let needed = size_bytes / fs.used_inodes.unwrap_or(0).saturating_mul(2).max(1);
-    if size_bytes < old_size_bytes && needed < ratio.max(DEFAULT_INODE_RATIO) {
-        return Some(needed.min(ratio).max(1024));
+    let max_ratio = size_bytes / fs.used_inodes.unwrap_or(0).saturating_mul(2).max(1);
+    if size_bytes < old_size_bytes && max_ratio < ratio.max(DEFAULT_INODE_RATIO) {
+        return Some(max_ratio.min(ratio).max(1024));
     }
-    let usual = DEFAULT_INODE_RATIO * 7 / 10..DEFAULT_INODE_RATIO * 14 / 10;
-    (ratio >= 1024 && !usual.contains(&ratio)).then_some(ratio)
+    let usual_range = DEFAULT_INODE_RATIO * 7 / 10..DEFAULT_INODE_RATIO * 14 / 10;
+    (ratio >= 1024 && !usual_range.contains(&ratio)).then_some(ratio)
 }
 
 /// `help` is the usage text of this machine's `mkfs`.
@@ -94,12 +94,12 @@ fn xfs(fs: &FileSystem, help: &str) -> Vec<String> {
     }
     // If no features were captured, use the defaults of `mkfs`.
     for (name, option) in XFS_FEATURES.iter().filter(|_| !fs.features.is_empty()) {
-        let is_on = fs.features.iter().any(|feature| feature == name);
+        let is_enabled = fs.features.iter().any(|feature| feature == name);
         // Features that this version of `mkfs` may not know are only mentioned if they must be enabled.
         let is_old =
             matches!(*name, "crc" | "finobt" | "rmapbt" | "reflink" | "sparse" | "ftype" | "bigtime");
-        if is_on || is_old || help.contains(&format!("{name}=0|1")) {
-            parts.entry(option).or_default().push(format!("{name}={}", u8::from(is_on)));
+        if is_enabled || is_old || help.contains(&format!("{name}=0|1")) {
+            parts.entry(option).or_default().push(format!("{name}={}", u8::from(is_enabled)));
         }
     }
     let mut options = vec![("-L", label_of(fs)), ("-b", fs.block_bytes.map(|bytes| format!("size={bytes}")))];
@@ -114,8 +114,9 @@ fn btrfs(fs: &FileSystem, help: &str) -> Vec<String> {
     };
     let features = Vec::from_iter(known.map(switch)).join(",");
     // Before version 6.3, `free-space-tree` was set with a separate option.
-    let lacks_tree = !fs.features.iter().any(|own| own == "free-space-tree") && !fs.features.is_empty();
-    let is_apart = help.contains("--runtime-features") && !help.contains("free-space-tree");
+    let omits_free_space_tree =
+        !fs.features.iter().any(|own| own == "free-space-tree") && !fs.features.is_empty();
+    let is_runtime_feature = help.contains("--runtime-features") && !help.contains("free-space-tree");
     let profile = |kind: &str| fs.profiles.get(kind).map(|profile| profile.to_lowercase());
     let options = vec![
         ("-U", fs.uuid.clone()),
@@ -123,7 +124,7 @@ fn btrfs(fs: &FileSystem, help: &str) -> Vec<String> {
         ("-d", profile("data")),
         ("-m", profile("metadata")),
         ("-O", Some(features).filter(|all| !all.is_empty())),
-        ("-R", (lacks_tree && is_apart).then(|| "^free-space-tree".into())),
+        ("-R", (omits_free_space_tree && is_runtime_feature).then(|| "^free-space-tree".into())),
         ("--csum", fs.options.get("checksum").filter(|name| *name != "crc32c").cloned()),
     ];
     mkfs("btrfs", &["-q", "-f"], options)
@@ -131,11 +132,11 @@ fn btrfs(fs: &FileSystem, help: &str) -> Vec<String> {
 
 fn vfat(fs: &FileSystem, size_bytes: u64, sector_bytes: u32) -> Vec<String> {
     // With large sectors, the old FAT width may leave too few clusters; firmware infers the width from the cluster count.
-    let is_wide = sector_bytes > 512 && size_bytes / u64::from(sector_bytes) >= FAT32_MIN_SECTORS;
+    let needs_fat32 = sector_bytes > 512 && size_bytes / u64::from(sector_bytes) >= FAT32_MIN_SECTORS;
     let bits = fs.options.get("fat_bits").filter(|_| sector_bytes == 512).cloned();
     let options = vec![
-        ("-F", is_wide.then(|| "32".into()).or(bits)),
-        ("-s", is_wide.then(|| "1".into())),
+        ("-F", needs_fat32.then(|| "32".into()).or(bits)),
+        ("-s", needs_fat32.then(|| "1".into())),
         ("-i", fs.uuid.as_ref().map(|uuid| uuid.replace('-', ""))),
         ("-n", label_of(fs)),
     ];

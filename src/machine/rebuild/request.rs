@@ -34,7 +34,7 @@ pub struct RebuildOptions {
     pub identity: IdentityChanges,
     /// Maps this machine's MAC addresses to captured interface names. The others are matched automatically.
     pub interfaces: Vec<InterfaceMapping>,
-    pub protected: Vec<DiskIdentity>,
+    pub protected_disks: Vec<DiskIdentity>,
     pub machine: TargetMachine,
     /// The bind mounts of the captured machine.
     pub binds: Vec<BindMount>,
@@ -83,11 +83,11 @@ pub struct RebuildPlan {
     /// Human-readable warnings about differences from the captured machine.
     pub warnings: Vec<String>,
     /// Ids of the actions that mount file systems: restoring files needs all of them.
-    pub mounts: Vec<String>,
+    pub mount_action_ids: Vec<String>,
     /// The corresponding mount points, as paths on the rebuilt machine.
     pub mount_points: Vec<String>,
     /// Ids of the actions that give the new root /dev, /proc and the like: its own programs need all of them.
-    pub binds: Vec<String>,
+    pub bind_action_ids: Vec<String>,
     pub hardware: HardwareComparison,
     /// The partitions and volumes that are created, but receive no restored files.
     pub unmounted: Vec<UnmountedDevice>,

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 /// The prefix added to lines that are commented out.
-const DISABLED: &str = "# not rebuilt: ";
+const DISABLED_PREFIX: &str = "# not rebuilt: ";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -49,23 +49,23 @@ fn is_comment(line: &[u8]) -> bool {
     line.trim_ascii_start().first().is_none_or(|byte| *byte == b'#')
 }
 
-fn disable(line: &[u8], field: usize, values: &BTreeSet<String>, new: &mut Vec<u8>) {
+fn disable(line: &[u8], field: usize, values: &BTreeSet<String>, out: &mut Vec<u8>) {
     let mut fields = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
     let word = fields.nth(field).and_then(|word| std::str::from_utf8(word).ok());
     if !is_comment(line) && word.is_some_and(|word| values.contains(word)) {
-        new.extend_from_slice(DISABLED.as_bytes());
+        out.extend_from_slice(DISABLED_PREFIX.as_bytes());
     }
-    new.extend_from_slice(line);
+    out.extend_from_slice(line);
 }
 
-fn rewrite_field(line: &[u8], field: usize, values: &BTreeMap<String, String>, new: &mut Vec<u8>) {
+fn rewrite_field(line: &[u8], field: usize, values: &BTreeMap<String, String>, out: &mut Vec<u8>) {
     if is_comment(line) {
-        return new.extend_from_slice(line);
+        return out.extend_from_slice(line);
     }
     rewrite_runs(
         line,
         |byte| !byte.is_ascii_whitespace(),
-        new,
+        out,
         |number, word| {
             let word = std::str::from_utf8(word).ok().filter(|_| number == field)?;
             values.get(word).map(String::as_str)
@@ -73,31 +73,31 @@ fn rewrite_field(line: &[u8], field: usize, values: &BTreeMap<String, String>, n
     );
 }
 
-fn rewrite_words(line: &[u8], words: &BTreeMap<String, String>, ignore_case: bool, new: &mut Vec<u8>) {
-    let is_word = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.:/".contains(&byte);
-    rewrite_runs(line, is_word, new, |_, word| {
-        let same = |key: &str| {
+fn rewrite_words(line: &[u8], words: &BTreeMap<String, String>, ignore_case: bool, out: &mut Vec<u8>) {
+    let is_word_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.:/".contains(&byte);
+    rewrite_runs(line, is_word_byte, out, |_, word| {
+        let is_match = |key: &str| {
             if ignore_case { key.as_bytes().eq_ignore_ascii_case(word) } else { key.as_bytes() == word }
         };
-        words.iter().find(|(key, _)| same(key)).map(|(_, value)| value.as_str())
+        words.iter().find(|(key, _)| is_match(key)).map(|(_, value)| value.as_str())
     });
 }
 
-/// Copies `line` to `new`, passing the index and text of each word to `replace`, which may return a
-/// substitute. A word is a run of bytes accepted by `of_word`.
+/// Copies `line` to `out`, passing the index and text of each word to `replace`, which may return a
+/// substitute. A word is a run of bytes accepted by `is_word_byte`.
 fn rewrite_runs<'a>(
     line: &[u8],
-    of_word: impl Fn(u8) -> bool,
-    new: &mut Vec<u8>,
+    is_word_byte: impl Fn(u8) -> bool,
+    out: &mut Vec<u8>,
     replace: impl Fn(usize, &[u8]) -> Option<&'a str>,
 ) {
     let mut number = 0;
-    for run in line.chunk_by(|one, other| of_word(*one) == of_word(*other)) {
-        if !of_word(run[0]) {
-            new.extend_from_slice(run);
+    for run in line.chunk_by(|one, other| is_word_byte(*one) == is_word_byte(*other)) {
+        if !is_word_byte(run[0]) {
+            out.extend_from_slice(run);
             continue;
         }
-        new.extend_from_slice(replace(number, run).map_or(run, str::as_bytes));
+        out.extend_from_slice(replace(number, run).map_or(run, str::as_bytes));
         number += 1;
     }
 }

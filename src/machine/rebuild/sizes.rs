@@ -45,20 +45,20 @@ pub(super) fn distribute_shrinkage(
     unit_bytes: u64,
 ) -> Result<Vec<u64>, u64> {
     let slack = |is_aggressive| {
-        let squeeze = ShrinkLimits { stack, is_aggressive, depth: 0 };
-        Vec::from_iter(devices.iter().map(|device| u128::from(squeeze.slack(device) / unit_bytes)))
+        let limits = ShrinkLimits { stack, is_aggressive, depth: 0 };
+        Vec::from_iter(devices.iter().map(|device| u128::from(limits.slack(device) / unit_bytes)))
     };
-    let mut wanted = u128::from(wanted_bytes.div_ceil(unit_bytes));
+    let mut wanted_units = u128::from(wanted_bytes.div_ceil(unit_bytes));
     let slack = Some(slack(false))
-        .filter(|gentle| gentle.iter().sum::<u128>() >= wanted)
+        .filter(|gentle| gentle.iter().sum::<u128>() >= wanted_units)
         .unwrap_or_else(|| slack(true));
-    let mut left: u128 = slack.iter().sum();
-    if left < wanted {
-        return Err(((wanted - left) as u64).saturating_mul(unit_bytes));
+    let mut remaining_slack: u128 = slack.iter().sum();
+    if remaining_slack < wanted_units {
+        return Err(((wanted_units - remaining_slack) as u64).saturating_mul(unit_bytes));
     }
-    let share = |own: u128| {
-        let cut = (wanted * own).div_ceil(left.max(1));
-        (wanted, left) = (wanted - cut, left - own);
+    let share = |device_slack: u128| {
+        let cut = (wanted_units * device_slack).div_ceil(remaining_slack.max(1));
+        (wanted_units, remaining_slack) = (wanted_units - cut, remaining_slack - device_slack);
         cut as u64 * unit_bytes
     };
     Ok(slack.into_iter().map(share).collect())
@@ -70,16 +70,17 @@ pub(super) fn volume_size(
     device: &StorageDevice,
     group: &VolumeGroup,
 ) -> Result<u64, RebuildError> {
-    let own: Vec<&StorageDevice> = resizable(stack, group);
-    let short = -gain_bytes(stack, group) - i128::from(group.free_bytes);
-    let cuts =
-        distribute_shrinkage(stack, &own, u64::try_from(short).unwrap_or(0), group.extent_bytes.max(1))
-            .map_err(|missing_bytes| RebuildError::GroupTooSmall {
-                group: group.name.clone(),
-                missing_bytes,
-            })?;
+    let volumes: Vec<&StorageDevice> = resizable_volumes(stack, group);
+    let shortfall = -gain_bytes(stack, group) - i128::from(group.free_bytes);
+    let cuts = distribute_shrinkage(
+        stack,
+        &volumes,
+        u64::try_from(shortfall).unwrap_or(0),
+        group.extent_bytes.max(1),
+    )
+    .map_err(|missing_bytes| RebuildError::GroupTooSmall { group: group.name.clone(), missing_bytes })?;
     Ok(device.size_bytes
-        - own.iter().zip(cuts).find(|(one, _)| one.key == device.key).map_or(0, |(_, cut)| cut))
+        - volumes.iter().zip(cuts).find(|(one, _)| one.key == device.key).map_or(0, |(_, cut)| cut))
 }
 
 /// The minimum space that `group` gains on the new disks, rounded to whole extents; negative if it shrinks.
@@ -92,7 +93,7 @@ pub(super) fn gain_bytes(stack: &DeviceStack<'_>, group: &VolumeGroup) -> i128 {
 }
 
 /// The volumes whose size equals the space that they occupy in `group`.
-fn resizable<'a>(stack: &DeviceStack<'a>, group: &VolumeGroup) -> Vec<&'a StorageDevice> {
+fn resizable_volumes<'a>(stack: &DeviceStack<'a>, group: &VolumeGroup) -> Vec<&'a StorageDevice> {
     let volumes = stack.volumes(&group.name).into_iter();
     volumes
         .filter(|(device, volume)| volume.segment_type == "linear" || device.is_thin_pool())
@@ -106,37 +107,37 @@ impl ShrinkLimits<'_> {
         if self.stack.options.resize != ResizePolicy::Fit || self.depth > DEPTH_MAX {
             return 0;
         }
-        let above = Self { depth: self.depth + 1, ..self };
-        let beyond = |used: Option<u64>, least: u64| {
+        let nested = Self { depth: self.depth + 1, ..self };
+        let slack_above = |used: Option<u64>, min_bytes: u64| {
             let needed =
-                used.map(|used| used.saturating_add(used / 10).saturating_add(OVERHEAD_BYTES).max(least));
+                used.map(|used| used.saturating_add(used / 10).saturating_add(OVERHEAD_BYTES).max(min_bytes));
             needed.map_or(0, |needed| device.size_bytes.saturating_sub(needed))
         };
         let child = self.stack.storage().children(&device.key).next();
         let slack = match (&device.kind, &device.content, child) {
-            (DeviceKind::Volume(pool), ..) if device.is_thin_pool() => beyond(pool.used_bytes, 0),
+            (DeviceKind::Volume(pool), ..) if device.is_thin_pool() => slack_above(pool.used_bytes, 0),
             (_, Some(DeviceContent::Swap(_)), _) if self.is_aggressive => {
-                beyond(Some(0), FILE_SYSTEM_MIN_BYTES)
+                slack_above(Some(0), FILE_SYSTEM_MIN_BYTES)
             }
             (_, Some(DeviceContent::FileSystem(fs)), _) => {
                 match (fs.fs_type.as_str(), self.stack.title(device)) {
                     ("vfat", _) => 0,
                     // An initial RAM disk is written beside the one that it replaces.
-                    (_, "/boot") => beyond(
+                    (_, "/boot") => slack_above(
                         fs.used_bytes.filter(|_| self.is_aggressive).map(|used| used.saturating_mul(2)),
                         FILE_SYSTEM_MIN_BYTES,
                     ),
-                    ("xfs" | "btrfs", _) => beyond(fs.used_bytes, FILE_SYSTEM_MIN_BYTES),
-                    _ => beyond(fs.used_bytes, 0),
+                    ("xfs" | "btrfs", _) => slack_above(fs.used_bytes, FILE_SYSTEM_MIN_BYTES),
+                    _ => slack_above(fs.used_bytes, 0),
                 }
             }
-            (_, Some(DeviceContent::Luks(_)), Some(opened)) => above.slack(opened),
+            (_, Some(DeviceContent::Luks(_)), Some(opened)) => nested.slack(opened),
             (
                 _,
                 Some(DeviceContent::RaidMember { .. }),
                 Some(array @ StorageDevice { kind: DeviceKind::Raid(raid), .. }),
-            ) => above.slack(array) / u64::from(data_members(&raid.level, raid.devices).max(1)),
-            (_, Some(DeviceContent::PhysicalVolume(physical)), _) => above.slack_of_group(physical),
+            ) => nested.slack(array) / u64::from(data_members(&raid.level, raid.devices).max(1)),
+            (_, Some(DeviceContent::PhysicalVolume(physical)), _) => nested.slack_of_group(physical),
             _ => 0,
         };
         slack.min(device.size_bytes.saturating_sub(OVERHEAD_BYTES))
@@ -151,8 +152,9 @@ impl ShrinkLimits<'_> {
         if self.stack.volumes(&group.name).iter().any(|(_, volume)| volume.stripes > 1) {
             return physical.free_bytes.saturating_sub(extent);
         }
-        let volumes =
-            resizable(self.stack, group).into_iter().map(|volume| self.slack(volume) / extent * extent);
+        let volumes = resizable_volumes(self.stack, group)
+            .into_iter()
+            .map(|volume| self.slack(volume) / extent * extent);
         volumes.fold(group.free_bytes / extent * extent, u64::saturating_add).saturating_sub(extent)
     }
 }

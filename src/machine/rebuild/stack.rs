@@ -62,7 +62,7 @@ impl<'a> DeviceStack<'a> {
         let is_replaced = |disk: &str| stack.mapping.contains_key(disk) || stack.holds_root(disk);
         stack.survivors = survivors::find(stack.storage(), &request.options.machine.signatures, is_replaced);
         stack.survivors.retain(|key, _| !stack.rebuilt.contains(key));
-        stack.check_left_out(warnings)?;
+        stack.check_omitted_devices(warnings)?;
         Ok(stack)
     }
 
@@ -95,11 +95,11 @@ impl<'a> DeviceStack<'a> {
 
     /// The rebuilt volumes of `group`.
     pub(crate) fn volumes(&self, group: &str) -> Vec<(&'a StorageDevice, &'a LogicalVolume)> {
-        let own = |device: &'a StorageDevice| match &device.kind {
+        let volume_in_group = |device: &'a StorageDevice| match &device.kind {
             DeviceKind::Volume(volume) if volume.group == group => Some((device, volume)),
             _ => None,
         };
-        self.devices().filter_map(own).collect()
+        self.devices().filter_map(volume_in_group).collect()
     }
 
     /// True if all targets are images, so the machine will run on different hardware than the rebuild does.
@@ -150,8 +150,8 @@ impl<'a> DeviceStack<'a> {
     /// The names of the target disks that underlie the device `key`.
     pub(crate) fn targets(&self, key: &str) -> Vec<String> {
         let mut names: Vec<String> = Vec::new();
-        for below in self.storage().disks_below(key) {
-            if let Some(mapped) = self.mapping.get(below.as_str())
+        for disk_key in self.storage().disks_below(key) {
+            if let Some(mapped) = self.mapping.get(disk_key.as_str())
                 && !names.contains(&mapped.to.name)
             {
                 names.push(mapped.to.name.clone());
@@ -164,9 +164,10 @@ impl<'a> DeviceStack<'a> {
     pub(crate) fn mounted_at(&self, key: &str) -> Option<&'a str> {
         let storage = self.storage();
         let members = storage.members(key);
-        let is_own = |named: &Option<String>| members.iter().any(|one| named.as_ref() == Some(&one.key));
-        let fstab = storage.fstab.iter().filter(|entry| is_own(&entry.device));
-        let mounts = storage.mounts.iter().filter(|mount| is_own(&mount.device));
+        let is_member =
+            |device_key: &Option<String>| members.iter().any(|one| device_key.as_ref() == Some(&one.key));
+        let fstab = storage.fstab.iter().filter(|entry| is_member(&entry.device));
+        let mounts = storage.mounts.iter().filter(|mount| is_member(&mount.device));
         let targets = fstab.map(|entry| &entry.target).chain(mounts.map(|mount| &mount.target));
         targets.map(String::as_str).filter(|target| target.starts_with('/')).min_by_key(|target| target.len())
     }
@@ -177,16 +178,16 @@ impl<'a> DeviceStack<'a> {
     }
 
     pub(crate) fn holds_root(&self, key: &str) -> bool {
-        let mut open = vec![key];
+        let mut pending = vec![key];
         let mut seen = BTreeSet::new();
-        while let Some(key) = open.pop() {
+        while let Some(key) = pending.pop() {
             if !seen.insert(key) {
                 continue;
             }
             if self.mounted_at(key) == Some("/") {
                 return true;
             }
-            open.extend(self.storage().children(key).map(|child| child.key.as_str()));
+            pending.extend(self.storage().children(key).map(|child| child.key.as_str()));
         }
         false
     }
@@ -194,7 +195,7 @@ impl<'a> DeviceStack<'a> {
     /// Validates names, because they go into command lines and paths. A genuine capture has no name that
     /// looks like an option or escapes its directory.
     fn check_names(&self) -> Result<(), RebuildError> {
-        let plain = |what: &'static str, name: &str| {
+        let check_name = |what: &'static str, name: &str| {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || "+_.-:".contains(c);
             if !name.is_empty() && !name.starts_with(['-', '.']) && name.chars().all(is_plain) {
                 Ok(())
@@ -204,20 +205,20 @@ impl<'a> DeviceStack<'a> {
         };
         for device in &self.storage().devices {
             match &device.kind {
-                DeviceKind::Opened(opened) => plain("device mapping", &opened.name)?,
+                DeviceKind::Opened(opened) => check_name("device mapping", &opened.name)?,
                 DeviceKind::Volume(volume) => {
-                    plain("volume group", &volume.group)?;
-                    plain("volume", &volume.name)?;
+                    check_name("volume group", &volume.group)?;
+                    check_name("volume", &volume.name)?;
                 }
                 DeviceKind::Raid(_) => {
                     let name = device.name.strip_prefix("/dev/md/").or(device.name.strip_prefix("/dev/"));
-                    plain("array", name.unwrap_or_default())?;
+                    check_name("array", name.unwrap_or_default())?;
                 }
                 _ => {}
             }
             if let Some(DeviceContent::FileSystem(fs)) = &device.content {
-                plain("file system type", &fs.fs_type)?;
-                fs.uuid.as_deref().map_or(Ok(()), |uuid| plain("UUID", uuid))?;
+                check_name("file system type", &fs.fs_type)?;
+                fs.uuid.as_deref().map_or(Ok(()), |uuid| check_name("UUID", uuid))?;
             }
         }
         let targets = self.storage().fstab.iter().map(|entry| &entry.target);
@@ -232,29 +233,29 @@ impl<'a> DeviceStack<'a> {
     /// Selects the devices to rebuild: those entirely on mapped disks, plus arrays that can run degraded.
     fn select_devices(&mut self, warnings: &mut Vec<String>) {
         for device in &self.storage().devices {
-            let kept = device.parents.iter().filter(|parent| self.is_rebuilt(parent)).count();
-            let all = device.parents.len();
-            let comes_back = match &device.kind {
+            let rebuilt_count = device.parents.iter().filter(|parent| self.is_rebuilt(parent)).count();
+            let parent_count = device.parents.len();
+            let can_rebuild = match &device.kind {
                 _ if self.mapping.contains_key(device.key.as_str()) => true,
                 _ if self.is_unused_snapshot(device) => {
                     warnings.push(format!("the LVM snapshot {} is not recreated", device.name));
                     false
                 }
                 DeviceKind::Other { name } if name == "lvm" && self.is_part_of_volume(device) => false,
-                DeviceKind::Raid(raid) if kept < all && kept > 0 => {
-                    let lives = can_run(raid, kept, all);
-                    if lives {
+                DeviceKind::Raid(raid) if rebuilt_count < parent_count && rebuilt_count > 0 => {
+                    let is_viable = can_run(raid, rebuilt_count, parent_count);
+                    if is_viable {
                         let name = &device.name;
                         warnings.push(format!(
-                            "the array {name} is created with {kept} of its {all} members; \
+                            "the array {name} is created with {rebuilt_count} of its {parent_count} members; \
                              add the others later with mdadm"
                         ));
                     }
-                    lives
+                    is_viable
                 }
-                _ => all > 0 && kept == all,
+                _ => parent_count > 0 && rebuilt_count == parent_count,
             };
-            if comes_back {
+            if can_rebuild {
                 self.rebuilt.insert(&device.key);
             }
         }
@@ -275,7 +276,7 @@ impl<'a> DeviceStack<'a> {
     }
 
     /// Fails if a device needed for booting is omitted. Warns about other omitted devices.
-    fn check_left_out(&self, warnings: &mut Vec<String>) -> Result<(), RebuildError> {
+    fn check_omitted_devices(&self, warnings: &mut Vec<String>) -> Result<(), RebuildError> {
         if !self.storage().devices.iter().any(|device| self.holds_root(&device.key)) {
             let report = self.state.collectors.iter().find(|report| report.name == "storage");
             let why = report.and_then(|report| report.warnings.first().cloned());
@@ -285,16 +286,16 @@ impl<'a> DeviceStack<'a> {
         for device in &self.storage().devices {
             let Some(target) = self.mounted_at(&device.key) else { continue };
             // The boot loader is installed by the machine's own programs, and to its own directories.
-            let is_needed_now = ["/", "/boot", "/boot/efi", "/usr", "/etc"].contains(&target);
-            if self.is_rebuilt(&device.key) || self.has_survived(&device.key) && !is_needed_now {
+            let is_needed_for_boot = ["/", "/boot", "/boot/efi", "/usr", "/etc"].contains(&target);
+            if self.is_rebuilt(&device.key) || self.has_survived(&device.key) && !is_needed_for_boot {
                 continue;
             }
-            let below = self.storage().disks_below(&device.key);
+            let disk_keys = self.storage().disks_below(&device.key);
             let disk = Vec::from_iter(
-                below.iter().filter_map(|key| Some(self.storage().device(key)?.name.as_str())),
+                disk_keys.iter().filter_map(|key| Some(self.storage().device(key)?.name.as_str())),
             )
             .join(", ");
-            if is_needed_now || target == "/var" {
+            if is_needed_for_boot || target == "/var" {
                 return Err(RebuildError::Unmapped { what: target.to_owned(), disk });
             }
             if self.is_unused_snapshot(device) {

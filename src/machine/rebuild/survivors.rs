@@ -24,28 +24,28 @@ impl DeviceSignature {
     }
 }
 
-/// Whether an array can run with only `some` of its `all` members.
-pub(super) fn can_run(raid: &Raid, some: usize, all: usize) -> bool {
-    let spare = match raid.level.as_str() {
-        "raid1" => all,
+/// Whether an array can run with only `present` of its `total` members.
+pub(super) fn can_run(raid: &Raid, present: usize, total: usize) -> bool {
+    let redundancy = match raid.level.as_str() {
+        "raid1" => total,
         "raid4" | "raid5" => 1,
         "raid6" => 2,
         _ => 0,
     };
-    some > 0 && all - some <= spare
+    present > 0 && total - present <= redundancy
 }
 
 /// The keys of the devices that can be reused unchanged, each with the local disk that contains it. Devices on an old
 /// disk that `is_replaced` never count as survivors.
 pub fn find<'a>(
     storage: &'a StorageLayout,
-    here: &'a [DeviceSignature],
+    signatures: &'a [DeviceSignature],
     is_replaced: impl Fn(&str) -> bool,
 ) -> BTreeMap<&'a str, &'a str> {
-    let (mut found, mut unclaimed) = (BTreeMap::new(), Vec::from_iter(here));
+    let (mut survivors, mut unclaimed) = (BTreeMap::new(), Vec::from_iter(signatures));
     for device in &storage.devices {
-        let below: Vec<&str> =
-            device.parents.iter().filter_map(|key| found.get(key.as_str()).copied()).collect();
+        let parent_disks: Vec<&str> =
+            device.parents.iter().filter_map(|key| survivors.get(key.as_str()).copied()).collect();
         let disk = match &device.kind {
             DeviceKind::Disk(_) | DeviceKind::Partition(_) => {
                 let is_free = !storage.disks_below(&device.key).iter().any(|disk| is_replaced(disk));
@@ -55,17 +55,18 @@ pub fn find<'a>(
                     .position(|one| is_free && one.matches(device))
                     .map(|at| unclaimed.remove(at).disk.as_str())
             }
-            DeviceKind::Raid(raid) => {
-                below.first().copied().filter(|_| can_run(raid, below.len(), device.parents.len()))
-            }
-            _ => below.first().copied().filter(|_| below.len() == device.parents.len()),
+            DeviceKind::Raid(raid) => parent_disks
+                .first()
+                .copied()
+                .filter(|_| can_run(raid, parent_disks.len(), device.parents.len())),
+            _ => parent_disks.first().copied().filter(|_| parent_disks.len() == device.parents.len()),
         };
-        found.extend(disk.map(|disk| (device.key.as_str(), disk)));
+        survivors.extend(disk.map(|disk| (device.key.as_str(), disk)));
     }
     // A btrfs that lacks a member is not mounted at boot.
-    let parts = found.clone();
-    found.retain(|key, _| storage.members(key).iter().all(|one| parts.contains_key(one.key.as_str())));
-    found
+    let parts = survivors.clone();
+    survivors.retain(|key, _| storage.members(key).iter().all(|one| parts.contains_key(one.key.as_str())));
+    survivors
 }
 
 /// Whether every file system that the machine had mounted from the old `disk` is among the `survivors`.
@@ -75,7 +76,7 @@ pub fn has_fully_survived(storage: &StorageLayout, survivors: &BTreeMap<&str, &s
         .iter()
         .map(|entry| &entry.device)
         .chain(storage.mounts.iter().map(|mount| &mount.device));
-    let own: Vec<&String> =
+    let devices_on_disk: Vec<&String> =
         used.flatten().filter(|key| storage.disks_below(key).iter().any(|one| one == disk)).collect();
-    !own.is_empty() && own.iter().all(|key| survivors.contains_key(key.as_str()))
+    !devices_on_disk.is_empty() && devices_on_disk.iter().all(|key| survivors.contains_key(key.as_str()))
 }

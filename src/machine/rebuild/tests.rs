@@ -160,7 +160,7 @@ fn everything_is_made_in_the_order_in_which_it_rests_on_each_other() {
             "mount:/home"
         ]
     );
-    assert_eq!(rebuild.mounts, ["mount:/", "mount:/boot", "mount:/home"]);
+    assert_eq!(rebuild.mount_action_ids, ["mount:/", "mount:/boot", "mount:/home"]);
     let lines = shown(&rebuild.actions);
     for expected in [
         "mdadm --create /dev/md0 --run --force --level=raid1 --metadata=1.2 --uuid=aa:bb --raid-devices=2 \
@@ -226,7 +226,7 @@ fn no_disk_is_taken_twice_or_against_its_protection() {
     let twice = [to_device(SDA, "disk0", "A", 10_000), to_device(SDB, "disk1", "A", 10_000)];
     assert!(refused(&machine, &twice, &RebuildOptions::default()).contains("appears twice"));
     let protected = vec![DiskIdentity { serial: Some("A".into()), ..DiskIdentity::default() }];
-    let options = RebuildOptions { protected, ..RebuildOptions::default() };
+    let options = RebuildOptions { protected_disks: protected, ..RebuildOptions::default() };
     let message = refused(&machine, &twice[..1], &options);
     assert!(message.starts_with("serial A is protected"), "{message}");
     let unknown = [to_device("disk:serial-other", "disk0", "A", 10_000)];

@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 
 use engine::sys::mounts::MountTable;
 
-use crate::volume::{NAME, RemovalCommand, VolumeError, VolumeSnapshotPlan, VolumeToolRunner, text};
+use crate::volume::{
+    RemovalCommand, SNAPSHOT_PREFIX, VolumeError, VolumeSnapshotPlan, VolumeToolRunner, text,
+};
 
 /// The inode number of every subvolume's root directory.
-const TOP_INODE: u64 = 256;
+const SUBVOLUME_ROOT_INODE: u64 = 256;
 
 pub(super) fn plan(
     source: &Path,
@@ -17,51 +19,55 @@ pub(super) fn plan(
     mounts: &MountTable,
     runner: &dyn VolumeToolRunner,
 ) -> Result<VolumeSnapshotPlan, VolumeError> {
-    let unfit = |why: &str| VolumeError::Unsupported { path: source.to_owned(), why: why.to_owned() };
-    let mount = mounts.containing(source).ok_or_else(|| unfit("it is not on a mounted file system"))?;
-    if mount.kind != "btrfs" {
-        return Err(unfit(&format!("it is on {}, not on btrfs", mount.kind)));
+    let unsupported = |why: &str| VolumeError::Unsupported { path: source.to_owned(), why: why.to_owned() };
+    let mount = mounts.containing(source).ok_or_else(|| unsupported("it is not on a mounted file system"))?;
+    if mount.fs_type != "btrfs" {
+        return Err(unsupported(&format!("it is on {}, not on btrfs", mount.fs_type)));
     }
-    let is_top =
-        |path: &&Path| path.symlink_metadata().is_ok_and(|stat| stat.ino() == TOP_INODE && stat.is_dir());
-    let within = source.ancestors().take_while(|path| path.starts_with(&mount.point));
-    let origin =
-        within.into_iter().find(is_top).ok_or_else(|| unfit("the top of its subvolume is not mounted"))?;
-    let place = origin.join(format!(".{name}"));
-    let (from, to) = (text(origin)?, text(&place)?);
+    let is_subvolume_root = |path: &&Path| {
+        path.symlink_metadata().is_ok_and(|stat| stat.ino() == SUBVOLUME_ROOT_INODE && stat.is_dir())
+    };
+    let ancestors = source.ancestors().take_while(|path| path.starts_with(&mount.mount_point));
+    let origin = ancestors
+        .into_iter()
+        .find(is_subvolume_root)
+        .ok_or_else(|| unsupported("the top of its subvolume is not mounted"))?;
+    let snapshot_path = origin.join(format!(".{name}"));
+    let (from, to) = (text(origin)?, text(&snapshot_path)?);
     let command =
         |words: &[&str]| ["btrfs", "subvolume"].iter().chain(words).map(|word| (*word).to_owned()).collect();
     Ok(VolumeSnapshotPlan {
         origin: origin.to_owned(),
         create: vec![command(&["snapshot", "-r", &from, &to])],
-        remove: vec![RemovalCommand::if_exists(&place, command(&["delete", &to]))],
-        snapshot_path: place,
-        missing: nested(origin, &from, runner)?,
+        remove: vec![RemovalCommand::if_exists(&snapshot_path, command(&["delete", &to]))],
+        snapshot_path,
+        missing: nested_subvolumes(origin, &from, runner)?,
     })
 }
 
 /// Subvolumes directly below `origin`.
-fn nested(
+fn nested_subvolumes(
     origin: &Path,
     from: &str,
     runner: &dyn VolumeToolRunner,
 ) -> Result<Vec<(PathBuf, String)>, VolumeError> {
-    let shown = runner.run(&["btrfs", "subvolume", "show", from])?;
-    let listed = runner.run(&["btrfs", "subvolume", "list", "-o", from])?;
-    let below = names_below(&shown, &listed);
-    let other = below.into_iter().filter(|path| !path.to_string_lossy().starts_with(&format!(".{NAME}-")));
-    Ok(other.map(|path| (origin.join(path), "it is a separate subvolume".to_owned())).collect())
+    let show_output = runner.run(&["btrfs", "subvolume", "show", from])?;
+    let list_output = runner.run(&["btrfs", "subvolume", "list", "-o", from])?;
+    let below = names_below(&show_output, &list_output);
+    let non_snapshots =
+        below.into_iter().filter(|path| !path.to_string_lossy().starts_with(&format!(".{SNAPSHOT_PREFIX}-")));
+    Ok(non_snapshots.map(|path| (origin.join(path), "it is a separate subvolume".to_owned())).collect())
 }
 
-/// The paths of the subvolumes in `listed`, relative to the subvolume that `shown` describes.
-fn names_below(shown: &str, listed: &str) -> Vec<PathBuf> {
+/// The paths of the subvolumes in `list_output`, relative to the subvolume that `show_output` describes.
+fn names_below(show_output: &str, list_output: &str) -> Vec<PathBuf> {
     // The first line is the subvolume's path within the file system, or `/` for the top level.
-    let own = shown.lines().next().unwrap_or_default().trim().trim_matches('/');
-    let own = if own == "<FS_TREE>" { "" } else { own };
-    let paths = listed.lines().filter_map(|line| line.split_once(" path ").map(|(_, path)| path));
+    let base_path = show_output.lines().next().unwrap_or_default().trim().trim_matches('/');
+    let base_path = if base_path == "<FS_TREE>" { "" } else { base_path };
+    let paths = list_output.lines().filter_map(|line| line.split_once(" path ").map(|(_, path)| path));
     let relative = paths.filter_map(|path| {
         let path = path.strip_prefix("<FS_TREE>/").unwrap_or(path);
-        Path::new(path).strip_prefix(own).ok()
+        Path::new(path).strip_prefix(base_path).ok()
     });
     relative.map(Path::to_owned).collect()
 }

@@ -41,44 +41,44 @@ pub(super) fn plan(
     if is_block_device(source) {
         return plan_device(source, name, size, runner);
     }
-    let unfit = |why: String| VolumeError::Unsupported { path: source.to_owned(), why };
+    let unsupported = |why: String| VolumeError::Unsupported { path: source.to_owned(), why };
     let mount =
-        mounts.containing(source).ok_or_else(|| unfit("it is not on a mounted file system".into()))?;
+        mounts.containing(source).ok_or_else(|| unsupported("it is not on a mounted file system".into()))?;
     if !mount.source.starts_with("/dev/") {
-        return Err(unfit(format!("it is on {}, not on a logical volume", mount.source)));
+        return Err(unsupported(format!("it is on {}, not on a logical volume", mount.source)));
     }
-    if mount.point.is_file() {
-        return Err(unfit("it is a bind mount of a single file".into()));
+    if mount.mount_point.is_file() {
+        return Err(unsupported("it is a bind mount of a single file".into()));
     }
     let mut snapshot = plan_device(Path::new(&mount.source), name, size, runner)?;
     let device = text(&snapshot.snapshot_path)?;
-    let place = mount_point.join(device.trim_start_matches("/dev/").replace('/', "-"));
-    let point = text(&place)?;
+    let mount_path = mount_point.join(device.trim_start_matches("/dev/").replace('/', "-"));
+    let mount_path_text = text(&mount_path)?;
     // A snapshot of a mounted file system looks as if it had crashed. It is writable, so its journal can be replayed.
-    let options = match mount.kind.as_str() {
+    let options = match mount.fs_type.as_str() {
         "xfs" => "ro,nouuid",
         // `mount.root` is relative to the top level, which may not be the default subvolume.
         "btrfs" => "ro,subvolid=5",
         _ => "ro",
     };
     Ok(VolumeSnapshotPlan {
-        origin: mount.point.clone(),
+        origin: mount.mount_point.clone(),
         create: vec![
             snapshot.create.remove(0),
-            command(&["mkdir", "-p", "-m", "0700", &point]),
-            command(&["mount", "-t", &mount.kind, "-o", options, &device, &point]),
+            command(&["mkdir", "-p", "-m", "0700", &mount_path_text]),
+            command(&["mount", "-t", &mount.fs_type, "-o", options, &device, &mount_path_text]),
         ],
         remove: vec![
             RemovalCommand {
                 while_there: None,
-                while_mounted: Some(place.clone()),
-                argv: command(&["umount", &point]),
+                while_mounted: Some(mount_path.clone()),
+                argv: command(&["umount", &mount_path_text]),
             },
             snapshot.remove.remove(0),
-            RemovalCommand::if_exists(&place, command(&["rmdir", &point])),
+            RemovalCommand::if_exists(&mount_path, command(&["rmdir", &mount_path_text])),
         ],
         // A bind mount shows only one directory of the volume.
-        snapshot_path: place.components().chain(mount.root.components().skip(1)).collect(),
+        snapshot_path: mount_path.components().chain(mount.root.components().skip(1)).collect(),
         missing: Vec::new(),
     })
 }
@@ -91,26 +91,26 @@ fn plan_device(
     size: &str,
     runner: &dyn VolumeToolRunner,
 ) -> Result<VolumeSnapshotPlan, VolumeError> {
-    let listed =
+    let lvs_output =
         runner.run(&["lvs", "--reportformat", "json", "-o", "vg_name,lv_name,pool_lv", &text(device)?])?;
-    let volume = volume(&listed)?;
+    let volume = parse_volume(&lvs_output)?;
     let (group, origin) = (&volume.vg_name, format!("{}/{}", volume.vg_name, volume.lv_name));
     // A job may have sources on several volumes.
-    let own = format!("{name}-{}", volume.lv_name);
-    let mut create = vec!["lvcreate", "--yes", "--snapshot", "--name", &own];
+    let snapshot_name = format!("{name}-{}", volume.lv_name);
+    let mut create = vec!["lvcreate", "--yes", "--snapshot", "--name", &snapshot_name];
     match (volume.pool_lv.is_empty(), size.contains('%')) {
         (false, _) => create.extend(["--setactivationskip", "n"]),
         (true, true) => create.extend(["--extents", size]),
         (true, false) => create.extend(["--size", size]),
     }
     create.push(&origin);
-    let place = PathBuf::from(format!("/dev/{group}/{own}"));
-    let argv = command(&["lvremove", "--yes", &format!("{group}/{own}")]);
+    let snapshot_device = PathBuf::from(format!("/dev/{group}/{snapshot_name}"));
+    let argv = command(&["lvremove", "--yes", &format!("{group}/{snapshot_name}")]);
     Ok(VolumeSnapshotPlan {
         origin: device.to_owned(),
         create: vec![command(&create)],
-        remove: vec![RemovalCommand::if_exists(&place, argv)],
-        snapshot_path: place,
+        remove: vec![RemovalCommand::if_exists(&snapshot_device, argv)],
+        snapshot_path: snapshot_device,
         missing: Vec::new(),
     })
 }
@@ -119,12 +119,13 @@ fn command(words: &[&str]) -> Vec<String> {
     words.iter().map(|word| (*word).to_owned()).collect()
 }
 
-fn volume(listed: &str) -> Result<LvsRow, VolumeError> {
-    let wrong = |what: String| VolumeError::Output { program: "lvs", what };
-    let report: LvsOutput = serde_json::from_str(listed).map_err(|error| wrong(error.to_string()))?;
+fn parse_volume(lvs_output: &str) -> Result<LvsRow, VolumeError> {
+    let output_error = |what: String| VolumeError::Output { program: "lvs", what };
+    let report: LvsOutput =
+        serde_json::from_str(lvs_output).map_err(|error| output_error(error.to_string()))?;
     let mut rows: Vec<LvsRow> = report.report.into_iter().flat_map(|rows| rows.lv).collect();
     match rows.len() {
         1 => Ok(rows.remove(0)),
-        count => Err(wrong(format!("it lists {count} logical volumes"))),
+        count => Err(output_error(format!("it lists {count} logical volumes"))),
     }
 }

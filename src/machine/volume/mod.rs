@@ -26,9 +26,9 @@ use engine::sys::file::{atomic_write, create_private_dir, read_bounded, remove_i
 use engine::sys::mounts::MountTable;
 use serde::{Deserialize, Serialize};
 
-const COMMAND_LIMIT: Duration = Duration::from_secs(600);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
 const RECORD_MAX_BYTES: u64 = 1 << 20;
-const NAME: &str = "lifeboat";
+const SNAPSHOT_PREFIX: &str = "lifeboat";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SnapshotMethod {
@@ -73,8 +73,8 @@ pub struct RemovalCommand {
 }
 
 impl RemovalCommand {
-    fn if_exists(place: &Path, argv: Vec<String>) -> Self {
-        Self { while_there: Some(place.to_owned()), while_mounted: None, argv }
+    fn if_exists(path: &Path, argv: Vec<String>) -> Self {
+        Self { while_there: Some(path.to_owned()), while_mounted: None, argv }
     }
 }
 
@@ -115,16 +115,16 @@ pub struct ProcessToolRunner {
 impl VolumeToolRunner for ProcessToolRunner {
     fn run(&self, argv: &[&str]) -> Result<String, VolumeError> {
         let (program, words) = argv.split_first().unwrap_or((&"", &[]));
-        let mut invocation = Invocation::new(*program, words.iter().copied()).with_timeout(COMMAND_LIMIT);
-        invocation = invocation.variable("LC_ALL", "C").without_secrets();
+        let mut invocation = Invocation::new(*program, words.iter().copied()).with_timeout(COMMAND_TIMEOUT);
+        invocation = invocation.with_env("LC_ALL", "C").without_secrets();
         for (name, value) in &self.variables {
-            invocation = invocation.variable(name, value);
+            invocation = invocation.with_env(name, value);
         }
-        let failed = |how: String| VolumeError::Command { command: invocation.display(), how };
+        let command_error = |how: String| VolumeError::Command { command: invocation.display(), how };
         let finished = invocation
             .run(ChildInput::Nothing, self.interrupt.as_ref())
-            .map_err(|error| failed(format!("cannot be run: {}", error.source)))?;
-        if finished.is_success() { Ok(finished.text()) } else { Err(failed(finished.describe())) }
+            .map_err(|error| command_error(format!("cannot be run: {}", error.source)))?;
+        if finished.is_success() { Ok(finished.text()) } else { Err(command_error(finished.describe())) }
     }
 }
 
@@ -137,10 +137,10 @@ pub fn plan(
     mounts: &MountTable,
     runner: &dyn VolumeToolRunner,
 ) -> Result<Vec<VolumeSnapshotPlan>, VolumeError> {
-    let name = format!("{NAME}-{}", sanitize(job));
-    let mut planned: Vec<VolumeSnapshotPlan> = Vec::new();
+    let name = format!("{SNAPSHOT_PREFIX}-{}", sanitize(job));
+    let mut plans: Vec<VolumeSnapshotPlan> = Vec::new();
     for source in sources {
-        let one = match method {
+        let result = match method {
             SnapshotMethod::Btrfs => btrfs::plan(source, &name, mounts, runner),
             SnapshotMethod::Zfs => zfs::plan(source, &name, runner),
             SnapshotMethod::Lvm { size } => {
@@ -152,35 +152,38 @@ pub fn plan(
                     return Err(VolumeError::Unsupported { path: source.clone(), why });
                 }
                 let shell = |script: &String| vec!["sh".into(), "-c".into(), script.clone()];
-                let always = |argv| RemovalCommand { while_there: None, while_mounted: None, argv };
+                let unconditional = |argv| RemovalCommand { while_there: None, while_mounted: None, argv };
                 Ok(VolumeSnapshotPlan {
                     origin: of.clone(),
                     snapshot_path: path.clone(),
                     create: create.iter().map(shell).collect(),
-                    remove: remove.iter().map(shell).map(always).collect(),
+                    remove: remove.iter().map(shell).map(unconditional).collect(),
                     missing: Vec::new(),
                 })
             }
         };
-        let mut one = match (one, enclosing_snapshot(&mut planned, source)) {
+        let mut snapshot = match (result, enclosing_snapshot(&mut plans, source)) {
             (Ok(one), _) => one,
             // For example `/boot` on a plain partition, which must not prevent the backup of `/`.
             (Err(_), Some(outer)) if outer.why_missing(source).is_some() => continue,
             (Err(error), _) => return Err(error),
         };
-        if planned.iter().any(|other| other.origin == one.origin) {
+        if plans.iter().any(|other| other.origin == snapshot.origin) {
             continue;
         }
-        if planned.iter().any(|other| other.create == one.create) {
+        if plans.iter().any(|other| other.create == snapshot.create) {
             // Two mounts of one volume share a snapshot.
-            (one.create, one.remove) = (Vec::new(), Vec::new());
+            (snapshot.create, snapshot.remove) = (Vec::new(), Vec::new());
         }
-        let below = mounts.below(&one.origin).filter(|mount| !mount.starts_with(mount_dir));
-        one.missing.extend(below.map(|mount| (mount.to_owned(), "it is on a separate mount".to_owned())));
-        planned.push(one);
+        let nested_mounts =
+            mounts.mount_points_below(&snapshot.origin).filter(|mount| !mount.starts_with(mount_dir));
+        snapshot
+            .missing
+            .extend(nested_mounts.map(|mount| (mount.to_owned(), "it is on a separate mount".to_owned())));
+        plans.push(snapshot);
     }
-    narrow_missing(&mut planned, sources);
-    Ok(planned)
+    narrow_missing(&mut plans, sources);
+    Ok(plans)
 }
 
 impl VolumeSnapshotPlan {
@@ -191,52 +194,53 @@ impl VolumeSnapshotPlan {
 
 /// The innermost snapshot above `path`, from which the walk reads that path.
 fn enclosing_snapshot<'p>(
-    planned: &'p mut [VolumeSnapshotPlan],
+    plans: &'p mut [VolumeSnapshotPlan],
     path: &Path,
 ) -> Option<&'p mut VolumeSnapshotPlan> {
-    let above = planned.iter_mut().filter(|one| path.starts_with(&one.origin));
+    let above = plans.iter_mut().filter(|one| path.starts_with(&one.origin));
     above.max_by_key(|one| one.origin.as_os_str().len())
 }
 
 /// Reduces each snapshot's missing paths to those that affect the sources read from that snapshot.
-fn narrow_missing(planned: &mut [VolumeSnapshotPlan], sources: &[PathBuf]) {
+fn narrow_missing(plans: &mut [VolumeSnapshotPlan], sources: &[PathBuf]) {
     let origins: Vec<_> = sources
         .iter()
-        .map(|source| enclosing_snapshot(planned, source).map(|one| one.origin.clone()))
+        .map(|source| enclosing_snapshot(plans, source).map(|one| one.origin.clone()))
         .collect();
-    for one in planned {
-        let own: Vec<&PathBuf> = sources
+    for plan in plans {
+        let plan_sources: Vec<&PathBuf> = sources
             .iter()
             .zip(&origins)
-            .filter(|(_, origin)| origin.as_ref() == Some(&one.origin))
+            .filter(|(_, origin)| origin.as_ref() == Some(&plan.origin))
             .map(|(source, _)| source)
             .collect();
-        let hidden: Vec<_> = own
+        let hidden: Vec<_> = plan_sources
             .iter()
-            .filter_map(|&source| Some((source.clone(), one.why_missing(source)?.clone())))
+            .filter_map(|&source| Some((source.clone(), plan.why_missing(source)?.clone())))
             .collect();
-        one.missing.retain(|(path, _)| {
+        plan.missing.retain(|(path, _)| {
             let innermost = sources.iter().filter(|source| path.starts_with(source)).max();
-            innermost.is_some_and(|source| source != path && own.contains(&source))
+            innermost.is_some_and(|source| source != path && plan_sources.contains(&source))
         });
-        one.missing.extend(hidden);
+        plan.missing.extend(hidden);
     }
 }
 
 /// Paths that the job includes but the snapshots do not. With `one_file_system`, the job excludes mounts
 /// that are not sources, but still includes subvolumes that are not mounted separately.
-pub fn missing(
-    planned: Vec<VolumeSnapshotPlan>,
+pub fn missing_paths(
+    plans: Vec<VolumeSnapshotPlan>,
     sources: &[PathBuf],
     mounts: &MountTable,
     one_file_system: bool,
 ) -> Vec<(PathBuf, String)> {
-    let point = |path: &Path| mounts.containing(path).map(|mount| &mount.point);
+    let mount_point_of = |path: &Path| mounts.containing(path).map(|mount| &mount.mount_point);
     let mut missing = Vec::new();
-    for one in planned {
-        let is_wanted =
-            |path: &PathBuf| !one_file_system || sources.contains(path) || point(path) == point(&one.origin);
-        missing.extend(one.missing.into_iter().filter(|(path, _)| is_wanted(path)));
+    for plan in plans {
+        let is_wanted = |path: &PathBuf| {
+            !one_file_system || sources.contains(path) || mount_point_of(path) == mount_point_of(&plan.origin)
+        };
+        missing.extend(plan.missing.into_iter().filter(|(path, _)| is_wanted(path)));
     }
     missing
 }
@@ -257,64 +261,63 @@ struct RemovalRecord {
 pub struct VolumeSnapshots<'r> {
     /// Pairs of an original directory and the snapshot directory to read instead.
     pub redirects: Vec<(PathBuf, PathBuf)>,
-    record: PathBuf,
+    record_path: PathBuf,
     removals: Vec<RemovalCommand>,
     runner: &'r dyn VolumeToolRunner,
     is_removed: bool,
 }
 
-/// Removes a killed run's leftovers, as listed in `record`. Returns the number of commands run.
-pub fn clean(record: &Path, runner: &dyn VolumeToolRunner) -> Result<usize, VolumeError> {
-    let text = match read_bounded(record, RECORD_MAX_BYTES) {
+/// Removes a killed run's leftovers, as listed in `record_path`. Returns the number of commands run.
+pub fn remove_leftovers(record_path: &Path, runner: &dyn VolumeToolRunner) -> Result<usize, VolumeError> {
+    let text = match read_bounded(record_path, RECORD_MAX_BYTES) {
         Ok(text) => text,
         Err(error) if error.is_not_found() => return Ok(0),
         Err(source) => return Err(local_error("cannot read the snapshot cleanup record", source)),
     };
     let old: RemovalRecord = serde_json::from_slice(&text)
-        .map_err(|error| VolumeError::Record { path: record.to_owned(), source: error.into() })?;
+        .map_err(|error| VolumeError::Record { path: record_path.to_owned(), source: error.into() })?;
     let count = remove_all(&old.removals, runner)?;
-    remove_if_present(record)
+    remove_if_present(record_path)
         .map_err(|source| local_error("cannot remove the snapshot cleanup record", source))?;
     Ok(count)
 }
 
-/// Writes the removal commands to `record`, then creates the snapshots in `planned`.
+/// Writes the removal commands to `record_path`, then creates the snapshots in `plans`.
 pub fn make<'r>(
-    planned: &[VolumeSnapshotPlan],
-    record: &Path,
+    plans: &[VolumeSnapshotPlan],
+    record_path: &Path,
     runner: &'r dyn VolumeToolRunner,
     remover: &'r dyn VolumeToolRunner,
 ) -> Result<VolumeSnapshots<'r>, VolumeError> {
     let removals: Vec<RemovalCommand> =
-        planned.iter().rev().flat_map(|one| one.remove.iter().cloned()).collect();
+        plans.iter().rev().flat_map(|one| one.remove.iter().cloned()).collect();
     let text = serde_json::to_vec_pretty(&RemovalRecord { removals: removals.clone() })
-        .map_err(|error| VolumeError::Record { path: record.to_owned(), source: error.into() })?;
-    if let Some(dir) = record.parent() {
-        create_private_dir(dir)
-            .map_err(|source| local_error("cannot create the state directory", source))?;
+        .map_err(|error| VolumeError::Record { path: record_path.to_owned(), source: error.into() })?;
+    if let Some(dir) = record_path.parent() {
+        create_private_dir(dir).map_err(|source| local_error("cannot create the state directory", source))?;
     }
-    atomic_write(record, &text)
+    atomic_write(record_path, &text)
         .map_err(|source| local_error("cannot write the snapshot cleanup record", source))?;
-    let redirects = planned.iter().map(|one| (one.origin.clone(), one.snapshot_path.clone())).collect();
-    let made = VolumeSnapshots {
+    let redirects = plans.iter().map(|one| (one.origin.clone(), one.snapshot_path.clone())).collect();
+    let snapshots = VolumeSnapshots {
         redirects,
-        record: record.to_owned(),
+        record_path: record_path.to_owned(),
         removals,
         runner: remover,
         is_removed: false,
     };
-    for argv in planned.iter().flat_map(|one| &one.create) {
-        // On an error `made` is dropped, which removes the snapshots created so far.
+    for argv in plans.iter().flat_map(|one| &one.create) {
+        // On an error `snapshots` is dropped, which removes the snapshots created so far.
         runner.run(&words(argv))?;
     }
-    Ok(made)
+    Ok(snapshots)
 }
 
 impl VolumeSnapshots<'_> {
     pub fn remove(mut self) -> Result<(), VolumeError> {
         self.is_removed = true;
         remove_all(&self.removals, self.runner)?;
-        remove_if_present(&self.record)
+        remove_if_present(&self.record_path)
             .map_err(|source| local_error("cannot remove the snapshot cleanup record", source))
     }
 }
@@ -323,30 +326,30 @@ impl Drop for VolumeSnapshots<'_> {
     fn drop(&mut self) {
         if !self.is_removed && remove_all(&self.removals, self.runner).is_ok() {
             // If something cannot be removed now, the record remains, and the next run tries again.
-            let _ = remove_if_present(&self.record);
+            let _ = remove_if_present(&self.record_path);
         }
     }
 }
 
 /// Runs the removals that are still needed. Continues after a failure, and returns the first error.
 fn remove_all(removals: &[RemovalCommand], runner: &dyn VolumeToolRunner) -> Result<usize, VolumeError> {
-    let mut first = None;
+    let mut first_error = None;
     let mut count = 0;
     for removal in removals {
-        let is_there = removal.while_there.as_ref().is_none_or(|path| path.symlink_metadata().is_ok());
+        let exists = removal.while_there.as_ref().is_none_or(|path| path.symlink_metadata().is_ok());
         let is_mounted = removal
             .while_mounted
             .as_ref()
             .is_none_or(|path| MountTable::read().is_ok_and(|mounts| mounts.is_mount_point(path)));
-        if !is_there || !is_mounted {
+        if !exists || !is_mounted {
             continue;
         }
         count += 1;
         if let Err(error) = runner.run(&words(&removal.argv)) {
-            first.get_or_insert(error);
+            first_error.get_or_insert(error);
         }
     }
-    first.map_or(Ok(count), Err)
+    first_error.map_or(Ok(count), Err)
 }
 
 fn words(argv: &[String]) -> Vec<&str> {

@@ -50,8 +50,11 @@ fn lines(commands: &[Vec<String>]) -> Vec<String> {
 fn mounts_are_read_with_odd_names_and_the_longest_counts() {
     let mounts = MountTable::parse(MOUNTINFO);
     assert_eq!(mounts.containing(Path::new("/srv/my files/x")).unwrap().source, "/dev/mapper/vg0-more");
-    assert_eq!(mounts.containing(Path::new("/srvx")).unwrap().point, Path::new("/"));
-    assert_eq!(mounts.below(Path::new("/srv")).collect::<Vec<_>>(), [Path::new("/srv/my files")]);
+    assert_eq!(mounts.containing(Path::new("/srvx")).unwrap().mount_point, Path::new("/"));
+    assert_eq!(
+        mounts.mount_points_below(Path::new("/srv")).collect::<Vec<_>>(),
+        [Path::new("/srv/my files")]
+    );
 }
 
 #[test]
@@ -91,8 +94,9 @@ fn on_one_file_system_only_what_is_mounted_by_itself_is_not_missed() {
         let missing = places.map(|place| (place.into(), String::new())).to_vec();
         vec![VolumeSnapshotPlan { origin: "/srv".into(), missing, ..VolumeSnapshotPlan::default() }]
     };
-    let missed =
-        |one| missing(planned(), &[], &mounts, one).into_iter().map(|(path, _)| path).collect::<Vec<_>>();
+    let missed = |one| {
+        missing_paths(planned(), &[], &mounts, one).into_iter().map(|(path, _)| path).collect::<Vec<_>>()
+    };
     assert_eq!(missed(false), places.map(PathBuf::from));
     assert_eq!(missed(true), [PathBuf::from("/srv/www/inner")]);
 }
@@ -144,16 +148,16 @@ fn snapshots_are_removed_whatever_happens_and_a_killed_run_leaves_a_record() {
     std::mem::forget(make(&planned, &record, &runner, &runner).unwrap());
     assert!(record.exists());
     let next = Recorded::default();
-    assert_eq!(clean(&record, &next).unwrap(), 1);
+    assert_eq!(remove_leftovers(&record, &next).unwrap(), 1);
     assert_eq!(*next.ran.borrow(), ["sh -c drop it"]);
-    assert_eq!(clean(&record, &next).unwrap(), 0, "once");
+    assert_eq!(remove_leftovers(&record, &next).unwrap(), 0, "once");
 
     // If one cannot be removed, it stays in the record.
     let stuck = Recorded { fails: Some("drop"), ..Recorded::default() };
     assert!(make(&planned, &record, &stuck, &stuck).unwrap().remove().is_err());
-    assert!(record.exists() && clean(&record, &stuck).is_err());
+    assert!(record.exists() && remove_leftovers(&record, &stuck).is_err());
     std::fs::write(&record, "{").unwrap();
-    assert!(matches!(clean(&record, &next), Err(VolumeError::Record { .. })));
+    assert!(matches!(remove_leftovers(&record, &next), Err(VolumeError::Record { .. })));
     assert!(plan_for(commands("/other"), "/srv", &runner).is_err());
 }
 
@@ -170,7 +174,7 @@ fn a_source_on_another_volume_gets_a_snapshot_or_is_reported() {
         let sources = ["/", "/etc", "/srv", unfit].map(PathBuf::from);
         let planned = on_lvm(&sources);
         assert_eq!(planned.iter().map(|one| &one.origin).collect::<Vec<_>>(), [&sources[0], &sources[2]]);
-        let missed = missing(planned, &sources, &MountTable::parse(MOUNTINFO), true);
+        let missed = missing_paths(planned, &sources, &MountTable::parse(MOUNTINFO), true);
         assert_eq!(missed, [(unfit.into(), "it is on a separate mount".into())]);
     }
 }

@@ -15,18 +15,18 @@ const ENTRIES_MAX: usize = 10_000;
 pub struct AcknowledgedProblems(Vec<String>);
 
 impl AcknowledgedProblems {
-    pub fn load(state: &Path) -> Self {
-        Self(read_json(&state.join(FILE), FILE_MAX_BYTES).unwrap_or_default())
+    pub fn load(state_dir: &Path) -> Self {
+        Self(read_json(&state_dir.join(FILE), FILE_MAX_BYTES).unwrap_or_default())
     }
 
-    pub(crate) fn has(&self, occurrence: &str) -> bool {
+    pub(crate) fn contains(&self, occurrence: &str) -> bool {
         self.0.contains(&hash(occurrence))
     }
 
-    pub fn add(state: &Path, occurrence: &str) -> SysResult<()> {
-        let all: Vec<String> =
-            [hash(occurrence)].into_iter().chain(Self::load(state).0).take(ENTRIES_MAX).collect();
-        write_json(&state.join(FILE), &all)
+    pub fn add(state_dir: &Path, occurrence: &str) -> SysResult<()> {
+        let hashes: Vec<String> =
+            [hash(occurrence)].into_iter().chain(Self::load(state_dir).0).take(ENTRIES_MAX).collect();
+        write_json(&state_dir.join(FILE), &hashes)
     }
 }
 

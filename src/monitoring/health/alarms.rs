@@ -9,11 +9,11 @@ use crate::health::inputs::HealthInputs;
 use crate::health::kind::ProblemKind;
 use crate::health::record::TaskHistory;
 use crate::health::report::{
-    Alarm, AlarmCadence, HealthGoal, HealthProblem, HealthReport, JobHealth, SCHEDULE,
+    Alarm, AlarmCadence, HealthGoal, HealthProblem, HealthReport, JobHealth, SCHEDULE_SUBJECT,
 };
 use crate::health::reported::ReportedFailure;
 use crate::notify::alarm::alarm_body;
-use crate::notify::event::{EventOutcome, EventSeverity, LAST_GOOD_SNAPSHOT, NotifyEvent};
+use crate::notify::event::{EventOutcome, EventSeverity, LAST_GOOD_SNAPSHOT_KEY, NotifyEvent};
 
 impl HealthReport {
     pub fn alarm_of_goal(&self, goal: &HealthGoal) -> Alarm {
@@ -46,8 +46,8 @@ impl HealthReport {
 
     pub(super) fn alarm_of_other_host(&self, job: &JobHealth, problem: &HealthProblem) -> Option<Alarm> {
         let outcome = job.last_attempt.as_ref()?.outcome;
-        let how = if outcome == EventOutcome::Failed { "failed" } else { "is incomplete" };
-        let title = format!("{}: backup of {} {how}", job.host, subject(&job.job));
+        let verb = if outcome == EventOutcome::Failed { "failed" } else { "is incomplete" };
+        let title = format!("{}: backup of {} {verb}", job.host, subject(&job.job));
         let event = NotifyEvent::new(self.time, &job.host, "backup", outcome, &job.job, title);
         let event = NotifyEvent { job: Some(job.job.clone()), ..event.with_text(problem.message()) };
         Some(Alarm { event, repository: Some(job.repository.clone()), cadence: AlarmCadence::Always })
@@ -74,7 +74,7 @@ impl HealthReport {
             is_lasting: true,
             details: loss
                 .iter()
-                .map(|loss| (LAST_GOOD_SNAPSHOT.to_owned(), loss.sound.id.short().to_string()))
+                .map(|loss| (LAST_GOOD_SNAPSHOT_KEY.to_owned(), loss.sound.id.short().to_string()))
                 .collect(),
             severity: if problem.kind == ProblemKind::MassChange {
                 EventSeverity::Error
@@ -107,7 +107,7 @@ impl HealthReport {
     /// Attaches a failure that a run reported to the matching problem, or adds it as a new problem.
     pub(super) fn add_reported(&self, reported: &ReportedFailure, problems: &mut Vec<HealthProblem>) {
         let ReportedFailure { event, about, repository, command } = reported.clone();
-        if event.kind == SCHEDULE {
+        if event.kind == SCHEDULE_SUBJECT {
             return problems.push(reported.task_problem());
         }
         let job = self.jobs.iter().find(|job| job.title() == about && event.job.is_some());
@@ -170,7 +170,7 @@ impl ReportedFailure {
         HealthProblem {
             occasion: repository.is_none().then(|| event.id.to_string()),
             alarms: vec![Alarm { event, repository, cadence: AlarmCadence::Once }],
-            ..HealthProblem::new(SCHEDULE, text, "lifeboat schedule install".into())
+            ..HealthProblem::new(SCHEDULE_SUBJECT, text, "lifeboat schedule install".into())
                 .of_kind(ProblemKind::ScheduleInactive)
         }
     }
@@ -179,8 +179,8 @@ impl ReportedFailure {
 impl HealthProblem {
     /// The alarm text: the cause, the command to run, and what resolves the problem.
     fn message(&self) -> String {
-        let end =
+        let resolution =
             self.ack_command().map_or_else(|| self.ends.into(), |command| format!("you run: {command}"));
-        alarm_body(&format!("{}\nThis stays open until {end}", self.text), &self.command)
+        alarm_body(&format!("{}\nThis stays open until {resolution}", self.text), &self.command)
     }
 }

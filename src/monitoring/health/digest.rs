@@ -5,7 +5,7 @@ use engine::text::format;
 
 use crate::health::host_list::MuteKind;
 use crate::health::overview::{ProblemSubjects, hosts, verdict};
-use crate::health::report::{HealthReport, ago, title};
+use crate::health::report::{HealthReport, format_elapsed, title};
 use crate::health::screen::data_source;
 use crate::notify::digest::KIND;
 use crate::notify::entry::OutboxEntry;
@@ -14,8 +14,8 @@ use crate::notify::event::{EventOutcome, NotifyEvent};
 /// The digest lists at most this many problems.
 const LISTED_MAX: usize = 50;
 
-/// The digest as an event. `open` has the unresolved alarms.
-pub fn digest(health: &HealthReport, open: &[OutboxEntry]) -> NotifyEvent {
+/// The digest as an event. `open_alarms` has the unresolved alarms.
+pub fn digest(health: &HealthReport, open_alarms: &[OutboxEntry]) -> NotifyEvent {
     let hosts = hosts(health);
     let subjects = ProblemSubjects::of(health);
     let problems = hosts.iter().flat_map(|host| &host.problems).take(LISTED_MAX);
@@ -24,9 +24,9 @@ pub fn digest(health: &HealthReport, open: &[OutboxEntry]) -> NotifyEvent {
     if let Some(more) = health.problems.len().checked_sub(LISTED_MAX).filter(|more| *more > 0) {
         parts.push(format!("And {more} more: lifeboat status"));
     }
-    for entry in open {
-        let by = entry.acknowledged.first().map(|ack| format!("Acknowledged by {}", ack.by));
-        let state = by.or_else(|| entry.is_flapping().then(|| "Flapping".to_owned()));
+    for entry in open_alarms {
+        let acknowledged_by = entry.acknowledged.first().map(|ack| format!("Acknowledged by {}", ack.by));
+        let state = acknowledged_by.or_else(|| entry.is_flapping().then(|| "Flapping".to_owned()));
         parts.extend(state.map(|state| format!("{state}: {}", entry.event.title)));
     }
     let healthy: Vec<_> = hosts.iter().filter(|host| host.problems.is_empty() && !host.is_stale).collect();
@@ -34,8 +34,8 @@ pub fn digest(health: &HealthReport, open: &[OutboxEntry]) -> NotifyEvent {
     if let Some((time, job)) =
         jobs.filter_map(|job| Some((job.backed_up?, job))).min_by_key(|(time, _)| *time)
     {
-        let count = format::counted(healthy.len() as u64, "host has", "hosts have");
-        let age = ago(time, health.time);
+        let count = format::pluralize(healthy.len() as u64, "host has", "hosts have");
+        let age = format_elapsed(time, health.time);
         parts.push(format!("{count} no problems. Their oldest backup, of {}, is {age} old.", job.title()));
     }
     let paused = health.resting.iter().filter(|one| one.rest.state == MuteKind::Paused).take(LISTED_MAX);

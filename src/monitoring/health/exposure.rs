@@ -45,16 +45,16 @@ pub struct Exposure {
 }
 
 impl Exposure {
-    pub fn new(repository: &str, role: Role, guard: DeleteProtection) -> Self {
-        let all = format!("the backups of all hosts in {repository}");
-        let reads = match role {
+    pub fn new(repository: &str, role: Role, protection: DeleteProtection) -> Self {
+        let all_backups = format!("the backups of all hosts in {repository}");
+        let read_clause = match role {
             Role::Writer => format!("could not read any backups in {repository}"),
-            Role::Maintainer => format!("could see the file names in {all}"),
-            Role::Restorer => format!("could read {all}"),
+            Role::Maintainer => format!("could see the file names in {all_backups}"),
+            Role::Restorer => format!("could read {all_backups}"),
         };
         let is_writer = role == Role::Writer;
         let (yet, nor) = if is_writer { (", but could", ", nor") } else { (", and", ", but not") };
-        let deletes = match guard {
+        let delete_clause = match protection {
             DeleteProtection::Nothing => format!("{yet} delete them"),
             DeleteProtection::Unknown => format!("{yet} delete them unless the bucket's policy forbids it"),
             DeleteProtection::Overwrites => format!("{yet} destroy them by overwriting"),
@@ -75,14 +75,14 @@ impl Exposure {
         let remedy = match (
             is_writer,
             matches!(
-                guard,
+                protection,
                 DeleteProtection::Refusal | DeleteProtection::Versions | DeleteProtection::Locks(_)
             ),
         ) {
-            _ if guard == DeleteProtection::Overwrites => {
+            _ if protection == DeleteProtection::Overwrites => {
                 "; enable versioning on the bucket: lifeboat man stores"
             }
-            _ if guard == DeleteProtection::Bypassed => {
+            _ if protection == DeleteProtection::Bypassed => {
                 "; compliance mode, or a key with fewer permissions, prevents that: lifeboat man stores"
             }
             (true, true) => "",
@@ -92,22 +92,22 @@ impl Exposure {
                 "; a writer's key and a store that refuses deletes prevent that: lifeboat man fleet"
             }
         };
-        let text = format!("An attacker on this machine {reads}{deletes}{remedy}");
-        Self { repository: repository.to_owned(), role, guard, text }
+        let text = format!("An attacker on this machine {read_clause}{delete_clause}{remedy}");
+        Self { repository: repository.to_owned(), role, guard: protection, text }
     }
 
     /// The recorded exposure of each repository.
-    pub fn list(state: &Path) -> Vec<Self> {
-        read_json(&state.join(FILE), FILE_MAX_BYTES).unwrap_or_default()
+    pub fn list(state_dir: &Path) -> Vec<Self> {
+        read_json(&state_dir.join(FILE), FILE_MAX_BYTES).unwrap_or_default()
     }
 
-    pub fn save(self, state: &Path) -> Result<(), SysError> {
-        let mut all = Self::list(state);
-        if all.contains(&self) {
+    pub fn save(self, state_dir: &Path) -> Result<(), SysError> {
+        let mut exposures = Self::list(state_dir);
+        if exposures.contains(&self) {
             return Ok(());
         }
-        all.retain(|one| one.repository != self.repository);
-        all.push(self);
-        write_json(&state.join(FILE), &all)
+        exposures.retain(|one| one.repository != self.repository);
+        exposures.push(self);
+        write_json(&state_dir.join(FILE), &exposures)
     }
 }

@@ -7,7 +7,7 @@ use engine::text::escape::shell;
 use engine::text::figure;
 
 use crate::health::record::{TaskHistory, TaskRun};
-use crate::health::report::{HealthGoal, JobHealth, RepositoryHealth, ago, format_span};
+use crate::health::report::{HealthGoal, JobHealth, RepositoryHealth, format_elapsed, format_span};
 use crate::health::view::NO_JOB;
 use crate::notify::alarm::{OverdueTask, alarm_body};
 use crate::notify::event::{EventOutcome, NotifyEvent};
@@ -28,7 +28,7 @@ impl HealthGoal {
     /// The event for a missed goal, or for one that is met again.
     pub(crate) fn event(&self, now: Timestamp) -> NotifyEvent {
         let HealthGoal { kind, name, host, is_missed, .. } = self;
-        let (outcome, how) = if *is_missed {
+        let (outcome, verb) = if *is_missed {
             (EventOutcome::Missed, "misses its objective")
         } else {
             (EventOutcome::Ok, "meets its objective again")
@@ -36,10 +36,16 @@ impl HealthGoal {
         let title = match self.recurrence.as_ref().filter(|_| *is_missed) {
             Some((host, last, limit)) => {
                 let name = name.strip_prefix(&format!("{host}/")).unwrap_or(name).trim_end_matches('/');
-                OverdueTask { host, name: subject(name), noun: kind, last: *last, limit: Some(*limit) }
-                    .title(now)
+                OverdueTask {
+                    host,
+                    name: subject(name),
+                    noun: kind,
+                    last_success: *last,
+                    max_age: Some(*limit),
+                }
+                .title(now)
             }
-            None => format!("{host}: {kind} of {} {how}", subject(name)),
+            None => format!("{host}: {kind} of {} {verb}", subject(name)),
         };
         let mut event = NotifyEvent::new(now, host, kind, outcome, name, title);
         if *is_missed {
@@ -96,8 +102,8 @@ struct RecurringTask<'a> {
     /// `host` runs the task; `of` is the host that owns the data.
     host: &'a str,
     owner: &'a str,
-    every: Option<Duration>,
-    last: Option<Timestamp>,
+    interval: Option<Duration>,
+    last_success: Option<Timestamp>,
     /// Start of the first interval, used until the task has succeeded once.
     since: Timestamp,
     attempt: Option<&'a TaskRun>,
@@ -106,20 +112,24 @@ struct RecurringTask<'a> {
 
 impl RecurringTask<'_> {
     fn goal(self, noun: &str, now: Timestamp) -> Option<HealthGoal> {
-        let every = i64::try_from(self.every?.as_secs()).unwrap_or(i64::MAX);
-        let due = self.last.unwrap_or(self.since).seconds.saturating_add(every);
+        let interval_seconds = i64::try_from(self.interval?.as_secs()).unwrap_or(i64::MAX);
+        let due = self.last_success.unwrap_or(self.since).seconds.saturating_add(interval_seconds);
         // Without any backup there is nothing to restore, so the goal is missed from the start.
-        let is_missed = now.seconds > due || self.last.is_none() && self.kind == "backup";
-        let mut text = match self.last {
+        let is_missed = now.seconds > due || self.last_success.is_none() && self.kind == "backup";
+        let mut text = match self.last_success {
             Some(last) => {
-                format!("the last {noun} is {} old; the limit is {}", ago(last, now), format_span(every))
+                format!(
+                    "the last {noun} is {} old; the limit is {}",
+                    format_elapsed(last, now),
+                    format_span(interval_seconds)
+                )
             }
-            None => format!("there is no {noun} yet; the limit is {}", format_span(every)),
+            None => format!("there is no {noun} yet; the limit is {}", format_span(interval_seconds)),
         };
         if let Some(failed) = self.attempt.and_then(|attempt| attempt.describe_failure("attempt", now)) {
             text.push_str(&format!("; {failed}"));
         }
-        let recurrence = Some((self.owner.to_owned(), self.last, self.every?));
+        let recurrence = Some((self.owner.to_owned(), self.last_success, self.interval?));
         let RecurringTask { kind, name, host, command, attempt, .. } = self;
         let (kind, host, due) = (kind.to_owned(), host.to_owned(), Some(due));
         let last_outcome = attempt.map(|attempt| attempt.outcome);
@@ -138,12 +148,12 @@ impl RecurringTask<'_> {
     }
 }
 
-/// The goal that the machine `here` does a task of this `kind` for `name` at least once in `every`.
+/// The goal that the machine `local_host` does a task of this `kind` for `name` at least once in `interval`.
 pub(crate) fn recurring_goal(
     (kind, name): (&str, &str),
-    every: Duration,
+    interval: Duration,
     record: Option<&TaskHistory>,
-    here: &str,
+    local_host: &str,
     now: Timestamp,
 ) -> Option<HealthGoal> {
     let command = match kind {
@@ -158,10 +168,10 @@ pub(crate) fn recurring_goal(
     let task = RecurringTask {
         kind,
         name: name.to_owned(),
-        host: here,
-        owner: here,
-        every: Some(every),
-        last: record.and_then(TaskHistory::done_at),
+        host: local_host,
+        owner: local_host,
+        interval: Some(interval),
+        last_success: record.and_then(TaskHistory::done_at),
         since: record.map_or(now, |record| record.known_since),
         attempt: record.and_then(|record| record.last.as_ref()),
         command,
@@ -169,16 +179,21 @@ pub(crate) fn recurring_goal(
     task.goal(kind, now)
 }
 
-/// The goals of `job` and its `repository`, as seen from the machine `here`.
-pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Timestamp) -> Vec<HealthGoal> {
-    let wanted = &job.objectives;
+/// The goals of `job` and its `repository`, as seen from the machine `local_host`.
+pub fn goals(
+    job: &JobHealth,
+    repository: &RepositoryHealth,
+    local_host: &str,
+    now: Timestamp,
+) -> Vec<HealthGoal> {
+    let objectives = &job.objectives;
     let backup = RecurringTask {
         kind: "backup",
         name: job.job.clone(),
-        host: if job.is_remote { &job.host } else { here },
+        host: if job.is_remote { &job.host } else { local_host },
         owner: &job.host,
-        every: wanted.rpo,
-        last: job.backed_up,
+        interval: objectives.rpo,
+        last_success: job.backed_up,
         since: job.known_since,
         attempt: job.last_attempt.as_ref(),
         command: if job.is_remote { remote_command(job) } else { backup_command(&job.job) },
@@ -192,35 +207,38 @@ pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Ti
     let drill = RecurringTask {
         kind: "drill",
         name: job.title(),
-        host: here,
+        host: local_host,
         owner: &job.host,
-        every: wanted.drill_every,
-        last: job.drilled,
+        interval: objectives.drill_every,
+        last_success: job.drilled,
         since: job.known_since,
         attempt: job.last_drill.as_ref(),
         command: drill_command(&job.title()),
     };
-    let own = [backup, drill.goal("successful drill", now), recovery_goal(job, here)].into_iter().flatten();
+    let job_goals =
+        [backup, drill.goal("successful drill", now), recovery_goal(job, local_host)].into_iter().flatten();
     if job.is_remote {
-        return own.map(|goal| HealthGoal { other: Some((job.host.clone(), job.title())), ..goal }).collect();
+        return job_goals
+            .map(|goal| HealthGoal { other: Some((job.host.clone(), job.title())), ..goal })
+            .collect();
     }
-    own.chain(repository_goals(job, repository, here, now).into_iter().flatten()).collect()
+    job_goals.chain(repository_goals(job, repository, local_host, now).into_iter().flatten()).collect()
 }
 
 /// The goal that the view of other hosts is recent. `since` is when this machine began to watch them.
 pub(crate) fn view_goal(
     repository: &RepositoryHealth,
     since: Timestamp,
-    here: &str,
+    local_host: &str,
     now: Timestamp,
 ) -> Option<HealthGoal> {
     let task = RecurringTask {
         kind: "refresh",
         name: repository.repository.clone(),
-        host: here,
-        owner: here,
-        every: repository.view_limit_seconds.map(Duration::from_secs),
-        last: repository.asked,
+        host: local_host,
+        owner: local_host,
+        interval: repository.view_limit_seconds.map(Duration::from_secs),
+        last_success: repository.asked,
         since,
         attempt: None,
         command: "lifeboat status --refresh".into(),
@@ -229,15 +247,19 @@ pub(crate) fn view_goal(
     Some(HealthGoal { is_missed: goal.is_missed || repository.asked.is_none(), ..goal })
 }
 
-fn recovery_goal(job: &JobHealth, here: &str) -> Option<HealthGoal> {
+fn recovery_goal(job: &JobHealth, local_host: &str) -> Option<HealthGoal> {
     let limit = job.objectives.rto?.as_secs_f64();
-    let took = job.recovery_seconds?;
+    let recovery_seconds = job.recovery_seconds?;
     Some(HealthGoal {
         kind: "recovery".into(),
         name: job.title(),
-        host: here.to_owned(),
-        is_missed: took > limit,
-        text: format!("the last drill took {}; the limit is {}", figure::time(took), figure::time(limit)),
+        host: local_host.to_owned(),
+        is_missed: recovery_seconds > limit,
+        text: format!(
+            "the last drill took {}; the limit is {}",
+            figure::time(recovery_seconds),
+            figure::time(limit)
+        ),
         command: drill_command(&job.title()),
         ..HealthGoal::default()
     })
@@ -247,46 +269,47 @@ fn recovery_goal(job: &JobHealth, here: &str) -> Option<HealthGoal> {
 pub(crate) fn repository_goals(
     job: &JobHealth,
     repository: &RepositoryHealth,
-    here: &str,
+    local_host: &str,
     now: Timestamp,
 ) -> [Option<HealthGoal>; 4] {
-    let wanted = &job.objectives;
+    let objectives = &job.objectives;
     let name = &repository.repository;
     let check = |data: &str, every, last, option: &str| RecurringTask {
         kind: "check",
         name: format!("{name}{data}"),
-        host: here,
-        owner: here,
-        every,
-        last,
+        host: local_host,
+        owner: local_host,
+        interval: every,
+        last_success: last,
         since: job.known_since,
         attempt: repository.last_check.as_ref(),
         command: format!("lifeboat check{option} --repo {}", shell(name)),
     };
-    let checked = check("", wanted.check_every, repository.checked, "");
-    let read = check("/data", wanted.verified_within, repository.all_read_since, " --read-data");
+    let check_task = check("", objectives.check_every, repository.checked, "");
+    let read_data_task =
+        check("/data", objectives.verified_within, repository.all_read_since, " --read-data");
     let state_goal = |kind: &str, is_missed, text, command: &str| HealthGoal {
         kind: kind.to_owned(),
         name: name.clone(),
-        host: here.to_owned(),
+        host: local_host.to_owned(),
         is_missed,
         text,
         command: format!("lifeboat {command} --repo {}", shell(name)),
         ..HealthGoal::default()
     };
-    let replicas = wanted.replicas.zip(repository.complete_replicas()).map(|(limit, complete)| {
-        let stores = repository.replicas.as_ref().map_or(0, Vec::len).max(1) as u64;
-        let text = format!("{complete} of {stores} stores are complete; the objective is {limit}");
+    let replicas = objectives.replicas.zip(repository.complete_replicas()).map(|(limit, complete)| {
+        let store_count = repository.replicas.as_ref().map_or(0, Vec::len).max(1) as u64;
+        let text = format!("{complete} of {store_count} stores are complete; the objective is {limit}");
         let mut goal = state_goal("replica", complete < limit, text, "replica sync");
-        if stores < limit {
+        if store_count < limit {
             goal.command = "lifeboat man replicas".into();
         }
         goal
     });
-    let locks = wanted.lock_cover.map(|limit| {
+    let locks = objectives.lock_cover.map(|limit| {
         let limit = i64::try_from(limit.as_secs()).unwrap_or(i64::MAX);
-        let left = repository.lock_expiry.map(|expiry| expiry.saturating_sub(now.seconds));
-        let text = match left {
+        let remaining_seconds = repository.lock_expiry.map(|expiry| expiry.saturating_sub(now.seconds));
+        let text = match remaining_seconds {
             Some(left) => {
                 format!(
                     "the first lock expires in {}; the limit is {}",
@@ -300,7 +323,7 @@ pub(crate) fn repository_goals(
         let is_fresh =
             repository.locks_audited.is_some_and(|audited| now.seconds - audited.seconds < DAY_SECONDS);
         let command = if is_fresh { "lock extend" } else { "lock audit" };
-        state_goal("lock-audit", left.is_none_or(|left| left < limit), text, command)
+        state_goal("lock-audit", remaining_seconds.is_none_or(|left| left < limit), text, command)
     });
-    [checked.goal("check", now), read.goal("read of all packs", now), replicas, locks]
+    [check_task.goal("check", now), read_data_task.goal("read of all packs", now), replicas, locks]
 }

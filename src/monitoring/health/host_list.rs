@@ -52,9 +52,9 @@ pub fn matching_policies<'a>(
     let has = |names: &[String], name: &str| names.is_empty() || names.iter().any(|one| one == name);
     let covers =
         |one: &&FleetPolicy| one.repository == repository && has(&one.hosts, host) && has(&one.jobs, job);
-    let mut found: Vec<&FleetPolicy> = policies.iter().filter(covers).collect();
-    found.sort_by_key(|one| (one.is_fleet, one.hosts.is_empty(), one.jobs.is_empty()));
-    found
+    let mut matching: Vec<&FleetPolicy> = policies.iter().filter(covers).collect();
+    matching.sort_by_key(|one| (one.is_fleet, one.hosts.is_empty(), one.jobs.is_empty()));
+    matching
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -134,21 +134,24 @@ impl HostListRules<'_> {
             hosts.entry(&member.host).or_default().0 = Some(member);
         }
         let (mut entries, unknown) = (Vec::new(), HostInfo::default());
-        for (host, (member, made)) in hosts {
+        for (host, (member, host_series)) in hosts {
             let member = member.unwrap_or(&unknown);
-            let of_jobs = made.iter().filter(|one| one.job != NO_JOB);
+            let job_series = host_series.iter().filter(|one| one.job != NO_JOB);
             let mut jobs: Vec<(&str, Option<&SnapshotSeries>)> =
-                of_jobs.map(|one| (&*one.job, Some(*one))).collect();
-            let unmade =
-                member.duties.iter().filter(|job_report| made.iter().all(|one| one.job != job_report.name));
-            let has_limit = |job: &str| {
+                job_series.map(|one| (&*one.job, Some(*one))).collect();
+            let without_snapshots = member
+                .duties
+                .iter()
+                .filter(|job_report| host_series.iter().all(|one| one.job != job_report.name));
+            let has_rpo = |job: &str| {
                 let policies = matching_policies(self.policies, &view.repository, host, job);
                 policies.iter().any(|policy| policy.objectives.rpo.is_some())
             };
-            let expected = unmade.filter(|job_report| is_expected(job_report, has_limit(&job_report.name)));
+            let expected =
+                without_snapshots.filter(|job_report| is_expected(job_report, has_rpo(&job_report.name)));
             jobs.extend(expected.map(|job_report| (&*job_report.name, None)));
-            if jobs.is_empty() && (!made.is_empty() || member.key_since.is_some()) {
-                jobs.push((NO_JOB, made.first().copied()));
+            if jobs.is_empty() && (!host_series.is_empty() || member.key_since.is_some()) {
+                jobs.push((NO_JOB, host_series.first().copied()));
             }
             jobs.sort_by_key(|(job, _)| *job);
             entries.extend(jobs.into_iter().map(|job| self.entry(view, (host, member), job, now)));
@@ -194,20 +197,20 @@ impl HostListRules<'_> {
 
     /// The host's own objectives; failing those, a policy's, what its schedule implies, or this machine's.
     fn objectives(&self, job: &str, job_report: Option<&JobReport>, policies: &[&FleetPolicy]) -> Objectives {
-        let stated =
+        let reported =
             |field: fn(&JobReport) -> Option<u64>| job_report.and_then(field).map(Duration::from_secs);
         let fleet = policies.iter().fold(Objectives::default(), |all, policy| all.or(&policy.objectives));
-        let own = self.local_objectives.get(job).copied().unwrap_or(self.default_objectives);
-        let general_drills =
+        let local = self.local_objectives.get(job).copied().unwrap_or(self.default_objectives);
+        let default_drill_every =
             self.default_objectives.drill_every.filter(|_| policies.iter().any(|policy| policy.is_fleet));
         Objectives {
-            rpo: stated(|job_report| job_report.rpo_seconds)
+            rpo: reported(|job_report| job_report.rpo_seconds)
                 .or(fleet.rpo)
-                .or(stated(|job_report| job_report.scheduled_seconds))
-                .or(own.rpo),
-            rto: stated(|job_report| job_report.rto_seconds).or(fleet.rto).or(own.rto),
+                .or(reported(|job_report| job_report.scheduled_seconds))
+                .or(local.rpo),
+            rto: reported(|job_report| job_report.rto_seconds).or(fleet.rto).or(local.rto),
             // A writer cannot drill, so drills are left to the machine that has a policy for the job.
-            drill_every: fleet.drill_every.or(general_drills).filter(|_| job != NO_JOB),
+            drill_every: fleet.drill_every.or(default_drill_every).filter(|_| job != NO_JOB),
             ..Objectives::default()
         }
     }
@@ -219,11 +222,11 @@ pub fn host_name(title: &str) -> &str {
 }
 
 /// Whether a job without a snapshot is expected to have one. A manual job that has never run is not.
-fn is_expected(job_report: &JobReport, has_limit: bool) -> bool {
-    let is_meant = job_report.rpo_seconds.is_some()
+fn is_expected(job_report: &JobReport, has_rpo: bool) -> bool {
+    let is_active = job_report.rpo_seconds.is_some()
         || job_report.scheduled_seconds.is_some()
         || job_report.trouble.is_some();
-    (is_meant || has_limit) && job_report.dropped.is_none()
+    (is_active || has_rpo) && job_report.dropped.is_none()
 }
 
 /// Since when a job has been expected: since its host first reported it, or else since its host got a key.
@@ -232,8 +235,8 @@ fn expected_since(
     job_report: Option<&JobReport>,
     series: Option<&SnapshotSeries>,
 ) -> Timestamp {
-    let stated = job_report.and_then(|job_report| job_report.since.or(member.stated));
-    series.map(|series| series.oldest).or(stated).or(member.key_since).unwrap_or_default()
+    let reported_at = job_report.and_then(|job_report| job_report.since.or(member.stated));
+    series.map(|series| series.oldest).or(reported_at).or(member.key_since).unwrap_or_default()
 }
 
 fn mute_of(
@@ -243,33 +246,35 @@ fn mute_of(
     series: Option<&SnapshotSeries>,
     now: Timestamp,
 ) -> Option<JobMute> {
-    let last = series.map(|series| series.last.map_or(series.newest, |last| last.began));
-    let of_mark = |mark: &HostDirective| {
-        let has_new_key =
-            mark.subject() == (None, None) && member.key_since.is_some_and(|since| since > mark.time);
-        let is_back = has_new_key || last.is_some_and(|last| last > mark.time.plus(RETIREMENT_GRACE));
-        let state = match mark.deed {
-            HostAction::Retire if !is_back => MuteKind::Retired,
-            HostAction::Pause if mark.until.is_some_and(|until| now < until) => MuteKind::Paused,
+    let last_backup = series.map(|series| series.last.map_or(series.newest, |last| last.began));
+    let mute_of_directive = |directive: &HostDirective| {
+        let has_new_key = directive.subject() == (None, None)
+            && member.key_since.is_some_and(|since| since > directive.time);
+        let is_active_again =
+            has_new_key || last_backup.is_some_and(|last| last > directive.time.plus(RETIREMENT_GRACE));
+        let state = match directive.deed {
+            HostAction::Retire if !is_active_again => MuteKind::Retired,
+            HostAction::Pause if directive.until.is_some_and(|until| now < until) => MuteKind::Paused,
             HostAction::Retire | HostAction::Pause | HostAction::Resume => return None,
         };
-        Some(JobMute { state, until: mark.until, reason: mark.reason.clone() })
+        Some(JobMute { state, until: directive.until, reason: directive.reason.clone() })
     };
     let is_same_machine = |machine: &str| {
-        series.and_then(|one| one.machine.as_ref()).is_some_and(|own| machines::is_same(own, machine))
+        series.and_then(|one| one.machine.as_ref()).is_some_and(|own| machines::is_same_machine(own, machine))
     };
-    let is_about = |(machine, name): (Option<&str>, Option<&str>)| {
+    let applies_to_job = |(machine, name): (Option<&str>, Option<&str>)| {
         machine.is_none_or(is_same_machine) && name.is_none_or(|name| name == job)
     };
-    let marks = member.marks.iter().filter(|mark| is_about(mark.subject()));
+    let directives = member.marks.iter().filter(|mark| applies_to_job(mark.subject()));
     // If several machines share a host name, one machine's report does not apply to the others.
-    let is_alone = series.is_none_or(|series| series.host == member.host);
-    let dropped = job_report.and_then(|job_report| job_report.dropped).filter(|_| is_alone);
-    let is_dropped = dropped.is_some_and(|dropped| last.is_none_or(|last| last < dropped));
+    let is_only_machine = series.is_none_or(|series| series.host == member.host);
+    let dropped = job_report.and_then(|job_report| job_report.dropped).filter(|_| is_only_machine);
+    let is_dropped = dropped.is_some_and(|dropped| last_backup.is_none_or(|last| last < dropped));
     let state =
         member.is_key_removed.then_some(MuteKind::KeyRemoved).or(is_dropped.then_some(MuteKind::Dropped));
-    let marked = marks.filter_map(of_mark).max_by_key(|rest| rest.state == MuteKind::Retired);
-    marked.or(state.map(|state| JobMute { state, until: None, reason: None }))
+    let directed_mute =
+        directives.filter_map(mute_of_directive).max_by_key(|rest| rest.state == MuteKind::Retired);
+    directed_mute.or(state.map(|state| JobMute { state, until: None, reason: None }))
 }
 
 /// The last run: the failure that the host reported, unless a snapshot has been made since.
@@ -277,19 +282,19 @@ fn last_run(
     host: &str,
     failure: Option<&RunProblem>,
     series: Option<&SnapshotSeries>,
-    asked: Timestamp,
+    queried_at: Timestamp,
 ) -> Option<TaskRun> {
-    let (made, partial) = (series.and_then(|series| series.last), ErrorKind::Partial.exit_status());
-    let of_snapshot = made.map(|made| RunProblem {
+    let (last_snapshot, partial) = (series.and_then(|series| series.last), ErrorKind::Partial.exit_status());
+    let snapshot_run = last_snapshot.map(|made| RunProblem {
         began: made.began,
         ended: made.ended,
         exit_status: if made.faults > 0 { partial } else { 0 },
         ..RunProblem::default()
     });
     let run = failure
-        .filter(|failure| made.is_none_or(|made| made.began <= failure.ended))
+        .filter(|failure| last_snapshot.is_none_or(|made| made.began <= failure.ended))
         .cloned()
-        .or(of_snapshot)?;
+        .or(snapshot_run)?;
     let outcome = match run.exit_status {
         0 => EventOutcome::Ok,
         status if status == partial => EventOutcome::Partial,
@@ -298,11 +303,11 @@ fn last_run(
         _ => EventOutcome::Failed,
     };
     // Another machine's clock cannot be trusted.
-    let plausible = |time: Timestamp| time.min(asked).max(Timestamp::default());
+    let clamp_time = |time: Timestamp| time.min(queried_at).max(Timestamp::default());
     Some(TaskRun {
         host: host.to_owned(),
-        began: plausible(run.began),
-        ended: plausible(run.ended),
+        began: clamp_time(run.began),
+        ended: clamp_time(run.ended),
         outcome,
         exit_status: run.exit_status,
         message: run.message,

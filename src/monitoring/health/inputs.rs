@@ -28,7 +28,7 @@ const GROWTH_DAYS: i64 = 30;
 /// A view of other hosts may get as old as their strictest RPO, within these bounds. It is refreshed hourly.
 const VIEW_LIMIT_SECONDS: (u64, u64) = (3 * 3600, 24 * 3600);
 /// The kind of the record that says since when this machine has monitored the hosts of a repository.
-pub const FLEET: &str = "fleet";
+pub const FLEET_KIND: &str = "fleet";
 
 /// A task that this machine has to do regularly, apart from the objectives of its jobs.
 #[derive(Clone, Debug)]
@@ -36,7 +36,7 @@ pub struct ExpectedTask {
     /// The task kind, as in run records.
     pub kind: String,
     pub name: String,
-    pub every: Duration,
+    pub interval: Duration,
 }
 
 #[derive(Clone, Debug)]
@@ -59,19 +59,19 @@ pub struct HealthInputs {
     /// This machine's policies for other hosts.
     pub policies: Vec<FleetPolicy>,
     /// The repositories that `watch` queries.
-    pub watched: Vec<String>,
+    pub watched_repositories: Vec<String>,
     pub exposures: Vec<Exposure>,
-    pub logs: Vec<WalHealth>,
+    pub wal_health: Vec<WalHealth>,
     pub expectations: Vec<ExpectedTask>,
     pub records: Vec<TaskHistory>,
     pub views: Vec<RepositoryView>,
-    pub wear: Vec<StoredRepairLog>,
+    pub repair_logs: Vec<StoredRepairLog>,
     /// Notifications that have not been delivered yet.
-    pub undelivered: u64,
+    pub undelivered_count: u64,
     pub not_checked: Vec<CheckRecord>,
     /// Problems found elsewhere, such as unfinished runs.
     pub other_problems: Vec<HealthProblem>,
-    pub reported: Vec<ReportedFailure>,
+    pub reported_failures: Vec<ReportedFailure>,
     /// Unacknowledged data losses, by job.
     pub losses: BTreeMap<String, OpenLoss>,
     pub acknowledged: AcknowledgedProblems,
@@ -85,7 +85,7 @@ pub struct HealthInputs {
     pub rotations: Vec<RotationStatus>,
     /// The repositories that are stored only in buckets. An empty bucket means data loss, whereas an empty directory
     /// may be an unmounted disk.
-    pub in_buckets: Vec<String>,
+    pub bucket_repositories: Vec<String>,
 }
 
 impl HealthInputs {
@@ -105,46 +105,46 @@ impl HealthInputs {
             .max_by_key(|record| record.ok)
     }
 
-    fn own_job(&self, facts: &ConfiguredJob) -> JobHealth {
-        let record = self.record("backup", &facts.name);
+    fn own_job(&self, job: &ConfiguredJob) -> JobHealth {
+        let record = self.record("backup", &job.name);
         // A drill may be recorded for the job, or for the whole host.
-        let manual = facts.name.ends_with('/').then_some(facts.host.as_str());
+        let manual_host = job.name.ends_with('/').then_some(job.host.as_str());
         let [drill, boot] =
-            ["drill", "boot"].map(|kind| self.latest_success(kind, &[&facts.name, &facts.host], manual));
-        let view = self.views.iter().filter(|view| view.repository == facts.repository);
-        let done = record.and_then(|record| record.done.as_ref());
-        let of_job = |view: &RepositoryView| {
+            ["drill", "boot"].map(|kind| self.latest_success(kind, &[&job.name, &job.host], manual_host));
+        let view = self.views.iter().filter(|view| view.repository == job.repository);
+        let last_success = record.and_then(|record| record.done.as_ref());
+        let newest_snapshot = |view: &RepositoryView| {
             // The machine may have been renamed since its last backup.
-            let former = done.map(|done| &done.host).filter(|_| facts.host == self.host);
-            let of =
-                |host: &String| view.series.iter().find(|one| one.job == facts.name && one.host == *host);
-            of(&facts.host).or_else(|| of(former?)).map(|one| one.newest)
+            let former_host = last_success.map(|done| &done.host).filter(|_| job.host == self.host);
+            let series_of =
+                |host: &String| view.series.iter().find(|one| one.job == job.name && one.host == *host);
+            series_of(&job.host).or_else(|| series_of(former_host?)).map(|one| one.newest)
         };
         // A repository query made after the last backup overrides the local record, because snapshots can be
         // forgotten or lost. Manual backups (records named `REPOSITORY/`) are the exception: the query does
         // not list them separately.
-        let is_newer = |view: &RepositoryView| done.is_none_or(|done| view.asked > done.ended);
-        let emptied = record.and_then(|record| record.last.as_ref()).filter(|last| {
+        let is_newer = |view: &RepositoryView| last_success.is_none_or(|done| view.asked > done.ended);
+        let empty_bucket_run = record.and_then(|record| record.last.as_ref()).filter(|last| {
             last.exit_status == ErrorKind::NoRepository.exit_status()
-                && self.in_buckets.contains(&facts.repository)
+                && self.bucket_repositories.contains(&job.repository)
         });
         let backed_up = match view.max_by_key(|view| view.asked) {
-            view if emptied.map(|last| last.ended) > view.map(|view| view.asked) => None,
-            Some(view) if is_newer(view) && !facts.name.ends_with('/') => of_job(view),
-            view => record.and_then(TaskHistory::last_complete_at).max(view.and_then(of_job)),
+            view if empty_bucket_run.map(|last| last.ended) > view.map(|view| view.asked) => None,
+            Some(view) if is_newer(view) && !job.name.ends_with('/') => newest_snapshot(view),
+            view => record.and_then(TaskHistory::last_complete_at).max(view.and_then(newest_snapshot)),
         };
         let days = record.map(|record| record.days.clone()).unwrap_or_default();
         let drill_done = drill.and_then(|record| record.done.as_ref());
         JobHealth {
-            job: facts.name.clone(),
-            host: facts.host.clone(),
-            repository: facts.repository.clone(),
-            objectives: facts.objectives.clone(),
+            job: job.name.clone(),
+            host: job.host.clone(),
+            repository: job.repository.clone(),
+            objectives: job.objectives.clone(),
             known_since: record.map_or(self.now, |record| record.known_since),
             known_at: self.now,
             last_attempt: record.and_then(|record| record.last.clone()),
             backed_up,
-            figures: done.map(|done| done.figures.clone()).unwrap_or_default(),
+            figures: last_success.map(|done| done.figures.clone()).unwrap_or_default(),
             growth_bytes: growth(&days),
             last_drill: drill.and_then(|record| record.last.clone()),
             drilled: drill.and_then(|record| record.ok),
@@ -159,10 +159,10 @@ impl HealthInputs {
 
     /// The expected jobs of all hosts in a repository, including this machine.
     pub fn host_list(&self, view: &RepositoryView) -> Vec<ExpectedJob> {
-        let namesakes = self.jobs.iter().map(|job| (job.name.as_str(), &job.objectives)).collect();
+        let objectives_by_job = self.jobs.iter().map(|job| (job.name.as_str(), &job.objectives)).collect();
         HostListRules {
             policies: &self.policies,
-            local_objectives: namesakes,
+            local_objectives: objectives_by_job,
             default_objectives: &self.default_objectives,
         }
         .host_list(view, self.now)
@@ -175,13 +175,13 @@ impl HealthInputs {
 
     /// Since when this machine has monitored the hosts of `repository`.
     fn fleet_since(&self, repository: &str) -> Timestamp {
-        self.record(FLEET, repository).map_or(self.now, |record| record.known_since)
+        self.record(FLEET_KIND, repository).map_or(self.now, |record| record.known_since)
     }
 
-    pub fn other_job(&self, view: &RepositoryView, entry: &ExpectedJob) -> JobHealth {
-        let manual = (entry.job == NO_JOB).then_some(entry.host.as_str());
+    pub fn remote_job(&self, view: &RepositoryView, entry: &ExpectedJob) -> JobHealth {
+        let manual_host = (entry.job == NO_JOB).then_some(entry.host.as_str());
         let [drill, boot] = ["drill", "boot"]
-            .map(|kind| self.latest_success(kind, &[&title(&entry.host, &entry.job)], manual));
+            .map(|kind| self.latest_success(kind, &[&title(&entry.host, &entry.job)], manual_host));
         let series = entry.series.as_ref();
         let figures = entry.attempt.as_ref().map(|attempt| attempt.figures.clone()).unwrap_or_default();
         let first = series.map(|series| series.oldest.max(self.fleet_since(&view.repository)));
@@ -217,19 +217,21 @@ impl HealthInputs {
                 let is_match = |job: &&mut JobHealth| {
                     (&job.job, &job.host, &job.repository) == (&entry.job, &entry.host, &view.repository)
                 };
-                let Some(rest) = entry.mute.clone() else {
-                    jobs.extend((!is_own).then(|| self.other_job(view, &entry)));
+                let Some(mute) = entry.mute.clone() else {
+                    jobs.extend((!is_own).then(|| self.remote_job(view, &entry)));
                     continue;
                 };
                 if is_own {
                     // For this machine's own jobs and keys, local state takes precedence; only a pause or retirement
                     // applies.
-                    let is_decided = matches!(rest.state, MuteKind::Paused | MuteKind::Retired);
-                    let Some(job) = jobs.iter_mut().find(is_match).filter(|_| is_decided) else { continue };
+                    let is_muted_by_admin = matches!(mute.state, MuteKind::Paused | MuteKind::Retired);
+                    let Some(job) = jobs.iter_mut().find(is_match).filter(|_| is_muted_by_admin) else {
+                        continue;
+                    };
                     (job.objectives.rpo, job.objectives.drill_every, job.last_attempt) = (None, None, None);
                 }
                 let repository = view.repository.clone();
-                muted.push(MutedJob { job: entry.job, host: entry.host, repository, rest });
+                muted.push(MutedJob { job: entry.job, host: entry.host, repository, rest: mute });
             }
         }
         (jobs, muted)
@@ -238,17 +240,20 @@ impl HealthInputs {
     /// How old the view of `repository` may get; `None` if no other host's health depends on it.
     fn view_limit_seconds(&self, repository: &RepositoryHealth, jobs: &[JobHealth]) -> Option<u64> {
         let name = &repository.repository;
-        let others = jobs.iter().filter(|job| job.is_remote && job.repository == *name);
-        let strictest = others.filter_map(|job| job.objectives.rpo).min().map(|rpo| rpo.as_secs());
-        let is_meant = self.policies.iter().any(|policy| policy.is_fleet && policy.repository == *name);
-        let limit = strictest.or(is_meant.then_some(u64::MAX)).filter(|_| self.watched.contains(name))?;
+        let remote_jobs = jobs.iter().filter(|job| job.is_remote && job.repository == *name);
+        let strictest = remote_jobs.filter_map(|job| job.objectives.rpo).min().map(|rpo| rpo.as_secs());
+        let has_fleet_policy =
+            self.policies.iter().any(|policy| policy.is_fleet && policy.repository == *name);
+        let limit = strictest
+            .or(has_fleet_policy.then_some(u64::MAX))
+            .filter(|_| self.watched_repositories.contains(name))?;
         Some(limit.clamp(VIEW_LIMIT_SECONDS.0, VIEW_LIMIT_SECONDS.1))
     }
 
     /// The goals of a machine that monitors the hosts of `repository`, with or without jobs of its own.
     fn fleet_goals(&self, repository: &RepositoryHealth) -> Vec<HealthGoal> {
         let known_since = self.fleet_since(&repository.repository);
-        let of_policy = |policy: &FleetPolicy| {
+        let policy_goals = |policy: &FleetPolicy| {
             let objectives = policy.objectives.or(&self.default_objectives);
             let job = JobHealth { objectives, known_since, ..JobHealth::default() };
             repository_goals(&job, repository, &self.host, self.now)
@@ -256,7 +261,7 @@ impl HealthInputs {
         let policies =
             self.policies.iter().filter(|one| one.is_fleet && one.repository == repository.repository);
         let view = view_goal(repository, known_since, &self.host, self.now);
-        policies.flat_map(of_policy).chain([view]).flatten().collect()
+        policies.flat_map(policy_goals).chain([view]).flatten().collect()
     }
 
     fn repository(&self, name: &str) -> RepositoryHealth {
@@ -276,7 +281,7 @@ impl HealthInputs {
             all_read_since: check.and_then(TaskHistory::all_read_since),
             damaged_objects: last_check.as_ref().and_then(|check| check.figures.damaged_objects),
             mended_objects: self
-                .wear
+                .repair_logs
                 .iter()
                 .filter(|note| note.repository == name)
                 .map(|note| note.wear.len() as u64)
@@ -304,7 +309,7 @@ impl HealthReport {
         let mut names: Vec<&String> = inputs.jobs.iter().map(|job| &job.repository).collect();
         names.extend(inputs.views.iter().map(|view| &view.repository));
         names.extend(inputs.policies.iter().map(|policy| &policy.repository));
-        names.extend(inputs.wear.iter().map(|note| &note.repository));
+        names.extend(inputs.repair_logs.iter().map(|note| &note.repository));
         names.sort();
         names.dedup();
         let mut repositories: Vec<RepositoryHealth> =
@@ -314,30 +319,31 @@ impl HealthReport {
             repository.view_limit_seconds = inputs.view_limit_seconds(repository, &jobs);
         }
         for job in &mut jobs {
-            for at in inputs.rotations.iter().filter(|at| at.repository == job.repository) {
-                job.backed_up = at.rotation.backed_up(&title(&job.host, &job.job), job.backed_up, now);
+            for rotation in inputs.rotations.iter().filter(|at| at.repository == job.repository) {
+                job.backed_up =
+                    rotation.rotation.last_backup_time(&title(&job.host, &job.job), job.backed_up, now);
             }
             let repository = repositories.iter().find(|one| one.repository == job.repository);
             job.goals = goals(job, repository.unwrap_or(&RepositoryHealth::default()), &inputs.host, now);
-            let open = inputs.losses.get(&job.title()).map(|open| open.text.clone());
+            let open_loss = inputs.losses.get(&job.title()).map(|open| open.text.clone());
             job.figures.suspicion =
-                open.or(job.figures.suspicion.take()).filter(|text| !inputs.acknowledged.has(text));
+                open_loss.or(job.figures.suspicion.take()).filter(|text| !inputs.acknowledged.contains(text));
         }
-        let goal = |ExpectedTask { kind, name, every }: &ExpectedTask| {
+        let goal = |ExpectedTask { kind, name, interval: every }: &ExpectedTask| {
             recurring_goal((kind, name), *every, inputs.record(kind, name), &inputs.host, now)
         };
         let mut expected: Vec<_> = inputs.expectations.iter().filter_map(goal).collect();
         expected.extend(repositories.iter().flat_map(|repository| inputs.fleet_goals(repository)));
         let mut logs = Vec::new();
         for job in &jobs {
-            for log in inputs.logs.iter().filter(|log| log.belongs_to(job)) {
+            for log in inputs.wal_health.iter().filter(|log| log.belongs_to(job)) {
                 expected.push(log.goal(job, &inputs.host));
                 logs.push(log.clone());
             }
         }
         for goal in jobs.iter_mut().flat_map(|job| &mut job.goals).chain(&mut expected) {
-            let excuses = |due| inputs.wake_history.is_in_grace_period(due, inputs.is_backing_up, now);
-            goal.is_excused = goal.is_alarming(now) && goal.due.is_some_and(excuses);
+            let is_excused = |due| inputs.wake_history.is_in_grace_period(due, inputs.is_backing_up, now);
+            goal.is_excused = goal.is_alarming(now) && goal.due.is_some_and(is_excused);
         }
         let mut health = Self {
             schema: "lifeboat.status/1",
@@ -354,7 +360,7 @@ impl HealthReport {
             logs,
             expected,
             problems: Vec::new(),
-            undelivered: inputs.undelivered,
+            undelivered: inputs.undelivered_count,
             not_checked: inputs.not_checked.clone(),
         };
         health.problems = health.find_problems(inputs);
@@ -366,9 +372,9 @@ impl HealthReport {
 fn growth(days: &[DailySummary]) -> Option<i64> {
     // Skip days before the first backup, which have no size.
     let days = &days[days.iter().position(|day| day.source_bytes > 0)?..];
-    let (last, before) = days.split_last()?;
-    let then = before.iter().rev().find(|day| last.day - day.day >= GROWTH_DAYS).or(before.first())?;
-    Some(last.source_bytes as i64 - then.source_bytes as i64)
+    let (last, earlier) = days.split_last()?;
+    let baseline = earlier.iter().rev().find(|day| last.day - day.day >= GROWTH_DAYS).or(earlier.first())?;
+    Some(last.source_bytes as i64 - baseline.source_bytes as i64)
 }
 
 #[cfg(test)]

@@ -110,14 +110,14 @@ impl ProblemKind {
 
     /// Whether the subject of such a problem may be a job.
     pub(crate) fn is_for_job(self) -> bool {
-        let of_backups = [
+        let backup_kinds = [
             ProblemKind::BackupOverdue,
             ProblemKind::BackupFailed,
             ProblemKind::MassChange,
             ProblemKind::LogArchive,
         ];
-        let of_drills = [ProblemKind::DrillOverdue, ProblemKind::DrillFailed, ProblemKind::RecoverySlow];
-        of_backups.contains(&self) || of_drills.contains(&self)
+        let drill_kinds = [ProblemKind::DrillOverdue, ProblemKind::DrillFailed, ProblemKind::RecoverySlow];
+        backup_kinds.contains(&self) || drill_kinds.contains(&self)
     }
 }
 

@@ -36,17 +36,17 @@ keys! {
 }
 
 impl Objectives {
-    /// Fills in missing values from `general`.
-    pub fn or(&self, general: &Self) -> Self {
+    /// Fills in missing values from `defaults`.
+    pub fn or(&self, defaults: &Self) -> Self {
         Self {
-            rpo: self.rpo.or(general.rpo),
-            rto: self.rto.or(general.rto),
-            drill_every: self.drill_every.or(general.drill_every),
-            check_every: self.check_every.or(general.check_every),
-            verified_within: self.verified_within.or(general.verified_within),
-            replicas: self.replicas.or(general.replicas),
-            log_lag: self.log_lag.or(general.log_lag),
-            lock_cover: self.lock_cover.or(general.lock_cover),
+            rpo: self.rpo.or(defaults.rpo),
+            rto: self.rto.or(defaults.rto),
+            drill_every: self.drill_every.or(defaults.drill_every),
+            check_every: self.check_every.or(defaults.check_every),
+            verified_within: self.verified_within.or(defaults.verified_within),
+            replicas: self.replicas.or(defaults.replicas),
+            log_lag: self.log_lag.or(defaults.log_lag),
+            lock_cover: self.lock_cover.or(defaults.lock_cover),
         }
     }
 }

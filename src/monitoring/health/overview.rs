@@ -10,7 +10,7 @@ use crate::health::kind::ProblemKind;
 use crate::health::report::{HealthProblem, HealthReport, JobHealth};
 
 /// A sentence names at most this many hosts.
-const NAMED_MAX: usize = 5;
+const NAMED_HOSTS_MAX: usize = 5;
 
 #[derive(Debug, Default)]
 pub struct HostHealth<'a> {
@@ -35,13 +35,13 @@ impl HostHealth<'_> {
 
 /// Maps problems to their jobs and hosts.
 pub(crate) struct ProblemSubjects<'a> {
-    here: &'a str,
+    local_host: &'a str,
     jobs: BTreeMap<String, &'a JobHealth>,
 }
 
 impl<'a> ProblemSubjects<'a> {
     pub(crate) fn of(health: &'a HealthReport) -> Self {
-        Self { here: &health.host, jobs: health.jobs.iter().map(|job| (job.title(), job)).collect() }
+        Self { local_host: &health.host, jobs: health.jobs.iter().map(|job| (job.title(), job)).collect() }
     }
 
     pub(crate) fn job(&self, problem: &HealthProblem) -> Option<&'a JobHealth> {
@@ -50,13 +50,13 @@ impl<'a> ProblemSubjects<'a> {
 
     /// The host of the problem's job. Repository problems belong to this machine, which monitors them.
     pub(crate) fn host(&self, problem: &'a HealthProblem) -> &'a str {
-        problem.host.as_deref().or(self.job(problem).map(|job| job.host.as_str())).unwrap_or(self.here)
+        problem.host.as_deref().or(self.job(problem).map(|job| job.host.as_str())).unwrap_or(self.local_host)
     }
 
     /// The problem's subject, prefixed with its host.
     pub(crate) fn title(&self, problem: &'a HealthProblem) -> String {
-        let about = &problem.about;
-        if problem.host.is_some() { about.clone() } else { format!("{}/{about}", self.host(problem)) }
+        let subject = &problem.about;
+        if problem.host.is_some() { subject.clone() } else { format!("{}/{subject}", self.host(problem)) }
     }
 }
 
@@ -91,10 +91,10 @@ pub fn hosts(health: &HealthReport) -> Vec<HostHealth<'_>> {
 /// The verdict on all hosts, in a few words.
 pub(crate) fn verdict(health: &HealthReport, hosts: &[HostHealth<'_>]) -> (Tone, String) {
     let count = |tone: Tone| hosts.iter().filter(|host| host.tone() == tone).count();
-    let some = |count: usize, one: &str, many: &str| match hosts {
-        [only] => format!("{} {one}", only.name),
-        _ if count == hosts.len() => format!("All {} hosts {many}", format::count(count as u64)),
-        _ => format!("{count} of {} hosts {}", hosts.len(), if count == 1 { one } else { many }),
+    let describe_count = |count: usize, singular: &str, plural: &str| match hosts {
+        [only] => format!("{} {singular}", only.name),
+        _ if count == hosts.len() => format!("All {} hosts {plural}", format::count(count as u64)),
+        _ => format!("{count} of {} hosts {}", hosts.len(), if count == 1 { singular } else { plural }),
     };
     if hosts.iter().any(|host| host.is_stale) {
         let tone = if count(Tone::Bad) > 0 { Tone::Bad } else { Tone::Warn };
@@ -103,18 +103,19 @@ pub(crate) fn verdict(health: &HealthReport, hosts: &[HostHealth<'_>]) -> (Tone,
     match (count(Tone::Bad), count(Tone::Warn), count(Tone::Good)) {
         (0, 0, _) if health.jobs.is_empty() => (Tone::Dim, "Nothing has been backed up".into()),
         (0, 0, 0) => (Tone::Dim, "No objectives are set".into()),
-        (0, 0, good) => (Tone::Good, some(good, "is protected", "are protected")),
-        (0, warned, _) => (Tone::Warn, some(warned, "needs attention", "need attention")),
-        (bad, ..) => (Tone::Bad, some(bad, "is at risk", "are at risk")),
+        (0, 0, good) => (Tone::Good, describe_count(good, "is protected", "are protected")),
+        (0, warned, _) => (Tone::Warn, describe_count(warned, "needs attention", "need attention")),
+        (bad, ..) => (Tone::Bad, describe_count(bad, "is at risk", "are at risk")),
     }
 }
 
 /// The hosts of this `tone`: `db1, web2 and 3 more`; `None` if there are none.
 pub(crate) fn names(hosts: &[HostHealth<'_>], tone: Tone) -> Option<String> {
-    let all: Vec<&str> = hosts.iter().filter(|host| host.tone() == tone).map(|host| host.name).collect();
-    let (named, others) = all.split_at(all.len().min(NAMED_MAX));
+    let host_names: Vec<&str> =
+        hosts.iter().filter(|host| host.tone() == tone).map(|host| host.name).collect();
+    let (named, others) = host_names.split_at(host_names.len().min(NAMED_HOSTS_MAX));
     let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-    (!all.is_empty()).then(|| format!("{}{more}", named.join(", ")))
+    (!host_names.is_empty()).then(|| format!("{}{more}", named.join(", ")))
 }
 
 /// The document of `status --json`, which Zabbix gets too.

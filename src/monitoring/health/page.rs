@@ -16,21 +16,21 @@ const EXPANDED_MAX: usize = 6;
 
 pub fn page(health: &HealthReport) -> String {
     let hosts = hosts(health);
-    let whose = if hosts.len() > 1 { format!("{} hosts", hosts.len()) } else { health.host.clone() };
+    let subject = if hosts.len() > 1 { format!("{} hosts", hosts.len()) } else { health.host.clone() };
     let time = format::utc(health.time).replace('T', " ");
     let mut report =
-        ReportDocument::new(format!("Backups of {whose}, {} UTC", time.get(..16).unwrap_or(&time)));
+        ReportDocument::new(format!("Backups of {subject}, {} UTC", time.get(..16).unwrap_or(&time)));
     let (tone, headline) = verdict(health, &hosts);
-    report.verdict(tone, &headline, &detail(health, &hosts));
+    report.add_verdict(tone, &headline, &detail(health, &hosts));
     if !health.jobs.is_empty() {
-        report.figure(None, &key_metrics(health, &hosts));
+        report.add_figure(None, &key_metrics(health, &hosts));
     }
     if !health.problems.is_empty() {
-        report.figure(Some("To do"), &to_do(health, hosts.len() > 1));
+        report.add_figure(Some("To do"), &to_do_list(health, hosts.len() > 1));
     }
     if !hosts.is_empty() {
-        report.figure(Some("Hosts"), &figure::cards(cards(health, &hosts)));
-        report.add("Jobs", jobs(health, &hosts));
+        report.add_figure(Some("Hosts"), &figure::cards(cards(health, &hosts)));
+        report.add("Jobs", jobs_table(health, &hosts));
     }
     if !health.resting.is_empty() {
         let pair = |one: &MutedJob| (title(&one.host, &one.job), one.rest.to_string());
@@ -53,7 +53,7 @@ pub fn page(health: &HealthReport) -> String {
         );
     }
     for job in health.jobs.iter().filter(|job| !job.days.is_empty()) {
-        let drawing = SectionBody::Drawing { html: year::year(job, health.time), text: String::new() };
+        let drawing = SectionBody::Drawing { html: year::year_chart(job, health.time), text: String::new() };
         report.add(format!("A year of {}", job.job), drawing);
     }
     let mut source = format!("Generated on {}. {}", health.host, data_source(health));
@@ -69,7 +69,7 @@ pub fn summary(health: &HealthReport, heading: impl Fn(&str) -> String) -> Strin
     let mut html = figure::verdict(tone, &headline, &detail(health, &hosts));
     html.extend(["<h2>Hosts</h2>", &figure::linked_cards(cards(health, &hosts), heading)]);
     if !health.problems.is_empty() {
-        html.extend(["<h2>To do</h2>", &to_do(health, hosts.len() > 1)]);
+        html.extend(["<h2>To do</h2>", &to_do_list(health, hosts.len() > 1)]);
     }
     html
 }
@@ -81,10 +81,10 @@ fn detail(health: &HealthReport, hosts: &[HostHealth<'_>]) -> String {
         (true, true) => "All objectives are met.",
         (true, false) => "Objectives are missed.",
     };
-    let named = [(Tone::Bad, "At risk"), (Tone::Warn, "Needs attention")].map(|(tone, words)| {
+    let host_sentences = [(Tone::Bad, "At risk"), (Tone::Warn, "Needs attention")].map(|(tone, words)| {
         names(hosts, tone).filter(|_| hosts.len() > 1).map(|names| format!(" {words}: {names}."))
     });
-    named.into_iter().flatten().fold(objectives.to_owned(), |text, more| text + &more)
+    host_sentences.into_iter().flatten().fold(objectives.to_owned(), |text, more| text + &more)
 }
 
 fn age(job: &JobHealth, health: &HealthReport) -> Option<f64> {
@@ -106,42 +106,42 @@ fn is_missed(job: &JobHealth, kind: &str) -> bool {
 fn key_metrics(health: &HealthReport, hosts: &[HostHealth<'_>]) -> String {
     let jobs = &health.jobs;
     let tone = |kind| if jobs.iter().any(|job| is_missed(job, kind)) { Tone::Bad } else { Tone::Dim };
-    let healthy = hosts.iter().filter(|host| host.problems.is_empty() && !host.is_stale).count();
+    let healthy_count = hosts.iter().filter(|host| host.problems.is_empty() && !host.is_stale).count();
     let oldest = jobs.iter().filter_map(|job| age(job, health)).reduce(f64::max);
     let slowest = jobs.iter().filter_map(|job| job.recovery_seconds).reduce(f64::max);
     let bytes = jobs.iter().filter_map(|job| job.figures.source_bytes).fold(0, u64::saturating_add);
-    let first = match hosts {
+    let first_metric = match hosts {
         [_] => (Tone::Dim, jobs.len().to_string(), if jobs.len() == 1 { "job" } else { "jobs" }),
-        _ => (Tone::Dim, format!("{healthy} of {}", hosts.len()), "hosts are healthy"),
+        _ => (Tone::Dim, format!("{healthy_count} of {}", hosts.len()), "hosts are healthy"),
     };
     figure::numbers(&[
-        first,
+        first_metric,
         (tone("backup"), oldest.map_or("none".into(), format_duration), "oldest data"),
         (tone("recovery"), slowest.map_or("not drilled".into(), format_duration), "slowest recovery"),
         (Tone::Dim, format::size(bytes), "backed up"),
     ])
 }
 
-fn to_do(health: &HealthReport, names_hosts: bool) -> String {
+fn to_do_list(health: &HealthReport, show_hosts: bool) -> String {
     let subjects = ProblemSubjects::of(health);
-    let mut all: Vec<&HealthProblem> = health.problems.iter().collect();
-    all.sort_by_key(|problem| !problem.is_critical);
+    let mut problems: Vec<&HealthProblem> = health.problems.iter().collect();
+    problems.sort_by_key(|problem| !problem.is_critical);
     let item = |problem: &&HealthProblem| {
         let tone = if problem.is_critical { Tone::Bad } else { Tone::Warn };
-        let who = if names_hosts { subjects.title(problem) } else { problem.about.clone() };
+        let subject = if show_hosts { subjects.title(problem) } else { problem.about.clone() };
         format!(
             "<div class=\"todo {}\"><b>{}</b><span>{}</span><code>{}</code></div>\n",
-            tone.class(),
-            escape(&who),
+            tone.css_class(),
+            escape(&subject),
             escape(&problem.text),
             escape(&problem.command)
         )
     };
-    let (first, rest) = all.split_at(all.len().min(EXPANDED_MAX));
-    let mut html: String = first.iter().map(item).collect();
-    if !rest.is_empty() {
-        let items: String = rest.iter().map(item).collect();
-        html.push_str(&format!("<details><summary>{} more</summary>{items}</details>", rest.len()));
+    let (expanded, collapsed) = problems.split_at(problems.len().min(EXPANDED_MAX));
+    let mut html: String = expanded.iter().map(item).collect();
+    if !collapsed.is_empty() {
+        let items: String = collapsed.iter().map(item).collect();
+        html.push_str(&format!("<details><summary>{} more</summary>{items}</details>", collapsed.len()));
     }
     html
 }
@@ -162,11 +162,12 @@ fn gauges(job: &JobHealth, health: &HealthReport) -> [Option<Gauge>; 2] {
 
 /// One card for each host, with the gauges of its worst jobs; among equals, the oldest data first.
 fn cards(health: &HealthReport, hosts: &[HostHealth<'_>]) -> Vec<StatusCard> {
-    let share = |gauge: &Gauge| gauge.ratio().unwrap_or(if gauge.tone == Tone::Bad { f64::MAX } else { 0.0 });
+    let gauge_ratio =
+        |gauge: &Gauge| gauge.ratio().unwrap_or(if gauge.tone == Tone::Bad { f64::MAX } else { 0.0 });
     let card = |host: &HostHealth<'_>| {
-        let worst = |at: usize| {
-            let all = host.jobs.iter().filter_map(|job| gauges(job, health)[at].take());
-            all.max_by(|one, other| share(one).total_cmp(&share(other)))
+        let worst = |index: usize| {
+            let all = host.jobs.iter().filter_map(|job| gauges(job, health)[index].take());
+            all.max_by(|one, other| gauge_ratio(one).total_cmp(&gauge_ratio(other)))
         };
         let state = match host.tone() {
             Tone::Bad => "at risk",
@@ -184,13 +185,13 @@ fn cards(health: &HealthReport, hosts: &[HostHealth<'_>]) -> Vec<StatusCard> {
     let mut cards: Vec<StatusCard> = hosts.iter().map(card).collect();
     // Healthy hosts stay sorted by name, where people look for them.
     let lateness =
-        |card: &StatusCard| card.gauges.first().filter(|_| card.tone == Tone::Bad).map_or(0.0, share);
+        |card: &StatusCard| card.gauges.first().filter(|_| card.tone == Tone::Bad).map_or(0.0, gauge_ratio);
     cards.sort_by(|one, other| lateness(other).total_cmp(&lateness(one)));
     cards
 }
 
 /// A table of all jobs, without the columns that none of them fills.
-fn jobs(health: &HealthReport, hosts: &[HostHealth<'_>]) -> SectionBody {
+fn jobs_table(health: &HealthReport, hosts: &[HostHealth<'_>]) -> SectionBody {
     let row = |host: &HostHealth<'_>, job: &JobHealth| -> Vec<String> {
         let state = match job.goals.iter().any(|goal| goal.is_missed) {
             true => "missed",

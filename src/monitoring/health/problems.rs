@@ -11,7 +11,9 @@ use crate::health::host_list::host_name;
 use crate::health::inputs::HealthInputs;
 use crate::health::kind::ProblemKind;
 use crate::health::record::{TaskHistory, TaskRun};
-use crate::health::report::{AlarmCadence, HealthGoal, HealthProblem, HealthReport, JobHealth, ago, title};
+use crate::health::report::{
+    AlarmCadence, HealthGoal, HealthProblem, HealthReport, JobHealth, format_elapsed, title,
+};
 use crate::health::wear::StoredRepairLog;
 use crate::notify::event::EventOutcome;
 
@@ -62,14 +64,16 @@ impl HealthReport {
                 );
             }
         }
-        for one in &self.repositories {
-            let behind = one.replicas.iter().flatten().filter(|one| !one.is_up || one.missing_objects > 0);
+        for repository in &self.repositories {
+            let behind =
+                repository.replicas.iter().flatten().filter(|one| !one.is_up || one.missing_objects > 0);
             let names: Vec<&str> = behind.map(|one| one.name.as_str()).collect();
-            if !names.is_empty() && !is_reported("replica", &one.repository) {
+            if !names.is_empty() && !is_reported("replica", &repository.repository) {
                 let text = format!("replicas are down or behind: {}", names.join(", "));
-                let command = format!("lifeboat replica sync --repo {}", shell(&one.repository));
-                problems
-                    .push(HealthProblem::new(&one.repository, text, command).of_kind(ProblemKind::Replicas));
+                let command = format!("lifeboat replica sync --repo {}", shell(&repository.repository));
+                problems.push(
+                    HealthProblem::new(&repository.repository, text, command).of_kind(ProblemKind::Replicas),
+                );
             }
         }
         for rotation in &inputs.rotations {
@@ -78,10 +82,10 @@ impl HealthReport {
                 rotation.problem(check.is_some_and(|check| check.outcome == EventOutcome::Damage), self.time),
             );
         }
-        problems.extend(inputs.wear.iter().filter_map(StoredRepairLog::problem));
+        problems.extend(inputs.repair_logs.iter().filter_map(StoredRepairLog::problem));
         problems.extend(inputs.other_problems.iter().cloned());
         if self.undelivered > 0 {
-            let count = format::counted(self.undelivered, "message", "messages");
+            let count = format::pluralize(self.undelivered, "message", "messages");
             problems.push(
                 HealthProblem::new(
                     "notifications",
@@ -91,12 +95,15 @@ impl HealthReport {
                 .of_kind(ProblemKind::NotificationsFail),
             );
         }
-        let others =
-            self.jobs.iter().filter(|job| job.is_remote && !inputs.watched.contains(&job.repository));
-        if let Some(asked) = others.map(|job| job.known_at).min()
-            && self.time.seconds - asked.seconds > VIEW_FRESH_SECONDS
+        let unwatched_jobs = self
+            .jobs
+            .iter()
+            .filter(|job| job.is_remote && !inputs.watched_repositories.contains(&job.repository));
+        if let Some(refreshed_at) = unwatched_jobs.map(|job| job.known_at).min()
+            && self.time.seconds - refreshed_at.seconds > VIEW_FRESH_SECONDS
         {
-            let text = format!("their status was last refreshed {} ago", ago(asked, self.time));
+            let text =
+                format!("their status was last refreshed {} ago", format_elapsed(refreshed_at, self.time));
             problems.push(
                 HealthProblem::new("other hosts", text, "lifeboat status --refresh".into())
                     .of_kind(ProblemKind::ViewStale),
@@ -111,22 +118,25 @@ impl HealthReport {
             problem.alarms.extend(self.alarm_of_state(problem, inputs));
         }
         // A pause does not silence a host's own channels.
-        for reported in
-            inputs.reported.iter().filter(|one| one.event.kind == "backup" || !self.is_muted(&one.about))
+        for reported in inputs
+            .reported_failures
+            .iter()
+            .filter(|one| one.event.kind == "backup" || !self.is_muted(&one.about))
         {
             self.add_reported(reported, &mut problems);
         }
         problems.retain(|one| {
-            !one.occasion.as_ref().is_some_and(|occurrence| inputs.acknowledged.has(occurrence))
+            !one.occasion.as_ref().is_some_and(|occurrence| inputs.acknowledged.contains(occurrence))
         });
         problems
     }
 
     fn missed_goal_problem(&self, goal: &HealthGoal, inputs: &HealthInputs) -> HealthProblem {
         // A backup that is waiting for its disk records no attempt, so add the reason here.
-        let waits = |job: &JobHealth| job.goals.contains(goal) && inputs.unmounted.contains(&job.repository);
+        let waits_for_disk =
+            |job: &JobHealth| job.goals.contains(goal) && inputs.unmounted.contains(&job.repository);
         let has_failed = goal.last_outcome.is_some_and(EventOutcome::is_bad);
-        let cause = if goal.other.is_none() && !has_failed && self.jobs.iter().any(waits) {
+        let cause = if goal.other.is_none() && !has_failed && self.jobs.iter().any(waits_for_disk) {
             "; the repository's disk is not mounted"
         } else {
             ""
@@ -223,8 +233,8 @@ impl HealthReport {
             _ => return None,
         };
         let is_critical = last.outcome == EventOutcome::Damage;
-        let other = self.jobs.iter().find(|job| job.is_remote && job.title() == record.name);
-        let host = other.map(|job| job.host.clone());
+        let remote_job = self.jobs.iter().find(|job| job.is_remote && job.title() == record.name);
+        let host = remote_job.map(|job| job.host.clone());
         Some(HealthProblem {
             is_critical,
             host,
@@ -251,7 +261,7 @@ impl JobHealth {
 impl TaskRun {
     /// Describes this run's failure, if any: `the last backup, 3 h ago, failed: no space`.
     pub(crate) fn describe_failure(&self, noun: &str, now: Timestamp) -> Option<String> {
-        let how = match self.outcome {
+        let verb = match self.outcome {
             EventOutcome::Degraded => "did not reach all replicas",
             EventOutcome::Partial => "was incomplete",
             EventOutcome::Damage => "found damage",
@@ -260,6 +270,6 @@ impl TaskRun {
             EventOutcome::Ok | EventOutcome::Started | EventOutcome::Notice => return None,
         };
         let first_line = self.message.lines().next().map(|line| format!(": {line}")).unwrap_or_default();
-        Some(format!("the last {noun}, {} ago, {how}{first_line}", ago(self.ended, now)))
+        Some(format!("the last {noun}, {} ago, {verb}{first_line}", format_elapsed(self.ended, now)))
     }
 }

@@ -191,24 +191,28 @@ impl TaskHistory {
 
     /// The start time of the last backup that had all sources. A few unreadable files are tolerated.
     pub(crate) fn last_complete_at(&self) -> Option<Timestamp> {
-        let whole = self.done.as_ref().filter(|done| !done.figures.lacks_source);
-        whole.map(|done| done.began).or(self.whole_before)
+        let complete_run = self.done.as_ref().filter(|done| !done.figures.lacks_source);
+        complete_run.map(|done| done.began).or(self.whole_before)
     }
 
     /// Whether the last run was only interrupted, so that the next one can finish its work. False if runs keep being
     /// killed.
     pub fn will_continue(&self, wake_history: &WakeHistory) -> bool {
-        let allowed = |last: &TaskRun| if wake_history.has_woken_since(last.began) { 3 } else { 1 };
-        self.last.as_ref().is_some_and(|last| last.figures.is_cut_off && self.failures <= allowed(last))
+        let allowed_interruptions =
+            |last: &TaskRun| if wake_history.has_woken_since(last.began) { 3 } else { 1 };
+        self.last
+            .as_ref()
+            .is_some_and(|last| last.figures.is_cut_off && self.failures <= allowed_interruptions(last))
     }
 
     /// The time since which every pack has been read at least once; `None` if some never were.
     pub(crate) fn all_read_since(&self) -> Option<Timestamp> {
-        let all = self.read.iter().filter_map(|((_, parts), _)| {
-            let read = self.read.iter().filter(|((_, others), _)| others == parts).map(|(_, time)| *time);
-            (read.clone().count() == *parts as usize).then(|| read.min())?
+        let complete_passes = self.read.iter().filter_map(|((_, parts), _)| {
+            let read_times =
+                self.read.iter().filter(|((_, others), _)| others == parts).map(|(_, time)| *time);
+            (read_times.clone().count() == *parts as usize).then(|| read_times.min())?
         });
-        all.max()
+        complete_passes.max()
     }
 
     pub(crate) fn add(&mut self, attempt: TaskRun) {
@@ -229,17 +233,18 @@ impl TaskHistory {
     }
 
     fn add_to_day(&mut self, attempt: &TaskRun) {
-        let number = attempt.began.seconds.div_euclid(DAY_SECONDS);
-        let at = match self.days.binary_search_by_key(&number, |day| day.day) {
+        let day_number = attempt.began.seconds.div_euclid(DAY_SECONDS);
+        let index = match self.days.binary_search_by_key(&day_number, |day| day.day) {
             Ok(at) => at,
             Err(at) => {
                 // Carry the previous source size forward, in case every run on this day fails.
                 let source_bytes = at.checked_sub(1).map_or(0, |before| self.days[before].source_bytes);
-                self.days.insert(at, DailySummary { day: number, source_bytes, ..DailySummary::default() });
+                self.days
+                    .insert(at, DailySummary { day: day_number, source_bytes, ..DailySummary::default() });
                 at
             }
         };
-        let (day, figures) = (&mut self.days[at], &attempt.figures);
+        let (day, figures) = (&mut self.days[index], &attempt.figures);
         if attempt.outcome == EventOutcome::Ok {
             day.ok += 1
         } else {
@@ -248,8 +253,8 @@ impl TaskHistory {
         day.source_bytes = figures.source_bytes.unwrap_or(day.source_bytes);
         day.stored_bytes = day.stored_bytes.saturating_add(figures.stored_bytes.unwrap_or(0));
         day.stored_percent = day.stored_percent.max(figures.stored_percent);
-        let took = (attempt.ended.seconds - attempt.began.seconds).max(0) as f64;
-        day.seconds = day.seconds.max(figures.recovery_seconds.unwrap_or(took));
+        let duration_seconds = (attempt.ended.seconds - attempt.began.seconds).max(0) as f64;
+        day.seconds = day.seconds.max(figures.recovery_seconds.unwrap_or(duration_seconds));
         let surplus = self.days.len().saturating_sub(DAYS_MAX);
         self.days.drain(..surplus);
     }
@@ -258,10 +263,13 @@ impl TaskHistory {
     fn correct_clock(&mut self, now: Timestamp) -> bool {
         let attempts = [&mut self.last, &mut self.done].into_iter().flatten();
         let times = attempts.flat_map(|attempt| [&mut attempt.began, &mut attempt.ended]);
-        let read = self.read.iter_mut().map(|(_, time)| time);
+        let read_times = self.read.iter_mut().map(|(_, time)| time);
         let mut is_changed = false;
-        for time in
-            times.chain(&mut self.ok).chain(&mut self.whole_before).chain(read).chain([&mut self.known_since])
+        for time in times
+            .chain(&mut self.ok)
+            .chain(&mut self.whole_before)
+            .chain(read_times)
+            .chain([&mut self.known_since])
         {
             if *time > now {
                 (*time, is_changed) = (now, true);
@@ -293,16 +301,16 @@ pub struct TaskHistoryStore {
 }
 
 impl TaskHistoryStore {
-    /// The records in the state directory `state`. Nothing is created until a record is written.
-    pub fn open(state: &Path) -> Self {
-        Self { dir: state.join("records") }
+    /// The records in the state directory `state_dir`. Nothing is created until a record is written.
+    pub fn open(state_dir: &Path) -> Self {
+        Self { dir: state_dir.join("records") }
     }
 
     fn path(&self, kind: &str, name: &str) -> PathBuf {
         self.file(kind, name, "json")
     }
 
-    fn marker(&self, kind: &str, name: &str) -> PathBuf {
+    fn marker_path(&self, kind: &str, name: &str) -> PathBuf {
         self.file(kind, name, "running")
     }
 
@@ -320,7 +328,7 @@ impl TaskHistoryStore {
         if let Some(previous) = self.killed_run(kind, name) {
             self.append(kind, name, previous).ok()?;
         }
-        let path = self.marker(kind, name);
+        let path = self.marker_path(kind, name);
         let running = RunMarker { _lock: acquire_waiting(&path).ok()?, path };
         let attempt = TaskRun {
             host,
@@ -336,13 +344,13 @@ impl TaskHistoryStore {
     }
 
     pub fn is_running(&self, kind: &str, name: &str) -> bool {
-        let file = fs::File::open(self.marker(kind, name));
+        let file = fs::File::open(self.marker_path(kind, name));
         file.is_ok_and(|file| matches!(file.try_lock_shared(), Err(fs::TryLockError::WouldBlock)))
     }
 
     /// The last run, if its process died before recording a result.
     fn killed_run(&self, kind: &str, name: &str) -> Option<TaskRun> {
-        let path = self.marker(kind, name);
+        let path = self.marker_path(kind, name);
         let file = fs::File::open(&path).ok()?;
         file.try_lock_shared().ok()?;
         read_json(&path, RECORD_MAX_BYTES)
@@ -380,7 +388,7 @@ impl TaskHistoryStore {
     }
 
     /// Like [`TaskHistoryStore::list`], but includes killed runs, and permanently clamps future times to `now`.
-    pub fn as_of(&self, now: Timestamp) -> Vec<TaskHistory> {
+    pub fn list_as_of(&self, now: Timestamp) -> Vec<TaskHistory> {
         let mut records = self.list();
         for record in &mut records {
             if record.correct_clock(now) {
@@ -397,9 +405,10 @@ impl TaskHistoryStore {
     /// All records, sorted by kind and name. Damaged records are skipped.
     pub fn list(&self) -> Vec<TaskHistory> {
         let mut records: Vec<TaskHistory> = read_json_files(&self.dir, RECORD_MAX_BYTES);
-        let early = fs::read_dir(self.dir.with_file_name(legacy::DIRECTORY)).into_iter().flatten().flatten();
-        let early = early.filter(|file| !self.dir.join(file.file_name()).exists());
-        records.extend(early.filter_map(|file| legacy::read(&file.path())));
+        let legacy_files =
+            fs::read_dir(self.dir.with_file_name(legacy::DIRECTORY)).into_iter().flatten().flatten();
+        let legacy_files = legacy_files.filter(|file| !self.dir.join(file.file_name()).exists());
+        records.extend(legacy_files.filter_map(|file| legacy::read(&file.path())));
         records.sort_by(|left, right| (&left.kind, &left.name).cmp(&(&right.kind, &right.name)));
         records
     }
@@ -492,7 +501,7 @@ pub mod tests {
         let state = tempfile::tempdir().unwrap();
         let records = TaskHistoryStore::open(state.path());
         records.append("backup", "home", attempt(4_080_000_000, EventOutcome::Ok)).unwrap();
-        assert_eq!(records.as_of(time(100))[0].done_at(), Some(time(100)));
+        assert_eq!(records.list_as_of(time(100))[0].done_at(), Some(time(100)));
         assert_eq!(records.load_or_create("backup", "home", time(200)).unwrap().done_at(), Some(time(100)));
     }
 

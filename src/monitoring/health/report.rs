@@ -203,7 +203,7 @@ pub struct WalHealth {
 }
 
 /// The subject of problems with timers and cron files.
-pub const SCHEDULE: &str = "schedule";
+pub const SCHEDULE_SUBJECT: &str = "schedule";
 
 /// Something that the administrator should do.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -250,12 +250,12 @@ impl From<&HealthGoal> for HealthProblem {
     fn from(goal: &HealthGoal) -> Self {
         let (host, title) = goal.other.clone().unzip();
         let about = title.unwrap_or_else(|| goal.name.strip_suffix("/data").unwrap_or(&goal.name).to_owned());
-        let excuse = if goal.is_excused {
+        let grace_note = if goal.is_excused {
             "; this machine was off or asleep, and has an hour to catch up"
         } else {
             ""
         };
-        let problem = Self::new(&about, format!("{}{excuse}", goal.text), goal.command.clone());
+        let problem = Self::new(&about, format!("{}{grace_note}", goal.text), goal.command.clone());
         Self { host, is_critical: true, ..problem.of_kind(ProblemKind::of_missed(&goal.kind)) }
     }
 }
@@ -326,9 +326,9 @@ impl HealthReport {
     pub fn goals(&self) -> Vec<&HealthGoal> {
         let mut strictest: BTreeMap<String, &HealthGoal> = BTreeMap::new();
         for goal in self.jobs.iter().flat_map(|job| &job.goals).chain(&self.expected) {
-            let one = strictest.entry(goal.key()).or_insert(goal);
-            if (!goal.is_missed, goal.due) < (!one.is_missed, one.due) {
-                *one = goal;
+            let current = strictest.entry(goal.key()).or_insert(goal);
+            if (!goal.is_missed, goal.due) < (!current.is_missed, current.due) {
+                *current = goal;
             }
         }
         strictest.into_values().collect()
@@ -341,19 +341,19 @@ impl HealthReport {
     /// Keeps only one job, or the jobs of another host, with their goals and problems.
     pub fn retain_job(&mut self, job: &str) {
         self.jobs.retain(|one| one.job == job || one.is_remote && is_named(job, &one.host, &one.job));
-        let about: Vec<String> =
+        let subjects: Vec<String> =
             self.jobs.iter().flat_map(|job| [job.title(), job.repository.clone()]).collect();
         self.logs.retain(|log| self.jobs.iter().any(|job| log.belongs_to(job)));
-        self.expected.retain(|goal| about.contains(&goal.name));
+        self.expected.retain(|goal| subjects.contains(&goal.name));
         self.is_met = self.goals().iter().all(|goal| !goal.is_missed);
         self.problems.retain(|problem| {
-            problem.kind == ProblemKind::ScheduleInactive || about.contains(&problem.about)
+            problem.kind == ProblemKind::ScheduleInactive || subjects.contains(&problem.about)
         });
     }
 }
 
 /// The time between `then` and `now`.
-pub fn ago(then: Timestamp, now: Timestamp) -> String {
+pub fn format_elapsed(then: Timestamp, now: Timestamp) -> String {
     format_span(now.seconds.saturating_sub(then.seconds).max(0))
 }
 
@@ -400,15 +400,15 @@ mod tests {
             ..SnapshotSeries::default()
         };
         HealthInputs {
-            wear: Vec::new(),
+            repair_logs: Vec::new(),
             now: time(now * HOUR),
             host: "web1".into(),
             jobs: vec![job("etc", hours(200)), job("home", hours(50))],
             default_objectives: Objectives::default(),
             policies: Vec::new(),
-            watched: Vec::new(),
+            watched_repositories: Vec::new(),
             exposures: Vec::new(),
-            logs: Vec::new(),
+            wal_health: Vec::new(),
             expectations: Vec::new(),
             records: records.list(),
             views: vec![RepositoryView {

@@ -28,14 +28,14 @@ pub struct ReportedFailure {
 pub struct ReportedFailures(PathBuf);
 
 impl ReportedFailures {
-    pub fn open(state: &Path, origin: &str) -> Self {
-        Self(state.join("reported").join(origin))
+    pub fn open(state_dir: &Path, origin: &str) -> Self {
+        Self(state_dir.join("reported").join(origin))
     }
 
     pub fn list(&self) -> Vec<ReportedFailure> {
-        let mut all: Vec<ReportedFailure> = read_json_files(&self.0, FILE_MAX_BYTES);
-        all.sort_by_key(|one| one.event.time);
-        all
+        let mut failures: Vec<ReportedFailure> = read_json_files(&self.0, FILE_MAX_BYTES);
+        failures.sort_by_key(|one| one.event.time);
+        failures
     }
 
     pub fn put(&self, reported: &ReportedFailure) -> SysResult<()> {

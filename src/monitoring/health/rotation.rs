@@ -10,7 +10,7 @@ use engine::text::escape::shell;
 use serde::{Deserialize, Serialize};
 
 use crate::health::kind::ProblemKind;
-use crate::health::report::{DiskHealth, HealthProblem, ago, format_span};
+use crate::health::report::{DiskHealth, HealthProblem, format_elapsed, format_span};
 
 /// The prefix of disk names, except for the disks of a replica.
 pub const NAME_PREFIX: &str = "disk";
@@ -64,22 +64,29 @@ impl DiskRotation {
             *self = Self { repository: Some(repository), ..Self::default() };
         }
         if self.disks.last().is_none_or(|last| last.id != label.id) {
-            let known = self.disks.extract_if(.., |disk| disk.id == label.id).next();
-            (self.since, self.has_turned) = (now, self.has_turned || known.is_some());
-            let name =
-                if self.named(&label.name).is_some() { self.free_name(NAME_PREFIX) } else { label.name };
-            self.disks.push(known.unwrap_or(RotatingDisk { id: label.id, name, ..RotatingDisk::default() }));
+            let known_disk = self.disks.extract_if(.., |disk| disk.id == label.id).next();
+            (self.since, self.has_turned) = (now, self.has_turned || known_disk.is_some());
+            let name = if self.find_by_name(&label.name).is_some() {
+                self.next_unused_name(NAME_PREFIX)
+            } else {
+                label.name
+            };
+            self.disks.push(known_disk.unwrap_or(RotatingDisk {
+                id: label.id,
+                name,
+                ..RotatingDisk::default()
+            }));
         }
         let last = self.disks.len() - 1;
         &mut self.disks[last]
     }
 
-    pub fn named(&self, name: &str) -> Option<&RotatingDisk> {
+    pub fn find_by_name(&self, name: &str) -> Option<&RotatingDisk> {
         self.in_use().find(|disk| disk.name == name)
     }
 
     /// A name with a higher number than any so far.
-    pub fn free_name(&self, prefix: &str) -> String {
+    pub fn next_unused_name(&self, prefix: &str) -> String {
         let numbers = self
             .disks
             .iter()
@@ -96,9 +103,11 @@ impl DiskRotation {
     }
 
     /// The disk that has the newest backup, if it is disconnected.
-    pub fn newer(&self) -> Option<&RotatingDisk> {
-        let here = self.disks.last()?;
-        self.disconnected().max_by_key(|disk| disk.backed_up).filter(|disk| disk.backed_up > here.backed_up)
+    pub fn newer_disconnected(&self) -> Option<&RotatingDisk> {
+        let connected = self.disks.last()?;
+        self.disconnected()
+            .max_by_key(|disk| disk.backed_up)
+            .filter(|disk| disk.backed_up > connected.backed_up)
     }
 
     /// Whether the last backup of `HOST/JOB` has gone to a disk other than the connected one.
@@ -108,14 +117,19 @@ impl DiskRotation {
             .is_some_and(|here| self.disks.iter().any(|disk| disk.newest.get(job) > here.newest.get(job)))
     }
 
-    /// The start time of the newest available backup of `HOST/JOB`; `known` is the time according to runs and queries.
+    /// The start time of the newest available backup of `HOST/JOB`; `recorded_time` is the time according to runs and queries.
     /// A query sees only the connected disk, and a run may have gone to one that is lost.
-    pub(crate) fn backed_up(&self, job: &str, known: Option<Timestamp>, now: Timestamp) -> Option<Timestamp> {
+    pub(crate) fn last_backup_time(
+        &self,
+        job: &str,
+        recorded_time: Option<Timestamp>,
+        now: Timestamp,
+    ) -> Option<Timestamp> {
         let newest = |is_removed: bool| {
             let disks = self.disks.iter().filter(|disk| disk.is_removed == is_removed);
             disks.filter_map(|disk| disk.newest.get(job).copied()).filter(|time| *time <= now).max()
         };
-        known.filter(|_| known > newest(true)).max(newest(false))
+        recorded_time.filter(|_| recorded_time > newest(true)).max(newest(false))
     }
 
     /// The disk to connect next.
@@ -148,17 +162,17 @@ impl RotationStatus {
 
     /// The disks in use, by name.
     pub fn rows(&self) -> Vec<DiskHealth> {
-        let here = self.rotation.disks.last();
+        let connected = self.rotation.disks.last();
         let row = |disk: &RotatingDisk| DiskHealth {
             name: disk.name.clone(),
             repository: self.repository.clone(),
             replica: self.replica.clone(),
             backed_up: disk.backed_up,
             checked: disk.checked,
-            is_in_use: Some(disk) == here,
+            is_in_use: Some(disk) == connected,
             is_due: Some(disk) == self.rotation.next_due(),
             is_damaged: disk.is_damaged,
-            has_old_keys: here
+            has_old_keys: connected
                 .is_some_and(|here| !disk.slots.is_empty() && !here.slots.is_subset(&disk.slots)),
         };
         let mut rows: Vec<DiskHealth> = self.rotation.in_use().map(row).collect();
@@ -178,7 +192,7 @@ impl RotationStatus {
                 let limit = self.swap_within.or(rotation.has_turned.then_some(SWAP_WITHIN))?;
                 let due =
                     rotation.next_due().filter(|_| !limit.is_zero() && rotation.since.plus(limit) < now)?;
-                let (age, limit) = (ago(rotation.since, now), format_span(limit.as_secs() as i64));
+                let (age, limit) = (format_elapsed(rotation.since, now), format_span(limit.as_secs() as i64));
                 (
                     format!(
                         "the disks have not been swapped for {age}; the limit is {limit}; connect {}",

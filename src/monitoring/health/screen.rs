@@ -8,27 +8,27 @@ use unicode_width::UnicodeWidthStr as _;
 
 use crate::health::host_list::MuteKind;
 use crate::health::report::DiskHealth;
-use crate::health::report::{HealthProblem, HealthReport, JobHealth, ago, format_span, title};
+use crate::health::report::{HealthProblem, HealthReport, JobHealth, format_elapsed, format_span, title};
 
 /// The number of columns to assume if the terminal's width is unknown.
 const WIDTH_DEFAULT: usize = 80;
 /// How many jobs a remark names.
-const NAMED_MAX: usize = 10;
+const NAMED_JOBS_MAX: usize = 10;
 
 pub fn screen(health: &HealthReport, width: Option<usize>, style: Style) -> String {
     let mut text = String::new();
     if !health.jobs.is_empty() {
-        text.push_str(&jobs(health).render(width, style));
+        text.push_str(&jobs_table(health).render(width, style));
         text.push('\n');
     }
     if !health.disks.is_empty() {
-        text.push_str(&format!("{}\n", disks(&health.disks, health.time).render(width, style)));
+        text.push_str(&format!("{}\n", disks_table(&health.disks, health.time).render(width, style)));
     }
     for log in &health.logs {
         let sentence = escape::text(&log.summary(health.time)).into_owned();
         text.push_str(&format!("{}\n\n", wrap(&sentence, width.unwrap_or(WIDTH_DEFAULT), 0)));
     }
-    text.push_str(&problems(&health.problems, width, style));
+    text.push_str(&format_problems(&health.problems, width, style));
     let remarks = remarks(health, width.unwrap_or(WIDTH_DEFAULT));
     if !remarks.is_empty() {
         text.push_str(&format!("{remarks}\n"));
@@ -47,8 +47,11 @@ pub fn screen(health: &HealthReport, width: Option<usize>, style: Style) -> Stri
         }
         (_, _, true) => style.green("All objectives are met."),
         (_, _, false) => {
-            let count = health.goals().iter().filter(|goal| goal.is_missed).count() as u64;
-            style.red(&format!("{} missed.", format::counted(count, "objective is", "objectives are")))
+            let missed_count = health.goals().iter().filter(|goal| goal.is_missed).count() as u64;
+            style.red(&format!(
+                "{} missed.",
+                format::pluralize(missed_count, "objective is", "objectives are")
+            ))
         }
     };
     text.push_str(&format!("{verdict}\n{}\n", style.dim(&data_source(health))));
@@ -61,9 +64,9 @@ pub fn screen(health: &HealthReport, width: Option<usize>, style: Style) -> Stri
 
 /// Informational notes about other hosts: pauses, and jobs that no retention policy covers.
 fn remarks(health: &HealthReport, width: usize) -> String {
-    let named = |mut names: Vec<String>| {
-        let more = names.len().saturating_sub(NAMED_MAX);
-        names.truncate(NAMED_MAX);
+    let join_names = |mut names: Vec<String>| {
+        let more = names.len().saturating_sub(NAMED_JOBS_MAX);
+        names.truncate(NAMED_JOBS_MAX);
         names.extend((more > 0).then(|| format!("and {more} more")));
         wrap(&escape::text(&names.join(", ")), width, 32)
     };
@@ -72,14 +75,15 @@ fn remarks(health: &HealthReport, width: usize) -> String {
     let paused: Vec<String> =
         paused.map(|one| format!("{} ({})", title(&one.host, &one.job), one.rest)).collect();
     if !paused.is_empty() {
-        text.push_str(&format!("No alarms are raised for {}\n", named(paused)));
+        text.push_str(&format!("No alarms are raised for {}\n", join_names(paused)));
     }
-    let grows = |job: &&JobHealth| job.snapshots.is_some_and(|count| count > 0) && job.retention.is_none();
-    let uncovered: Vec<String> = health.jobs.iter().filter(grows).map(JobHealth::title).collect();
+    let has_no_retention =
+        |job: &&JobHealth| job.snapshots.is_some_and(|count| count > 0) && job.retention.is_none();
+    let uncovered: Vec<String> = health.jobs.iter().filter(has_no_retention).map(JobHealth::title).collect();
     if !uncovered.is_empty() {
         text.push_str(&format!(
             "No retention policy here covers {}\n    lifeboat man fleet\n",
-            named(uncovered)
+            join_names(uncovered)
         ));
     }
     text
@@ -95,27 +99,33 @@ pub(crate) fn data_source(health: &HealthReport) -> String {
         Some(asked) => {
             format!(
                 "From this machine's records; the repository was last queried {} ago.",
-                ago(asked, health.time)
+                format_elapsed(asked, health.time)
             )
         }
         None => "From this machine's records alone; --refresh queries the repository as well.".into(),
     }
 }
 
-pub fn disks(disks: &[DiskHealth], now: Timestamp) -> TextTable {
-    let since = |time: Option<Timestamp>| time.map_or("-".to_owned(), |time| ago(time, now));
+pub fn disks_table(disks: &[DiskHealth], now: Timestamp) -> TextTable {
+    let format_age = |time: Option<Timestamp>| time.map_or("-".to_owned(), |time| format_elapsed(time, now));
     let mut table = TextTable::from_header("DISK  OF  AGE  CHECKED  STATE…");
     for disk in disks {
-        let of = disk
+        let owner = disk
             .replica
             .as_ref()
             .map_or(disk.repository.clone(), |replica| format!("{}/{replica}", disk.repository));
-        table.row([disk.name.clone(), of, since(disk.backed_up), since(disk.checked), disk.state()]);
+        table.add_row([
+            disk.name.clone(),
+            owner,
+            format_age(disk.backed_up),
+            format_age(disk.checked),
+            disk.state(),
+        ]);
     }
     table
 }
 
-fn jobs(health: &HealthReport) -> TextTable {
+fn jobs_table(health: &HealthReport) -> TextTable {
     let has_hosts = health.jobs.iter().any(|job| job.host != health.host);
     let mut table = TextTable::new().text_column("", Truncation::Never).text_column("JOB", Truncation::End);
     if has_hosts {
@@ -140,7 +150,7 @@ fn jobs(health: &HealthReport) -> TextTable {
         };
         let host = has_hosts.then(|| job.host.clone());
         let cells = [mark.to_owned(), job.job.clone()].into_iter().chain(host);
-        table.row(cells.chain(cells_of(job, health)).chain(has_policies.then(|| retention_cell(job))));
+        table.add_row(cells.chain(cells_of(job, health)).chain(has_policies.then(|| retention_cell(job))));
     }
     table
 }
@@ -156,12 +166,13 @@ pub fn retention_cell(job: &JobHealth) -> String {
 
 /// A job's table cells, shared by the terminal screen and the HTML page.
 pub(crate) fn cells_of(job: &JobHealth, health: &HealthReport) -> [String; 6] {
-    let since = |time: Option<Timestamp>| time.map_or("never".to_owned(), |time| ago(time, health.time));
+    let format_age =
+        |time: Option<Timestamp>| time.map_or("never".to_owned(), |time| format_elapsed(time, health.time));
     let backup = match job.objectives.rpo {
         Some(rpo) if job.backed_up.is_some() => {
-            format!("{} / {}", since(job.backed_up), format_span(rpo.as_secs() as i64))
+            format!("{} / {}", format_age(job.backed_up), format_span(rpo.as_secs() as i64))
         }
-        _ => since(job.backed_up),
+        _ => format_age(job.backed_up),
     };
     let growth = job.growth_bytes.map(|bytes| {
         let sign = if bytes < 0 { "-" } else { "+" };
@@ -169,33 +180,33 @@ pub(crate) fn cells_of(job: &JobHealth, health: &HealthReport) -> [String; 6] {
     });
     let repository = health.repository(&job.repository);
     let copies = repository.and_then(|one| {
-        let all = one.replicas.as_ref()?.len().max(1);
-        Some(format!("{} of {all}", one.complete_replicas()?))
+        let replica_count = one.replicas.as_ref()?.len().max(1);
+        Some(format!("{} of {replica_count}", one.complete_replicas()?))
     });
     let drilled = match job.drilled.and(job.recovery_seconds) {
-        Some(took) => format!("{} (took {})", since(job.drilled), format_span((took as i64).max(1))),
-        None => since(job.drilled),
+        Some(took) => format!("{} (took {})", format_age(job.drilled), format_span((took as i64).max(1))),
+        None => format_age(job.drilled),
     };
     let drilled =
-        if job.booted.is_some() { format!("{drilled}; booted {}", since(job.booted)) } else { drilled };
+        if job.booted.is_some() { format!("{drilled}; booted {}", format_age(job.booted)) } else { drilled };
     [
         backup,
         job.figures.source_bytes.map(format::size).unwrap_or_default(),
         growth.unwrap_or_default(),
-        since(repository.and_then(|one| one.checked)),
+        format_age(repository.and_then(|one| one.checked)),
         drilled,
         copies.unwrap_or_default(),
     ]
 }
 
-pub fn problems(problems: &[HealthProblem], width: Option<usize>, style: Style) -> String {
+pub fn format_problems(problems: &[HealthProblem], width: Option<usize>, style: Style) -> String {
     let mut text = String::new();
     for problem in problems {
-        let about = escape::text(&problem.about);
-        let about = if problem.is_critical { style.red(&about) } else { style.yellow(&about) };
+        let subject = escape::text(&problem.about);
+        let subject = if problem.is_critical { style.red(&subject) } else { style.yellow(&subject) };
         let wrapped_text =
             wrap(&escape::text(&problem.text), width.unwrap_or(WIDTH_DEFAULT), problem.about.width() + 2);
-        text.push_str(&format!("{about}: {wrapped_text}\n    {}\n", escape::text(&problem.command)));
+        text.push_str(&format!("{subject}: {wrapped_text}\n    {}\n", escape::text(&problem.command)));
         text.extend(
             problem.ack_command().map(|command| format!("  to acknowledge: {}\n", escape::text(&command))),
         );
@@ -206,18 +217,18 @@ pub fn problems(problems: &[HealthProblem], width: Option<usize>, style: Style) 
     text
 }
 
-/// Wraps text between words; its first line begins at column `at`.
-fn wrap(text: &str, width: usize, mut at: usize) -> String {
+/// Wraps text between words; its first line begins at column `column`.
+fn wrap(text: &str, width: usize, mut column: usize) -> String {
     let mut wrapped = String::new();
     for word in text.split(' ') {
-        if at + word.width() > width && at > 2 {
+        if column + word.width() > width && column > 2 {
             wrapped.truncate(wrapped.trim_end().len());
             wrapped.push_str("\n  ");
-            at = 2;
+            column = 2;
         }
         wrapped.push_str(word);
         wrapped.push(' ');
-        at += word.width() + 1;
+        column += word.width() + 1;
     }
     wrapped.truncate(wrapped.trim_end().len());
     wrapped

@@ -42,18 +42,18 @@ pub struct WakeHistory {
 }
 
 impl WakeHistory {
-    pub fn read(state: &Path, now: Timestamp) -> Self {
+    pub fn read(state_dir: &Path, now: Timestamp) -> Self {
         let (awake_seconds, asleep_seconds) = awake_and_asleep_seconds();
-        let mut own: Self = read_json(&state.join(FILE), FILE_MAX_BYTES).unwrap_or_default();
-        own.observe(UptimeClocks { boot: boot_id(), awake_seconds, asleep_seconds }, now);
-        own
+        let mut history: Self = read_json(&state_dir.join(FILE), FILE_MAX_BYTES).unwrap_or_default();
+        history.observe(UptimeClocks { boot: boot_id(), awake_seconds, asleep_seconds }, now);
+        history
     }
 
     /// Like [`WakeHistory::read`], and saves the result.
-    pub fn update(state: &Path, now: Timestamp) -> Self {
-        let own = Self::read(state, now);
+    pub fn update(state_dir: &Path, now: Timestamp) -> Self {
+        let history = Self::read(state_dir, now);
         // A grace period that cannot be recorded would never end.
-        write_json(&state.join(FILE), &own).map(|()| own).unwrap_or_default()
+        write_json(&state_dir.join(FILE), &history).map(|()| history).unwrap_or_default()
     }
 
     fn observe(&mut self, clocks: UptimeClocks, now: Timestamp) {
@@ -81,10 +81,10 @@ impl WakeHistory {
 
     /// Whether a task that was due at `due` (Unix seconds) is still within a grace period.
     pub fn is_in_grace_period(&self, due: i64, is_running: bool, now: Timestamp) -> bool {
-        let length = if is_running { RUNNING_GRACE_SECONDS } else { GRACE_SECONDS };
-        match self.graces.iter().filter(|began| *began + length > due).collect::<Vec<_>>()[..] {
-            [only] => now.seconds < only + length,
-            [second, first] => now.seconds < second + length && second - first < SECOND_CHANCE_SECONDS,
+        let grace_seconds = if is_running { RUNNING_GRACE_SECONDS } else { GRACE_SECONDS };
+        match self.graces.iter().filter(|began| *began + grace_seconds > due).collect::<Vec<_>>()[..] {
+            [only] => now.seconds < only + grace_seconds,
+            [second, first] => now.seconds < second + grace_seconds && second - first < SECOND_CHANCE_SECONDS,
             _ => false,
         }
     }

@@ -81,19 +81,19 @@ pub struct SnapshotRun {
 }
 
 impl SnapshotSeries {
-    /// Summarises the snapshots in `own`; `None` if there are none.
-    fn of(host: String, job: &str, own: &[&Snapshot]) -> Option<Self> {
-        let last = own.iter().max_by_key(|one| one.time)?;
+    /// Summarises the snapshots in `snapshots`; `None` if there are none.
+    fn of(host: String, job: &str, snapshots: &[&Snapshot]) -> Option<Self> {
+        let last = snapshots.iter().max_by_key(|one| one.time)?;
         let is_complete = |one: &&&Snapshot| {
             one.missing.is_empty() && one.attachments.iter().all(|dump| dump.fault.is_none())
         };
-        let oldest = own.iter().map(|one| one.time).min()?;
+        let oldest = snapshots.iter().map(|one| one.time).min()?;
         Some(Self {
             host,
             job: job.to_owned(),
-            newest: own.iter().filter(is_complete).map(|one| one.time).max().unwrap_or(oldest),
+            newest: snapshots.iter().filter(is_complete).map(|one| one.time).max().unwrap_or(oldest),
             source_bytes: last.statistics.total_bytes,
-            snapshots: own.len() as u64,
+            snapshots: snapshots.len() as u64,
             oldest,
             last: Some(SnapshotRun { began: last.time, ended: last.finished, faults: last.faults }),
             machine: last.machine.as_ref().map(SnapshotMachine::identity),
@@ -106,8 +106,8 @@ type SnapshotsByMachine<'a> = BTreeMap<String, Vec<&'a Snapshot>>;
 
 /// Leaves out a machine that stopped before another with the same name appeared: it was probably reinstalled.
 fn drop_replaced(machines: &mut SnapshotsByMachine<'_>) {
-    let newest = |own: &[&'_ Snapshot]| {
-        let last = own.iter().max_by_key(|one| one.time)?;
+    let newest = |snapshots: &[&'_ Snapshot]| {
+        let last = snapshots.iter().max_by_key(|one| one.time)?;
         Some((last.time, last.machine.as_ref().map(|machine| machine.since)))
     };
     let latest = machines.values().filter_map(|own| newest(own)?.1).max();
@@ -125,8 +125,10 @@ impl RepositoryView {
         machine: Option<&str>,
         now: Timestamp,
     ) -> Self {
-        let is_own = |one: &Snapshot| one.machine.as_ref().zip(machine).is_some_and(|(one, own)| one.is(own));
-        let own: HashSet<String> = snapshots.iter().filter(|one| is_own(one)).map(host_of).collect();
+        let is_own = |one: &Snapshot| {
+            one.machine.as_ref().zip(machine).is_some_and(|(one, own)| one.has_identity(own))
+        };
+        let own_machines: HashSet<String> = snapshots.iter().filter(|one| is_own(one)).map(host_of).collect();
         let mut jobs: BTreeMap<(&str, Option<&str>), SnapshotsByMachine<'_>> = BTreeMap::new();
         // Imports are history: they neither protect a host nor make it a member of the fleet.
         for snapshot in snapshots.iter().filter(|one| one.time <= now && one.trusted_import().is_none()) {
@@ -138,40 +140,44 @@ impl RepositoryView {
             Self { repository, asked: now, snapshots: count, stored_bytes, sized: now, ..Self::default() };
         for ((host, job), mut machines) in jobs {
             let Some(job) = job else {
-                let all: Vec<&Snapshot> = machines.into_values().flatten().collect();
-                view.manual.extend(SnapshotSeries::of(host.to_owned(), NO_JOB, &all));
+                let manual_snapshots: Vec<&Snapshot> = machines.into_values().flatten().collect();
+                view.manual.extend(SnapshotSeries::of(host.to_owned(), NO_JOB, &manual_snapshots));
                 continue;
             };
             if machines.len() > 1 {
                 drop_replaced(&mut machines);
             }
-            let is_alone = machines.len() == 1;
-            for (title, made) in machines {
-                let host = if is_alone || own.contains(&title) { host.to_owned() } else { title };
-                view.series.extend(SnapshotSeries::of(host, job, &made));
+            let is_only_machine = machines.len() == 1;
+            for (title, machine_snapshots) in machines {
+                let host =
+                    if is_only_machine || own_machines.contains(&title) { host.to_owned() } else { title };
+                view.series.extend(SnapshotSeries::of(host, job, &machine_snapshots));
             }
         }
         view
     }
 
     /// The cached view of one repository.
-    pub fn load(state: &Path, repository: &str) -> Option<Self> {
-        let file = state.join("seen").join(bounded_file_name(&percent_encode_component(repository), "json"));
+    pub fn load(state_dir: &Path, repository: &str) -> Option<Self> {
+        let file =
+            state_dir.join("seen").join(bounded_file_name(&percent_encode_component(repository), "json"));
         read_json(&file, FILE_MAX_BYTES)
     }
 
-    pub fn save(&self, state: &Path) -> Result<(), SysError> {
+    pub fn save(&self, state_dir: &Path) -> Result<(), SysError> {
         write_json(
-            &state.join("seen").join(bounded_file_name(&percent_encode_component(&self.repository), "json")),
+            &state_dir
+                .join("seen")
+                .join(bounded_file_name(&percent_encode_component(&self.repository), "json")),
             self,
         )
     }
 
     /// All cached results. Damaged files are skipped.
-    pub fn list(state: &Path) -> Vec<Self> {
-        let mut view: Vec<Self> = read_json_files(&state.join("seen"), FILE_MAX_BYTES);
-        view.sort_by(|left, right| left.repository.cmp(&right.repository));
-        view
+    pub fn list(state_dir: &Path) -> Vec<Self> {
+        let mut views: Vec<Self> = read_json_files(&state_dir.join("seen"), FILE_MAX_BYTES);
+        views.sort_by(|left, right| left.repository.cmp(&right.repository));
+        views
     }
 }
 

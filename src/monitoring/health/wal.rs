@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::health::goals::{backup_command, remote_command};
 use crate::health::kind::ProblemKind;
-use crate::health::report::{HealthGoal, HealthProblem, JobHealth, WalHealth, ago, format_span};
+use crate::health::report::{HealthGoal, HealthProblem, JobHealth, WalHealth, format_elapsed, format_span};
 
 /// The kind of goals and events.
 const KIND: &str = "wal";
@@ -45,11 +45,11 @@ pub struct WalStatusRecord {
 }
 
 impl WalStatusRecord {
-    pub fn list(state: &Path) -> Vec<Self> {
-        let mut all: Vec<Self> = read_json_files(&state.join(DIRECTORY), FILE_MAX_BYTES);
-        all.sort_by_key(Self::key);
-        all.dedup_by_key(|record| record.key());
-        all
+    pub fn list(state_dir: &Path) -> Vec<Self> {
+        let mut records: Vec<Self> = read_json_files(&state_dir.join(DIRECTORY), FILE_MAX_BYTES);
+        records.sort_by_key(Self::key);
+        records.dedup_by_key(|record| record.key());
+        records
     }
 
     pub fn key(&self) -> [String; 4] {
@@ -57,16 +57,16 @@ impl WalStatusRecord {
         [repository, host, job, name].map(String::clone)
     }
 
-    fn file(&self, state: &Path) -> PathBuf {
-        state.join(DIRECTORY).join(&blake3::hash(self.key().join("\0").as_bytes()).to_hex()[..32])
+    fn file(&self, state_dir: &Path) -> PathBuf {
+        state_dir.join(DIRECTORY).join(&blake3::hash(self.key().join("\0").as_bytes()).to_hex()[..32])
     }
 
-    fn save(&self, state: &Path) -> Result<(), SysError> {
-        write_json(&self.file(state), self)
+    fn save(&self, state_dir: &Path) -> Result<(), SysError> {
+        write_json(&self.file(state_dir), self)
     }
 
-    pub fn remove(&self, state: &Path) -> Result<(), SysError> {
-        remove_if_present(&self.file(state))
+    pub fn remove(&self, state_dir: &Path) -> Result<(), SysError> {
+        remove_if_present(&self.file(state_dir))
     }
 
     /// The recorded status, with the lag at `now`.
@@ -81,8 +81,9 @@ impl WalStatusRecord {
         }
         if let Some(name) = self.bases.last().and_then(|base| dropped_after(&dir, base)) {
             self.health.is_broken = true;
-            self.health.flaw =
-                Some(format!("has a gap up to {name}, because the unarchived WAL exceeded `waiting_wal_limit`"));
+            self.health.flaw = Some(format!(
+                "has a gap up to {name}, because the unarchived WAL exceeded `waiting_wal_limit`"
+            ));
         }
         let since =
             |name: &String| dir.join(format!("archive_status/{name}.ready")).metadata().ok()?.modified().ok();
@@ -97,18 +98,19 @@ impl WalHealth {
         (&self.repository, &self.host, &self.job) == (&job.repository, &job.host, &job.job)
     }
 
-    /// The goal that recovery to the present is possible, as seen from the machine `here`.
-    pub(crate) fn goal(&self, job: &JobHealth, here: &str) -> HealthGoal {
+    /// The goal that recovery to the present is possible, as seen from the machine `local_host`.
+    pub(crate) fn goal(&self, job: &JobHealth, local_host: &str) -> HealthGoal {
         let limit = job.objectives.log_lag.unwrap_or(LAG_DEFAULT).as_secs();
         let (name, lag) = (&self.name, self.lag_seconds.unwrap_or(0));
-        let (text, command) = if let Some(fault) = self.archiver_fault.as_ref().filter(|_| !self.is_broken) {
-            (format!("{name}: {fault}"), "lifeboat wal setup --apply".to_owned())
+        let (text, command) = if let Some(error) = self.archiver_fault.as_ref().filter(|_| !self.is_broken) {
+            (format!("{name}: {error}"), "lifeboat wal setup --apply".to_owned())
         } else if self.is_broken && lag <= limit {
             let flaw = self.flaw.clone().unwrap_or_else(|| format!("lacks {}", self.gaps.join(", ")));
             let text = format!("the WAL of {name} {flaw}, and nothing after that can be recovered");
             (text, if job.is_remote { remote_command(job) } else { backup_command(&job.job) })
         } else {
-            let count = format::counted(self.waiting.unwrap_or(0), "segment is waiting", "segments are waiting");
+            let count =
+                format::pluralize(self.waiting.unwrap_or(0), "segment is waiting", "segments are waiting");
             let (lag, limit) = (format_span(lag as i64), format_span(limit as i64));
             let text =
                 format!("the WAL of {name} is {lag} behind ({count} to be archived); the limit is {limit}");
@@ -118,7 +120,7 @@ impl WalHealth {
         HealthGoal {
             kind: KIND.into(),
             name: job.title(),
-            host: here.to_owned(),
+            host: local_host.to_owned(),
             is_missed: self.is_broken || lag > limit || self.archiver_fault.is_some(),
             text,
             command,
@@ -130,10 +132,10 @@ impl WalHealth {
     /// Reports two timelines in use, or a gap before a newer base backup. Such a gap eventually drops out of the
     /// recovery window.
     pub(crate) fn problem(&self, job: &JobHealth) -> Option<HealthProblem> {
-        let (name, own) = (&self.name, self.timeline);
+        let (name, own_timeline) = (&self.name, self.timeline);
         let text = match (self.rival_timeline, self.gaps.first().filter(|_| !self.is_broken)) {
             (Some(other), _) => format!(
-                "the WAL of {name} has the timelines {own} and {other}, and a recovery would ask which is meant; \
+                "the WAL of {name} has the timelines {own_timeline} and {other}, and a recovery would ask which is meant; \
                  a backup of the server in use settles that"
             ),
             (None, first) => {
@@ -148,18 +150,18 @@ impl WalHealth {
 
     /// One sentence about window, gaps and lag.
     pub(crate) fn summary(&self, now: Timestamp) -> String {
-        let whose = format!("{}/{}/{}", self.host, self.job, self.name);
+        let subject = format!("{}/{}/{}", self.host, self.job, self.name);
         let window = match self.from.zip(self.until) {
             Some((from, until)) => {
                 format!("from {} to {}", format::timestamp(from), format::timestamp(until))
             }
             None => "to no point in time".to_owned(),
         };
-        let gaps = format::counted(self.gaps.len() as u64, "gap", "gaps");
+        let gaps = format::pluralize(self.gaps.len() as u64, "gap", "gaps");
         let lag = self.lag_seconds.map(|lag| format!("; archiving is {} behind", format_span(lag as i64)));
-        let asked = ago(self.asked, now);
+        let query_age = format_elapsed(self.asked, now);
         format!(
-            "{whose} can be recovered {window}, with {gaps}, as of {asked} ago{}",
+            "{subject} can be recovered {window}, with {gaps}, as of {query_age} ago{}",
             lag.unwrap_or_default()
         )
     }
@@ -194,42 +196,42 @@ pub fn new_record(title: &str, (host, job): (&str, &str), name: &str) -> WalStat
 pub fn inspect_wal(
     mut record: WalStatusRecord,
     repository: &Repository,
-    state: &Path,
+    state_dir: &Path,
 ) -> Result<(), WalStatusError> {
     let (Some(newest), now) = (record.bases.last().copied(), SystemClock.now()) else { return Ok(()) };
     record.bases.retain(|base| base.system == newest.system);
     // Read before the listing: every segment that the server counts as archived must then already be in the repository.
     let archived = WalArchive::archived_by_server(record.directory.as_deref(), &newest);
-    let log =
+    let archive =
         WalArchive::load(repository, newest.system)?.validated(repository)?.with_timelines_of(&record.bases);
-    let log = log.with_archived(archived.clone());
-    let mut reach = window::coverage(&log, &record.bases, now);
-    reach.gaps.retain(|(gap, _)| gap.is_settled(now));
-    let needed = window::needed(&log, &record.bases, now);
+    let archive = archive.with_archived(archived.clone());
+    let mut coverage = window::coverage(&archive, &record.bases, now);
+    coverage.gaps.retain(|(gap, _)| gap.is_settled(now));
+    let needed = window::needed_timelines(&archive, &record.bases, now);
     record.bases.retain(|base| *base == newest || needed.iter().any(|one| one.bases.contains(base)));
     record.health = WalHealth {
         asked: now,
-        timeline: reach.timeline,
-        rival_timeline: reach.rival,
-        flaw: reach.gaps.iter().find(|(_, is_passed)| !is_passed).map(|(gap, _)| gap.describe()),
-        from: reach.from,
-        until: reach.until,
-        is_broken: reach.gaps.iter().any(|(_, is_passed)| !is_passed),
-        gaps: reach.gaps.into_iter().map(|(gap, _)| gap.name).collect(),
+        timeline: coverage.timeline,
+        rival_timeline: coverage.rival,
+        flaw: coverage.gaps.iter().find(|(_, is_passed)| !is_passed).map(|(gap, _)| gap.describe()),
+        from: coverage.from,
+        until: coverage.until,
+        is_broken: coverage.gaps.iter().any(|(_, is_passed)| !is_passed),
+        gaps: coverage.gaps.into_iter().map(|(gap, _)| gap.name).collect(),
         ..record.health
     };
-    if let Some(lost) = archived.into_iter().find(|name| !log.has(name)) {
+    if let Some(lost) = archived.into_iter().find(|name| !archive.has(name)) {
         record.health.is_broken = true;
         if !record.health.gaps.contains(&lost) {
             record.health.gaps.push(lost);
         }
     }
-    Ok(record.save(state)?)
+    Ok(record.save(state_dir)?)
 }
 
 /// Records the base backups among the `attachments` of a backup that `host` has just made for `job`.
 pub fn after_backup(
-    state: &Path,
+    state_dir: &Path,
     (repository, title): (&Repository, &str),
     (host, job): (&str, &str),
     attachments: &[Attachment],
@@ -237,11 +239,13 @@ pub fn after_backup(
     for dump in attachments.iter().filter(|dump| has_window(dump)) {
         let Some(span) = BackupSpan::of(dump, SystemClock.now()) else { continue };
         let new = new_record(title, (host, job), &dump.name);
-        let mut record =
-            WalStatusRecord::list(state).into_iter().find(|known| known.key() == new.key()).unwrap_or(new);
+        let mut record = WalStatusRecord::list(state_dir)
+            .into_iter()
+            .find(|known| known.key() == new.key())
+            .unwrap_or(new);
         record.directory = dump.details.get("data_directory").map(Into::into);
         record.bases.push(span);
-        inspect_wal(record, repository, state)?;
+        inspect_wal(record, repository, state_dir)?;
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use engine::repo::read::repair_log::{COUNTED_DAYS, RepairLog};
+use engine::repo::read::repair_log::{RETENTION_DAYS, RepairLog};
 use engine::sys::error::SysResult;
 use engine::sys::file::{read_json, read_json_files, remove_if_present, write_json};
 use engine::text::escape::shell;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::health::kind::ProblemKind;
 use crate::health::report::HealthProblem;
 
-const FOLDER: &str = "mended";
+const DIRECTORY: &str = "mended";
 const FILE_MAX_BYTES: u64 = 16 << 20;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -28,33 +28,34 @@ pub struct StoredRepairLog {
 }
 
 impl StoredRepairLog {
-    pub fn load(state: &Path, repository: String, location: String) -> Self {
-        let wear = read_json(&path(state, &location), FILE_MAX_BYTES)
+    pub fn load(state_dir: &Path, repository: String, location: String) -> Self {
+        let wear = read_json(&path(state_dir, &location), FILE_MAX_BYTES)
             .map(|note: Self| note.wear)
             .unwrap_or_default();
         Self { repository, place: location, disk: None, wear }
     }
 
     /// All records. Damaged files are skipped.
-    pub fn list(state: &Path) -> Vec<Self> {
-        read_json_files(&state.join(FOLDER), FILE_MAX_BYTES)
+    pub fn list(state_dir: &Path) -> Vec<Self> {
+        read_json_files(&state_dir.join(DIRECTORY), FILE_MAX_BYTES)
     }
 
-    pub fn save(&self, state: &Path) -> SysResult<()> {
+    pub fn save(&self, state_dir: &Path) -> SysResult<()> {
         if self.wear.is_empty() {
-            return remove_if_present(&path(state, &self.place)).map(drop);
+            return remove_if_present(&path(state_dir, &self.place)).map(drop);
         }
-        write_json(&path(state, &self.place), self)
+        write_json(&path(state_dir, &self.place), self)
     }
 
     pub(crate) fn problem(&self) -> Option<HealthProblem> {
-        let count = format::counted(self.wear.len() as u64, "object has", "objects have");
+        let count = format::pluralize(self.wear.len() as u64, "object has", "objects have");
         let text =
             format!("{} may be failing: {count} needed repair", self.disk.as_deref().unwrap_or("its disk"));
         let (text, command) = match self.wear.unrepaired().count() {
-            0 => {
-                (format!("{text} within {COUNTED_DAYS} days; replace the disk"), "lifeboat man parity".into())
-            }
+            0 => (
+                format!("{text} within {RETENTION_DAYS} days; replace the disk"),
+                "lifeboat man parity".into(),
+            ),
             waiting => (
                 format!("{text}; {waiting} not yet confirmed as repaired"),
                 format!("lifeboat repair --repo {}", shell(&self.repository)),
@@ -69,6 +70,6 @@ impl StoredRepairLog {
     }
 }
 
-fn path(state: &Path, location: &str) -> PathBuf {
-    state.join(FOLDER).join(format!("{}.json", &blake3::hash(location.as_bytes()).to_hex()[..16]))
+fn path(state_dir: &Path, location: &str) -> PathBuf {
+    state_dir.join(DIRECTORY).join(format!("{}.json", &blake3::hash(location.as_bytes()).to_hex()[..16]))
 }

@@ -12,47 +12,48 @@ const RECENT_ALERT_SECONDS: i64 = 3600;
 impl Notifier<'_> {
     /// The open problems, other than `entry`, that keep the check of `channel` down. Neither the success of another
     /// task nor an older success that is delivered late may bring the check up.
-    pub(super) fn check_down(
+    pub(super) fn check_down_reason(
         &self,
         (entry, index): (&OutboxEntry, usize),
         channel: &NotifyChannel,
     ) -> Option<CheckDownReason> {
         let ChannelKind::Healthchecks { url } = &channel.kind else { return None };
         let (event, entries) = (&entry.event, self.outbox.list().ok()?.entries);
-        let is_same = |name: &String| {
+        let is_same_check = |name: &String| {
             let kind = self.config.channels.get(name).map(|other| &other.kind);
             matches!(kind, Some(ChannelKind::Healthchecks { url: other }) if other == url)
         };
         let targets_check =
-            |all: &[Delivery]| all.iter().flat_map(|one| &one.route).any(|hop| is_same(&hop.channel));
+            |all: &[Delivery]| all.iter().flat_map(|one| &one.route).any(|hop| is_same_check(&hop.channel));
         let keeps_down = |one: &&OutboxEntry| {
-            let counts = if one.event.key == event.key {
+            let is_relevant = if one.event.key == event.key {
                 one.is_open() && one.event.time > event.time
                     || entry.closes.contains(&one.event.id) && event.is_new_loss_since(&one.event)
             } else {
                 one.is_open() && one.acknowledged.is_empty()
             };
-            counts
+            is_relevant
                 && !one.event.is_one_off()
                 && one.event.outcome != EventOutcome::Degraded
                 && targets_check(&one.deliveries)
         };
-        let others: Vec<&OutboxEntry> = entries.iter().filter(keeps_down).collect();
-        let is_new = entry.trigger.is_none() || others.iter().any(|one| entry.closes.contains(&one.event.id));
+        let open_problems: Vec<&OutboxEntry> = entries.iter().filter(keeps_down).collect();
+        let is_new =
+            entry.trigger.is_none() || open_problems.iter().any(|one| entry.closes.contains(&one.event.id));
         // Runs that fail together are assumed to share a cause. Data loss is a separate problem, and so is any failure
         // after a persistent notice such as an outdated kit.
         let is_unrelated = |first: &NotifyEvent| {
             event.time.seconds - first.time.seconds > RECENT_ALERT_SECONDS
                 && (first.is_lasting || event.is_lasting && event.severity >= EventSeverity::Error)
         };
-        let firsts = others.iter().map(|one| one.trigger.as_ref().unwrap_or(&one.event));
-        let mut older = firsts.filter(|first| first.time < event.time).peekable();
+        let first_events = open_problems.iter().map(|one| one.trigger.as_ref().unwrap_or(&one.event));
+        let mut older = first_events.filter(|first| first.time < event.time).peekable();
         let masks_new_problem = entry.action == AlertAction::Trigger
             && is_new
             && !targets_check(&entry.deliveries[..index])
             && older.peek().is_some()
             && older.all(is_unrelated);
-        others.last().map(|one| CheckDownReason {
+        open_problems.last().map(|one| CheckDownReason {
             text: format!("{}\n{}", one.event.title, one.event.text),
             masks_new_problem,
         })

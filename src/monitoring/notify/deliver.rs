@@ -36,9 +36,9 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
 /// Maximum consecutive retry delays granted to one channel.
 const RETRY_DELAYS_MAX: u32 = 3;
 /// Delays between rounds through all channels, in seconds. The last value repeats.
-const BACK_OFF: [i64; 8] = [10, 30, 60, 120, 300, 900, 1800, 3600];
+const BACKOFF_SECONDS: [i64; 8] = [10, 30, 60, 120, 300, 900, 1800, 3600];
 /// No attempt is started if less time than this remains.
-const ATTEMPT_MIN: Duration = Duration::from_millis(500);
+const ATTEMPT_TIME_MIN: Duration = Duration::from_millis(500);
 
 /// The result of a round of deliveries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -59,35 +59,35 @@ type DeliveryRef = (EventId, usize);
 impl Notifier<'_> {
     /// Delivers everything that is due, stopping after roughly `budget`.
     pub fn deliver(&self, budget: Duration) -> Result<DeliveryStats, NotifyError> {
-        let until = self.clock.elapsed() + budget;
-        let result = Mutex::new(DeliveryStats::default());
+        let deadline = self.clock.elapsed() + budget;
+        let stats = Mutex::new(DeliveryStats::default());
         // The second round delivers events and escalations that became due during the first.
         for _ in 0..2 {
             let queues = Mutex::new(self.due_by_channel()?);
-            let count = lock(&queues).len().min(CONCURRENCY_MAX);
-            if count == 0 {
+            let thread_count = lock(&queues).len().min(CONCURRENCY_MAX);
+            if thread_count == 0 {
                 break;
             }
             thread::scope(|scope| {
-                for _ in 0..count {
+                for _ in 0..thread_count {
                     scope.spawn(|| {
                         while let Some((_, items)) = { lock(&queues).pop_first() } {
                             for item in items {
-                                self.try_channels(&item, until, &result);
+                                self.try_channels(&item, deadline, &stats);
                             }
                         }
                     });
                 }
             });
-            if self.clock.elapsed() >= until {
+            if self.clock.elapsed() >= deadline {
                 break;
             }
         }
-        let mut delivered = result.into_inner().unwrap_or_else(PoisonError::into_inner);
-        let found = self.outbox.list()?;
-        let all = found.entries.iter().flat_map(|entry| &entry.deliveries);
-        delivered.pending = all.filter(|one| one.state == DeliveryState::Pending).count();
-        for (_, why) in found.damaged {
+        let mut delivered = stats.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let listing = self.outbox.list()?;
+        let deliveries = listing.entries.iter().flat_map(|entry| &entry.deliveries);
+        delivered.pending = deliveries.filter(|one| one.state == DeliveryState::Pending).count();
+        for (_, why) in listing.damaged {
             delivered.errors.push(why);
         }
         Ok(delivered)
@@ -98,10 +98,11 @@ impl Notifier<'_> {
         let now = self.now().seconds;
         let mut queues: BTreeMap<String, Vec<DeliveryRef>> = BTreeMap::new();
         for entry in self.outbox.list()?.entries {
-            for (index, one) in entry.deliveries.iter().enumerate() {
-                if one.state == DeliveryState::Pending && one.due <= now {
-                    let first = one.route.iter().skip(one.next).find(|hop| hop.refused.is_none());
-                    let queue = first.map_or(String::new(), |hop| hop.channel.clone());
+            for (index, delivery) in entry.deliveries.iter().enumerate() {
+                if delivery.state == DeliveryState::Pending && delivery.due <= now {
+                    let next_hop =
+                        delivery.route.iter().skip(delivery.next).find(|hop| hop.refused.is_none());
+                    let queue = next_hop.map_or(String::new(), |hop| hop.channel.clone());
                     queues.entry(queue).or_default().push((entry.event.id.clone(), index));
                 }
             }
@@ -110,33 +111,33 @@ impl Notifier<'_> {
     }
 
     /// Tries one message's channels until one accepts it or all have failed for now.
-    fn try_channels(&self, item: &DeliveryRef, until: Duration, result: &Mutex<DeliveryStats>) {
+    fn try_channels(&self, item: &DeliveryRef, deadline: Duration, stats: &Mutex<DeliveryStats>) {
         loop {
-            let left = until.saturating_sub(self.clock.elapsed());
-            if left < ATTEMPT_MIN {
+            let time_left = deadline.saturating_sub(self.clock.elapsed());
+            if time_left < ATTEMPT_TIME_MIN {
                 return;
             }
             let step = self.claim(item).and_then(|claimed| {
                 let Some((entry, hop)) = claimed else { return Ok(None) };
-                let verdict = self.attempt(&entry, item.1, hop, left);
-                self.record(item, hop, verdict).map(Some)
+                let send_result = self.attempt(&entry, item.1, hop, time_left);
+                self.record_result(item, hop, send_result).map(Some)
             });
-            let mut result = lock(result);
+            let mut stats = lock(stats);
             match step {
                 Ok(Some(state)) => {
                     match state.state {
-                        DeliveryState::Delivered => result.delivered += 1,
-                        DeliveryState::Failed => result.failed += 1,
-                        DeliveryState::InDoubt => result.in_doubt += 1,
+                        DeliveryState::Delivered => stats.delivered += 1,
+                        DeliveryState::Failed => stats.failed += 1,
+                        DeliveryState::InDoubt => stats.in_doubt += 1,
                         DeliveryState::Pending | DeliveryState::Dropped => {}
                     }
                     if let Some(error) =
                         state.error.as_ref().filter(|_| state.state != DeliveryState::Delivered)
                     {
-                        result.errors.push(format!("{} was not notified {error}", state.recipient()));
+                        stats.errors.push(format!("{} was not notified {error}", state.recipient()));
                     }
                     if let Some(why) = state.rejected_addresses() {
-                        result.errors.push(format!("{} did not reach everybody: {why}", state.recipient()));
+                        stats.errors.push(format!("{} did not reach everybody: {why}", state.recipient()));
                     }
                     if state.state != DeliveryState::Pending || state.due > self.now().seconds {
                         return;
@@ -144,7 +145,7 @@ impl Notifier<'_> {
                 }
                 Ok(None) => return,
                 Err(error) => {
-                    result.errors.push(error.to_string());
+                    stats.errors.push(error.to_string());
                     return;
                 }
             }
@@ -161,12 +162,12 @@ impl Notifier<'_> {
             Err(NotifyError::NoEvent(_)) => return Ok(None),
             other => other?,
         };
-        let waits = self.waits_for_trigger(&entry, *index)?;
-        let before = entry.clone();
+        let must_wait = self.waits_for_trigger(&entry, *index)?;
+        let original = entry.clone();
         let is_due = entry
             .deliveries
             .get(*index)
-            .is_some_and(|one| one.state == DeliveryState::Pending && one.due <= now.seconds && !waits);
+            .is_some_and(|one| one.state == DeliveryState::Pending && one.due <= now.seconds && !must_wait);
         if is_due {
             let is_start_message = entry.event.outcome == EventOutcome::Started;
             let delivery = &mut entry.deliveries[*index];
@@ -197,7 +198,7 @@ impl Notifier<'_> {
                 }
             }
         }
-        if entry != before {
+        if entry != original {
             self.outbox.save(&entry)?;
         }
         drop(lock);
@@ -206,13 +207,18 @@ impl Notifier<'_> {
 
     /// Whether this delivery must wait because the original alert to the same recipient is still pending.
     fn waits_for_trigger(&self, entry: &OutboxEntry, index: usize) -> Result<bool, NotifyError> {
-        let answers = entry.deliveries.get(index).and_then(|one| one.answers.as_ref());
-        let Some((id, first)) = answers.and_then(|key| key.split_once('.')) else { return Ok(false) };
-        let (Some(id), Ok(first)) = (EventId::parse(id), first.parse::<usize>()) else { return Ok(false) };
+        let trigger_key = entry.deliveries.get(index).and_then(|one| one.answers.as_ref());
+        let Some((id, trigger_index)) = trigger_key.and_then(|key| key.split_once('.')) else {
+            return Ok(false);
+        };
+        let (Some(id), Ok(trigger_index)) = (EventId::parse(id), trigger_index.parse::<usize>()) else {
+            return Ok(false);
+        };
         match self.outbox.load(&id) {
-            Ok(trigger) => {
-                Ok(trigger.deliveries.get(first).is_some_and(|one| one.state == DeliveryState::Pending))
-            }
+            Ok(trigger) => Ok(trigger
+                .deliveries
+                .get(trigger_index)
+                .is_some_and(|one| one.state == DeliveryState::Pending)),
             Err(NotifyError::NoEvent(_)) => Ok(false),
             Err(error) => Err(error),
         }
@@ -220,11 +226,11 @@ impl Notifier<'_> {
 
     /// The channel to try next in this round.
     fn next_hop(&self, delivery: &Delivery) -> Option<usize> {
-        let left = delivery.route.iter().enumerate().skip(delivery.next);
-        left.filter(|(_, hop)| hop.refused.is_none()).map(|(index, _)| index).next()
+        let remaining_hops = delivery.route.iter().enumerate().skip(delivery.next);
+        remaining_hops.filter(|(_, hop)| hop.refused.is_none()).map(|(index, _)| index).next()
     }
 
-    fn attempt(&self, entry: &OutboxEntry, index: usize, hop: usize, left: Duration) -> SendResult {
+    fn attempt(&self, entry: &OutboxEntry, index: usize, hop: usize, time_left: Duration) -> SendResult {
         let delivery = &entry.deliveries[index];
         let name = &delivery.route[hop].channel;
         let Some(channel) = self.config.channels.get(name) else {
@@ -248,17 +254,18 @@ impl Notifier<'_> {
                 escape::shell(name)
             ));
         }
-        let Some(left) = self.wait_for_rate_limit(name, channel, left) else {
+        let Some(time_left) = self.wait_for_rate_limit(name, channel, time_left) else {
             return SendResult::Retry(
                 Some(channel.kind.min_interval()),
                 "queued behind earlier messages".into(),
             );
         };
         let reached = &delivery.route[hop].reached;
-        let message = ChannelMessage { reached, ..self.message(entry, index, channel, contact) };
-        let verdict =
-            SendAttempt { channel, secrets: self.secrets, timeout: channel.timeout.min(left) }.send(&message);
-        match verdict {
+        let message =
+            ChannelMessage { reached_addresses: reached, ..self.message(entry, index, channel, contact) };
+        let result = SendAttempt { channel, secrets: self.secrets, timeout: channel.timeout.min(time_left) }
+            .send(&message);
+        match result {
             SendResult::Gone(why) => SendResult::Refused(self.disable(name, channel, &why)),
             verdict => verdict,
         }
@@ -285,24 +292,29 @@ impl Notifier<'_> {
     }
 
     /// Waits for a channel's rate limit. Returns the time left, or `None` if too little would remain.
-    fn wait_for_rate_limit(&self, name: &str, channel: &NotifyChannel, left: Duration) -> Option<Duration> {
-        let pace = channel.kind.min_interval();
-        if pace.is_zero() {
-            return Some(left);
+    fn wait_for_rate_limit(
+        &self,
+        name: &str,
+        channel: &NotifyChannel,
+        time_left: Duration,
+    ) -> Option<Duration> {
+        let min_interval = channel.kind.min_interval();
+        if min_interval.is_zero() {
+            return Some(time_left);
         }
         let now = Instant::now();
         let wait = {
-            let mut turns = lock(&self.next_send_at);
-            let turn = turns.get(name).copied().unwrap_or(now).max(now);
-            let wait = turn - now;
-            if wait + ATTEMPT_MIN > left {
+            let mut send_times = lock(&self.next_send_at);
+            let send_at = send_times.get(name).copied().unwrap_or(now).max(now);
+            let wait = send_at - now;
+            if wait + ATTEMPT_TIME_MIN > time_left {
                 return None;
             }
-            turns.insert(name.to_owned(), turn + pace);
+            send_times.insert(name.to_owned(), send_at + min_interval);
             wait
         };
         thread::sleep(wait);
-        Some(left - wait)
+        Some(time_left - wait)
     }
 
     fn message<'m>(
@@ -315,14 +327,22 @@ impl Notifier<'_> {
         let delivery = &entry.deliveries[index];
         let audience = contact.map_or(channel.audience, |contact| contact.audience);
         let zone = contact.map(|contact| contact.zone).unwrap_or_default();
-        let opened = entry.trigger.as_ref().filter(|_| entry.action == AlertAction::Resolve);
+        let resolved_event = entry.trigger.as_ref().filter(|_| entry.action == AlertAction::Resolve);
         // `setup` creates two channels for one Healthchecks check, so do not list them as other recipients.
         let is_check = matches!(channel.kind, ChannelKind::Healthchecks { .. });
-        let (others, own) = (
+        let (other_recipients, templates) = (
             if is_check { String::new() } else { entry.describe_other_recipients(index) },
             &self.config.templates,
         );
-        let words = render_message(own, &entry.event, delivery.action, opened, &others, audience, &zone);
+        let rendered = render_message(
+            templates,
+            &entry.event,
+            delivery.action,
+            resolved_event,
+            &other_recipients,
+            audience,
+            &zone,
+        );
         let can_ack = delivery.action == AlertAction::Trigger && entry.action == AlertAction::Trigger;
         let ack_url = self.config.ack_url.as_ref().filter(|_| can_ack).map(|url| {
             url.replace("{id}", entry.event.id.as_str())
@@ -332,26 +352,31 @@ impl Notifier<'_> {
             event: &entry.event,
             trigger: entry.trigger.as_ref(),
             action: delivery.action,
-            content: words,
+            content: rendered,
             key: entry.message_key(index),
             in_reply_to: delivery.answers.as_deref(),
             ack_url,
             token: &entry.token,
             contact,
-            reached: &[],
-            check_down: self.check_down((entry, index), channel),
+            reached_addresses: &[],
+            check_down: self.check_down_reason((entry, index), channel),
             now: self.now(),
         }
     }
 
     /// Replaces the claim with the result.
-    fn record(&self, item: &DeliveryRef, hop: usize, verdict: SendResult) -> Result<Delivery, NotifyError> {
+    fn record_result(
+        &self,
+        item: &DeliveryRef,
+        hop: usize,
+        result: SendResult,
+    ) -> Result<Delivery, NotifyError> {
         let now = self.now();
         let entry = self.outbox.update(&item.0, |entry| {
             let is_start_message = entry.event.outcome == EventOutcome::Started;
             let delivery = &mut entry.deliveries[item.1];
             delivery.claim = None;
-            self.apply_result(delivery, hop, verdict, now, is_start_message);
+            self.apply_result(delivery, hop, result, now, is_start_message);
         })?;
         Ok(entry.deliveries[item.1].clone())
     }
@@ -361,56 +386,56 @@ impl Notifier<'_> {
         &self,
         delivery: &mut Delivery,
         hop: usize,
-        verdict: SendResult,
+        result: SendResult,
         now: Timestamp,
         is_start_message: bool,
     ) {
-        let Some(at) = delivery.route.get_mut(hop) else { return };
-        let channel = self.config.channels.get(&at.channel);
+        let Some(route_hop) = delivery.route.get_mut(hop) else { return };
+        let channel = self.config.channels.get(&route_hop.channel);
         let may_repeat =
-            channel.is_some_and(|channel| channel.kind.deduplicates() || channel.repeat_in_doubt);
-        let named = |why: &str| format!("by {}: {why}", at.channel);
-        match verdict {
+            channel.is_some_and(|channel| channel.kind.deduplicates() || channel.resend_in_doubt);
+        let with_channel = |why: &str| format!("by {}: {why}", route_hop.channel);
+        match result {
             SendResult::Delivered(receipt) => {
-                delivery.by = Some(at.channel.clone());
+                delivery.by = Some(route_hop.channel.clone());
                 (delivery.state, delivery.at, delivery.receipt) =
                     (DeliveryState::Delivered, Some(now), receipt);
                 return;
             }
-            SendResult::Partial { reached, why, is_final } => {
-                delivery.error = Some(named(&why));
-                at.reached = reached;
+            SendResult::Partial { reached, reason: why, is_final } => {
+                delivery.error = Some(with_channel(&why));
+                route_hop.reached = reached;
                 if is_final {
-                    (at.refused, delivery.by) = (Some(why), Some(at.channel.clone()));
+                    (route_hop.refused, delivery.by) = (Some(why), Some(route_hop.channel.clone()));
                     (delivery.state, delivery.at) = (DeliveryState::Delivered, Some(now));
                     return;
                 }
                 delivery.next = hop + 1;
             }
             SendResult::Refused(why) | SendResult::Gone(why) => {
-                delivery.error = Some(named(&why));
-                at.refused = Some(why);
+                delivery.error = Some(with_channel(&why));
+                route_hop.refused = Some(why);
                 delivery.next = hop + 1;
             }
             SendResult::InDoubt(why) if !may_repeat => {
                 let why = format!("the message may have arrived, so it is not sent again: {why}");
-                delivery.error = Some(named(&why));
-                (at.refused, at.in_doubt) = (Some(why), true);
+                delivery.error = Some(with_channel(&why));
+                (route_hop.refused, route_hop.in_doubt) = (Some(why), true);
                 delivery.next = hop + 1;
             }
             SendResult::InDoubt(why) => {
-                delivery.error = Some(named(&why));
+                delivery.error = Some(with_channel(&why));
                 delivery.next = hop + 1;
             }
             SendResult::Retry(after, why) => {
-                delivery.error = Some(named(&why));
-                let attempts = at.attempts;
-                let others = delivery.route.iter().skip(hop + 1).any(|hop| hop.refused.is_none());
+                delivery.error = Some(with_channel(&why));
+                let attempts = route_hop.attempts;
+                let has_later_hops = delivery.route.iter().skip(hop + 1).any(|hop| hop.refused.is_none());
                 match after {
                     Some(after) if after <= RETRY_DELAY_MAX && attempts % (RETRY_DELAYS_MAX + 1) != 0 => {
                         delivery.due = now.seconds.saturating_add(seconds(after).max(1));
                     }
-                    Some(after) if !others => {
+                    Some(after) if !has_later_hops => {
                         delivery.rounds += 1;
                         delivery.next = 0;
                         delivery.due = now.seconds.saturating_add(seconds(after).clamp(1, 24 * 3600));
@@ -439,18 +464,19 @@ impl Notifier<'_> {
             }
             return;
         }
-        let at = usize::try_from(delivery.rounds).unwrap_or(usize::MAX).min(BACK_OFF.len() - 1);
+        let backoff_index =
+            usize::try_from(delivery.rounds).unwrap_or(usize::MAX).min(BACKOFF_SECONDS.len() - 1);
         delivery.rounds += 1;
-        delivery.due = now.saturating_add(BACK_OFF[at]);
+        delivery.due = now.saturating_add(BACKOFF_SECONDS[backoff_index]);
         self.give_up_if_expired(delivery, now);
     }
 
     /// Abandons the delivery if it has been retried for too long.
     fn give_up_if_expired(&self, delivery: &mut Delivery, now: i64) {
         let channels = delivery.route.iter().filter_map(|hop| self.config.channels.get(&hop.channel));
-        let limit = channels.map(|channel| seconds(channel.give_up_after)).max().unwrap_or(0);
+        let give_up_seconds = channels.map(|channel| seconds(channel.give_up_after)).max().unwrap_or(0);
         // Require two rounds, because quiet hours may have used up the limit before the first attempt.
-        if now.saturating_sub(delivery.made) >= limit && delivery.rounds > 1 {
+        if now.saturating_sub(delivery.made) >= give_up_seconds && delivery.rounds > 1 {
             let in_doubt = delivery.route.iter().any(|hop| hop.in_doubt);
             delivery.state = if in_doubt { DeliveryState::InDoubt } else { DeliveryState::Failed };
         }
@@ -468,10 +494,10 @@ fn is_alive(claim: &DeliveryClaim, now: Timestamp) -> bool {
 impl Notifier<'_> {
     /// Like `deliver`, but on this thread only, so that a test may crash in it.
     pub(crate) fn deliver_on_this_thread(&self, budget: Duration) -> Result<(), NotifyError> {
-        let result = Mutex::new(DeliveryStats::default());
+        let stats = Mutex::new(DeliveryStats::default());
         for items in self.due_by_channel()?.into_values() {
             for item in items {
-                self.try_channels(&item, self.clock.elapsed() + budget, &result);
+                self.try_channels(&item, self.clock.elapsed() + budget, &stats);
             }
         }
         Ok(())

@@ -11,19 +11,20 @@ use crate::notify::notifier::Notifier;
 pub(crate) const KIND: &str = "digest";
 
 impl Notifier<'_> {
-    /// Queues today's digest if it is due and new; `make` composes it, given the unresolved alarms.
+    /// Queues today's digest if it is due and new; `compose` composes it, given the unresolved alarms.
     pub fn send_digest(
         &self,
         host: &str,
-        make: impl FnOnce(&[OutboxEntry]) -> NotifyEvent,
+        compose: impl FnOnce(&[OutboxEntry]) -> NotifyEvent,
     ) -> Result<(), NotifyError> {
         let Some(digest) = &self.config.digest else { return Ok(()) };
-        let clock = digest.zone.to_local(self.now().seconds).filter(|clock| clock.time() >= digest.at);
-        let Some(clock) = clock else { return Ok(()) };
-        let id = EventId::of(&format!("{KIND}/{host}/{}", clock.date()));
+        let local_time =
+            digest.zone.to_local(self.now().seconds).filter(|clock| clock.time() >= digest.time_of_day);
+        let Some(local_time) = local_time else { return Ok(()) };
+        let id = EventId::of(&format!("{KIND}/{host}/{}", local_time.date()));
         if self.outbox.load(&id).is_err() {
             self.send(
-                NotifyEvent { id, ..make(&self.unresolved()?) },
+                NotifyEvent { id, ..compose(&self.unresolved()?) },
                 AlertAction::Notice,
                 &digest.to,
                 None,

@@ -38,9 +38,9 @@ pub struct DisabledChannels {
 }
 
 impl DisabledChannels {
-    /// The disabled channels recorded in the state directory `state`.
-    pub(crate) fn of(state: &Path) -> Self {
-        Self { dir: state.join("notify").join("disabled") }
+    /// The disabled channels recorded in the state directory `state_dir`.
+    pub(crate) fn of(state_dir: &Path) -> Self {
+        Self { dir: state_dir.join("notify").join("disabled") }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -60,8 +60,8 @@ impl DisabledChannels {
         channel: &NotifyChannel,
         secrets: &dyn SecretResolver,
     ) -> Option<DisabledChannel> {
-        let found: DisabledChannel = read_json(&self.path(name), FILE_MAX_BYTES)?;
-        (found.channel == name && found.fingerprint == fingerprint(channel, secrets)?).then_some(found)
+        let record: DisabledChannel = read_json(&self.path(name), FILE_MAX_BYTES)?;
+        (record.channel == name && record.fingerprint == fingerprint(channel, secrets)?).then_some(record)
     }
 
     /// Enables a channel again; returns whether it was disabled.
@@ -78,13 +78,13 @@ impl DisabledChannels {
     /// The names of channels with a file here; `get` decides whether each is still disabled.
     pub fn names(&self) -> Result<Vec<String>, NotifyError> {
         let failed = |error| NotifyError::Sys(SysError::at("list", &self.dir, error));
-        let listed = match fs::read_dir(&self.dir) {
+        let entries = match fs::read_dir(&self.dir) {
             Ok(listed) => listed,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
             Err(error) => return Err(failed(error)),
         };
         let mut names = Vec::new();
-        for item in listed {
+        for item in entries {
             let path = item.map_err(failed)?.path();
             names.extend(read_json::<DisabledChannel>(&path, FILE_MAX_BYTES).map(|one| one.channel));
         }
@@ -106,7 +106,7 @@ pub(crate) fn fingerprint(channel: &NotifyChannel, secrets: &dyn SecretResolver)
         give_up_after,
         ca_file,
         proxy,
-        repeat_in_doubt,
+        resend_in_doubt: repeat_in_doubt,
         audience,
     } = channel;
     let text = format!(

@@ -256,17 +256,21 @@ impl OutboxEntry {
 
     /// Describes who else was notified of the problem, before or together with delivery `index`.
     pub(crate) fn describe_other_recipients(&self, index: usize) -> String {
-        let own = &self.deliveries[index];
-        if own.action != AlertAction::Trigger {
+        let delivery = &self.deliveries[index];
+        if delivery.action != AlertAction::Trigger {
             return String::new();
         }
         let others = self.deliveries.iter().enumerate().filter(|(other, one)| {
-            *other != index && one.action == AlertAction::Trigger && one.step <= own.step
+            *other != index && one.action == AlertAction::Trigger && one.step <= delivery.step
         });
-        let describe = |one: &Delivery| match (one.state, one.step < own.step) {
+        let describe = |one: &Delivery| match (one.state, one.step < delivery.step) {
             (DeliveryState::Failed, _) => format!("{} could not be reached.\n", one.recipient()),
             (_, true) => {
-                format!("{} did not respond within {} min.\n", one.recipient(), (own.made - one.made) / 60)
+                format!(
+                    "{} did not respond within {} min.\n",
+                    one.recipient(),
+                    (delivery.made - one.made) / 60
+                )
             }
             (_, false) => format!("{} is notified as well.\n", one.recipient()),
         };
@@ -288,11 +292,11 @@ impl OutboxEntry {
             }
         }
         let pending = self.deliveries.iter_mut().filter(|one| one.state == DeliveryState::Pending);
-        let dues = pending
+        let due_times = pending
             .map(|one| &mut one.due)
             .chain(self.ladders.iter_mut().map(|escalation_state| &mut escalation_state.due))
             .chain(&mut self.calm_at);
-        for due in dues {
+        for due in due_times {
             if *due > now.seconds + DUE_MAX_SECONDS {
                 (*due, is_changed) = (now.seconds, true);
             }
@@ -309,11 +313,11 @@ impl OutboxEntry {
         if !self.acknowledged.is_empty() || self.resolved.is_some() {
             return None;
         }
-        let left = self
+        let unfinished = self
             .ladders
             .iter()
             .enumerate()
             .filter(|(_, escalation_state)| escalation_state.next < escalation_state.steps.len());
-        left.map(|(index, escalation_state)| (index, escalation_state.due)).min_by_key(|(_, due)| *due)
+        unfinished.map(|(index, escalation_state)| (index, escalation_state.due)).min_by_key(|(_, due)| *due)
     }
 }

@@ -14,25 +14,26 @@ use crate::notify::route::{DeliveryPlan, RoutingKey, seconds};
 impl Notifier<'_> {
     /// Does everything that is due: acknowledgements, escalations, deliveries, and removing old entries.
     pub fn run(&self, budget: Duration) -> Result<DeliveryStats, NotifyError> {
-        let until = self.clock.elapsed() + budget;
+        let deadline = self.clock.elapsed() + budget;
         self.outbox.correct_clock(self.now())?;
         let mut errors = self.fetch_acks(budget / 3)?;
         self.escalate()?;
-        let mut delivered = self.deliver(until.saturating_sub(self.clock.elapsed()))?;
+        let mut stats = self.deliver(deadline.saturating_sub(self.clock.elapsed()))?;
         // If nobody in a step could be reached, escalate to the next step at once.
         while self.escalate()? > 0 {
-            let more = self.deliver(until.saturating_sub(self.clock.elapsed()))?;
-            delivered.delivered += more.delivered;
-            delivered.failed += more.failed;
-            delivered.in_doubt += more.in_doubt;
-            delivered.pending = more.pending;
-            errors.extend(more.errors);
+            let second_round = self.deliver(deadline.saturating_sub(self.clock.elapsed()))?;
+            stats.delivered += second_round.delivered;
+            stats.failed += second_round.failed;
+            stats.in_doubt += second_round.in_doubt;
+            stats.pending = second_round.pending;
+            errors.extend(second_round.errors);
         }
-        delivered.errors.splice(0..0, errors);
+        stats.errors.splice(0..0, errors);
         // Without today's digest in the outbox, it would be sent again.
-        let keep_min = if self.config.digest.is_some() { 25 * 3600 } else { 0 };
-        self.outbox.remove_expired(self.now().seconds, seconds(self.config.keep).max(keep_min))?;
-        Ok(delivered)
+        let keep_min_seconds = if self.config.digest.is_some() { 25 * 3600 } else { 0 };
+        self.outbox
+            .remove_expired(self.now().seconds, seconds(self.config.keep_for).max(keep_min_seconds))?;
+        Ok(stats)
     }
 
     /// Runs every escalation step that is due, and returns how many ran.
@@ -57,16 +58,16 @@ impl Notifier<'_> {
         let escalation_state = &mut entry.ladders[index];
         let step = escalation_state.steps[escalation_state.next].clone();
         escalation_state.next += 1;
-        let number = latest_step(entry) + 1;
+        let step_number = latest_step(entry) + 1;
         let routing_key = RoutingKey { action: AlertAction::Trigger, severity: entry.event.severity, now };
-        let mut route = DeliveryPlan::default();
-        step.to.iter().for_each(|name| route.add(self.config, name, routing_key));
-        let due = route.deliveries.iter().map(|one| one.due).max().unwrap_or(now);
+        let mut plan = DeliveryPlan::default();
+        step.to.iter().for_each(|name| plan.add(self.config, name, routing_key));
+        let due = plan.deliveries.iter().map(|one| one.due).max().unwrap_or(now);
         entry.ladders[index].due = due.saturating_add(step.ack_within);
-        entry.ladders.extend(route.escalations);
-        for mut one in route.deliveries {
-            one.step = number;
-            entry.deliveries.push(one);
+        entry.ladders.extend(plan.escalations);
+        for mut delivery in plan.deliveries {
+            delivery.step = step_number;
+            entry.deliveries.push(delivery);
         }
     }
 
@@ -100,8 +101,8 @@ impl Notifier<'_> {
     }
 
     fn apply_ack(&self, waiting: &[&OutboxEntry], ack: ntfy::NtfyAck) -> Result<(), NotifyError> {
-        let fits = |entry: &&&OutboxEntry| entry.event.id.as_str() == ack.id;
-        if let Some(entry) = waiting.iter().find(fits) {
+        let matches_id = |entry: &&&OutboxEntry| entry.event.id.as_str() == ack.id;
+        if let Some(entry) = waiting.iter().find(matches_id) {
             self.acknowledge_with_token(&entry.event.id, &ack.token, ack.by.as_deref(), "ntfy")?;
         }
         Ok(())
@@ -132,10 +133,10 @@ fn due_escalation(entry: &OutboxEntry, now: i64) -> Option<usize> {
     if due <= now {
         return Some(index);
     }
-    let last = latest_step(entry);
-    let mut before =
-        entry.deliveries.iter().filter(|one| one.step == last && one.action == AlertAction::Trigger);
-    (before.clone().count() > 0 && before.all(Delivery::is_undelivered)).then_some(index)
+    let last_step = latest_step(entry);
+    let mut last_deliveries =
+        entry.deliveries.iter().filter(|one| one.step == last_step && one.action == AlertAction::Trigger);
+    (last_deliveries.clone().count() > 0 && last_deliveries.all(Delivery::is_undelivered)).then_some(index)
 }
 
 /// The number of the latest step. Steps are numbered across all of an event's escalations.

@@ -24,10 +24,10 @@ impl EventSeverity {
     /// All severities, least urgent first.
     const ALL: [EventSeverity; 4] =
         [EventSeverity::Info, EventSeverity::Warning, EventSeverity::Error, EventSeverity::Critical];
-    pub const WORDS: &'static [&'static str] = &["info", "warning", "error", "critical"];
+    pub const NAMES: &'static [&'static str] = &["info", "warning", "error", "critical"];
 
     pub fn as_str(self) -> &'static str {
-        Self::WORDS[self as usize]
+        Self::NAMES[self as usize]
     }
 
     pub fn parse(word: &str) -> Option<Self> {
@@ -63,11 +63,11 @@ impl EventOutcome {
         EventOutcome::Damage,
         EventOutcome::Notice,
     ];
-    pub const WORDS: &'static [&'static str] =
+    pub const NAMES: &'static [&'static str] =
         &["started", "ok", "degraded", "partial", "failed", "missed", "damage", "notice"];
 
     pub fn as_str(self) -> &'static str {
-        Self::WORDS[self as usize]
+        Self::NAMES[self as usize]
     }
 
     pub fn parse(word: &str) -> Option<Self> {
@@ -124,14 +124,14 @@ impl EventId {
     }
 
     /// The id of an event that must be sent only once, however often the same occurrence is detected.
-    pub(crate) fn of(occasion: &str) -> Self {
-        Self(blake3::hash(occasion.as_bytes()).to_hex()[..12].to_owned())
+    pub(crate) fn of(occurrence: &str) -> Self {
+        Self(blake3::hash(occurrence.as_bytes()).to_hex()[..12].to_owned())
     }
 
     /// Returns `text` if it is an id or an id prefix.
     pub(crate) fn parse_prefix(text: &str) -> Option<&str> {
-        let fits = (1..=12).contains(&text.len());
-        (fits && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))).then_some(text)
+        let has_valid_len = (1..=12).contains(&text.len());
+        (has_valid_len && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))).then_some(text)
     }
 
     /// Returns `text` if it is an id.
@@ -183,7 +183,7 @@ pub struct NotifyEvent {
 }
 
 /// The key in `details` that names the last good snapshot before a mass change.
-pub(crate) const LAST_GOOD_SNAPSHOT: &str = "sound_snapshot";
+pub(crate) const LAST_GOOD_SNAPSHOT_KEY: &str = "sound_snapshot";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnswerLink {
@@ -231,8 +231,8 @@ impl NotifyEvent {
     /// Whether this event reports a different data loss than an earlier event with the same key.
     pub fn is_new_loss_since(&self, earlier: &NotifyEvent) -> bool {
         self.details
-            .get(LAST_GOOD_SNAPSHOT)
-            .is_some_and(|own| earlier.details.get(LAST_GOOD_SNAPSHOT) != Some(own))
+            .get(LAST_GOOD_SNAPSHOT_KEY)
+            .is_some_and(|own| earlier.details.get(LAST_GOOD_SNAPSHOT_KEY) != Some(own))
     }
 
     /// Whether the event concerns a one-off operation, whose failure no later run would resolve.

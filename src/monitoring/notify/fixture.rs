@@ -68,7 +68,7 @@ pub fn channel(kind: ChannelKind) -> NotifyChannel {
         give_up_after: Duration::from_secs(24 * 3600),
         ca_file: None,
         proxy: None,
-        repeat_in_doubt: false,
+        resend_in_doubt: false,
         audience: MessageAudience::Personnel,
     }
 }
@@ -88,7 +88,7 @@ pub fn directory_with(hook: NotifyChannel, backup: NotifyChannel) -> NotifyConfi
     let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
     let contact = |channels: &[&str], all_channels| Contact {
         channels: names(channels),
-        all_channels,
+        uses_all_channels: all_channels,
         ..Contact::default()
     };
     let contacts = [
@@ -98,16 +98,16 @@ pub fn directory_with(hook: NotifyChannel, backup: NotifyChannel) -> NotifyConfi
     ];
     let on_call = ContactGroup {
         members: names(&["anna", "ben", "cleo"]),
-        on_call: true,
+        is_on_call: true,
         ack_within: Some(Duration::from_secs(600)),
         ..ContactGroup::default()
     };
-    let groups = [("all", ContactGroup { on_call: false, ..on_call.clone() }), ("oncall", on_call)];
+    let groups = [("all", ContactGroup { is_on_call: false, ..on_call.clone() }), ("oncall", on_call)];
     let step = |to: &str, minutes: u64| EscalationStep {
         to: names(&[to]),
         ack_within: Duration::from_secs(minutes * 60),
     };
-    let site = Escalation { steps: vec![step("anna", 5), step("ben", 10)], repeat: 1 };
+    let site = Escalation { steps: vec![step("anna", 5), step("ben", 10)], repeat_count: 1 };
     NotifyConfig {
         channels: BTreeMap::from([("hook".to_owned(), hook), ("backup".to_owned(), backup)]),
         contacts: contacts.map(|(name, contact)| (name.to_owned(), contact)).into_iter().collect(),

@@ -30,22 +30,24 @@ impl Notifier<'_> {
     /// Withdraws the held resolution of the problem `key`, if there is one. The caller holds the outbox's lock.
     pub(super) fn reopen(&self, entries: &mut [OutboxEntry], key: &str) -> Result<(), NotifyError> {
         let now = self.now().seconds;
-        let Some(at) = entries.iter().position(|one| one.event.key == key && one.is_held_resolution(now))
+        let Some(index) = entries.iter().position(|one| one.event.key == key && one.is_held_resolution(now))
         else {
             return Ok(());
         };
         // The problem stays closed until the last write, which empties `closes`.
-        let closed = std::mem::take(&mut entries[at].closes);
+        let closed = std::mem::take(&mut entries[index].closes);
         for older in entries.iter_mut().filter(|one| closed.contains(&one.event.id)) {
             older.resolved = None;
             self.outbox.save(older)?;
         }
-        let end = &mut entries[at];
-        end.calm_at = None;
-        let held =
-            end.deliveries.iter_mut().filter(|one| one.state == DeliveryState::Pending && one.due > now);
+        let resolution = &mut entries[index];
+        resolution.calm_at = None;
+        let held = resolution
+            .deliveries
+            .iter_mut()
+            .filter(|one| one.state == DeliveryState::Pending && one.due > now);
         held.for_each(|one| one.state = DeliveryState::Dropped);
-        self.outbox.save(end)
+        self.outbox.save(resolution)
     }
 
     /// Counts the recurrences of the problem in `entry`, and holds back its resolution if it is flapping. `open` is the
@@ -57,11 +59,12 @@ impl Notifier<'_> {
         entries: &[OutboxEntry],
     ) {
         let (now, calm) = (self.now().seconds, seconds(self.config.calm_after));
-        let is_its_end =
+        let is_its_resolution =
             |one: &&OutboxEntry| one.event.key == entry.event.key && one.action == AlertAction::Resolve;
-        let recent = entries.iter().filter(is_its_end).filter(|end| now - end.event.time.seconds < calm);
-        let returns = recent.map(|end| end.returns.saturating_add(1)).max();
-        entry.returns = open.map(|open| open.returns).or(returns).unwrap_or(0);
+        let recent =
+            entries.iter().filter(is_its_resolution).filter(|end| now - end.event.time.seconds < calm);
+        let recurrences = recent.map(|end| end.returns.saturating_add(1)).max();
+        entry.returns = open.map(|open| open.returns).or(recurrences).unwrap_or(0);
         match entry.action {
             AlertAction::Resolve if entry.is_flapping() => entry.calm_at = Some(now.saturating_add(calm)),
             AlertAction::Trigger if entry.is_flapping() => {
@@ -79,8 +82,8 @@ impl Notifier<'_> {
     /// The problems that are open, or whose resolution is still held back.
     pub fn unresolved(&self) -> Result<Vec<OutboxEntry>, NotifyError> {
         let (now, mut entries) = (self.now().seconds, self.outbox.list()?.entries);
-        let calming = entries.iter().filter(|one| one.is_held_resolution(now));
-        let closed: Vec<_> = calming.flat_map(|end| end.closes.clone()).collect();
+        let held_resolutions = entries.iter().filter(|one| one.is_held_resolution(now));
+        let closed: Vec<_> = held_resolutions.flat_map(|end| end.closes.clone()).collect();
         entries.retain(|one| one.is_open() || closed.contains(&one.event.id));
         Ok(entries)
     }

@@ -60,7 +60,7 @@ pub enum MessageAudience {
 }
 
 impl MessageAudience {
-    pub const WORDS: &'static [&'static str] = &["personnel", "stakeholder"];
+    pub const NAMES: &'static [&'static str] = &["personnel", "stakeholder"];
 
     pub fn parse(word: &str) -> Option<Self> {
         match word {
@@ -85,7 +85,7 @@ pub struct NotifyChannel {
     pub ca_file: Option<PathBuf>,
     pub proxy: Option<SecretSource>,
     /// Whether to resend messages that may have arrived, at the risk of duplicates.
-    pub repeat_in_doubt: bool,
+    pub resend_in_doubt: bool,
     /// The audience, if the channel itself is the recipient.
     pub audience: MessageAudience,
 }
@@ -242,7 +242,7 @@ pub enum SmtpTls {
 }
 
 impl SmtpTls {
-    pub const WORDS: &'static [&'static str] = &["starttls", "tls", "none"];
+    pub const NAMES: &'static [&'static str] = &["starttls", "tls", "none"];
 
     pub fn parse(word: &str) -> Option<Self> {
         match word {
@@ -265,10 +265,10 @@ pub struct Contact {
     /// Channels, in order of preference.
     pub channels: Vec<String>,
     /// Whether to use all channels, not only the first that works.
-    pub all_channels: bool,
+    pub uses_all_channels: bool,
     pub audience: MessageAudience,
     pub zone: Zone,
-    pub quiet: Vec<QuietHours>,
+    pub quiet_hours: Vec<QuietHours>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -276,7 +276,7 @@ pub struct ContactGroup {
     /// Contact names, in order.
     pub members: Vec<String>,
     /// Whether members are notified one after the other instead of all at once.
-    pub on_call: bool,
+    pub is_on_call: bool,
     /// How long each member has to acknowledge before the next is notified.
     pub ack_within: Option<Duration>,
     /// The interval at which the next member takes over as first on call.
@@ -290,7 +290,7 @@ pub struct ContactGroup {
 pub struct Escalation {
     pub steps: Vec<EscalationStep>,
     /// How many times to repeat the steps.
-    pub repeat: u32,
+    pub repeat_count: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -306,7 +306,7 @@ pub struct EscalationStep {
 pub struct NotifyRule {
     /// The event kinds to match; empty matches all.
     pub events: Vec<String>,
-    pub on: Vec<EventOutcome>,
+    pub outcomes: Vec<EventOutcome>,
     pub min_severity: EventSeverity,
     /// Names of contacts, groups and channels.
     pub to: Vec<String>,
@@ -331,7 +331,7 @@ impl NotifyRule {
     pub fn to(names: Vec<String>) -> Self {
         Self {
             events: Vec::new(),
-            on: Self::DEFAULT_OUTCOMES.to_vec(),
+            outcomes: Self::DEFAULT_OUTCOMES.to_vec(),
             min_severity: EventSeverity::Info,
             to: names,
             escalation: None,
@@ -346,7 +346,7 @@ pub struct MessageTemplate {
     /// The event kinds to match; empty matches all.
     pub events: Vec<String>,
     /// The outcomes to match; empty matches all.
-    pub on: Vec<EventOutcome>,
+    pub outcomes: Vec<EventOutcome>,
     /// The audience to match; `None` matches all.
     pub audience: Option<MessageAudience>,
     /// The subject, in one line.
@@ -360,7 +360,7 @@ pub struct MessageTemplate {
 pub struct DigestSchedule {
     /// Names of contacts, groups and channels.
     pub to: Vec<String>,
-    pub at: NaiveTime,
+    pub time_of_day: NaiveTime,
     pub zone: Zone,
 }
 
@@ -375,14 +375,14 @@ pub struct NotifyConfig {
     /// Rules that apply to every event.
     pub rules: Vec<NotifyRule>,
     /// How long a command waits for deliveries before exiting.
-    pub wait: Duration,
+    pub delivery_timeout: Duration,
     /// The time after which an unresolved problem is reported again.
     pub repeat_after: Duration,
     /// How long a flapping problem must be absent to count as resolved.
     pub calm_after: Duration,
     pub digest: Option<DigestSchedule>,
     /// How long finished events are kept.
-    pub keep: Duration,
+    pub keep_for: Duration,
     /// The URL of a page for acknowledging events, with `{id}` and `{token}` as placeholders.
     pub ack_url: Option<String>,
 }
@@ -396,11 +396,11 @@ impl Default for NotifyConfig {
             escalations: BTreeMap::new(),
             templates: Vec::new(),
             rules: Vec::new(),
-            wait: Duration::from_secs(20),
+            delivery_timeout: Duration::from_secs(20),
             repeat_after: Duration::from_secs(24 * 3600),
             calm_after: Duration::from_secs(6 * 3600),
             digest: None,
-            keep: Duration::from_secs(30 * 24 * 3600),
+            keep_for: Duration::from_secs(30 * 24 * 3600),
             ack_url: None,
         }
     }

@@ -45,19 +45,19 @@ pub enum RaiseResult {
 }
 
 impl<'a> Notifier<'a> {
-    /// A notifier with the outbox in the state directory `state`.
+    /// A notifier with the outbox in the state directory `state_dir`.
     pub fn open(
-        state: &Path,
+        state_dir: &Path,
         config: &'a NotifyConfig,
         clock: &'a dyn Clock,
         secrets: &'a dyn SecretResolver,
     ) -> Result<Self, NotifyError> {
         Ok(Self {
             config,
-            outbox: Outbox::open(state)?,
+            outbox: Outbox::open(state_dir)?,
             clock,
             secrets,
-            disabled: DisabledChannels::of(state),
+            disabled: DisabledChannels::of(state_dir),
             origin: String::new(),
             next_send_at: Mutex::default(),
         })
@@ -96,16 +96,16 @@ impl<'a> Notifier<'a> {
         };
         let mut entry = OutboxEntry { origin: self.origin.clone(), ..OutboxEntry::new(event, action) };
         self.damp_flapping(&mut entry, newest, &entries);
-        let mut route = DeliveryPlan::default();
+        let mut plan = DeliveryPlan::default();
         if action == AlertAction::Resolve {
             self.add_resolutions(&open, &mut entry)?;
-            route = DeliveryPlan::skipping_recipients(&entry.deliveries);
+            plan = DeliveryPlan::skipping_recipients(&entry.deliveries);
         }
         for rule in &rules {
-            self.apply_rule(rule, &entry, is_repeat, &mut route);
+            self.apply_rule(rule, &entry, is_repeat, &mut plan);
         }
-        entry.deliveries.append(&mut route.deliveries);
-        entry.ladders = route.escalations;
+        entry.deliveries.append(&mut plan.deliveries);
+        entry.ladders = plan.escalations;
         self.save_entry(entry, &open, is_repeat)
     }
 
@@ -131,7 +131,7 @@ impl<'a> Notifier<'a> {
         open: &[&OutboxEntry],
         is_repeat: bool,
     ) -> Result<RaiseResult, NotifyError> {
-        let notified = RaiseResult::Queued(entry.event.id.clone(), entry.deliveries.len());
+        let queued = RaiseResult::Queued(entry.event.id.clone(), entry.deliveries.len());
         let first_event = open.first().map(|first| first.trigger.clone().unwrap_or(first.event.clone()));
         if matches!(entry.action, AlertAction::Trigger | AlertAction::Resolve) {
             entry.trigger = first_event;
@@ -142,7 +142,7 @@ impl<'a> Notifier<'a> {
             self.outbox.save(&entry)?;
         }
         if is_repeat {
-            let Some(newest) = open.last() else { return Ok(notified) };
+            let Some(newest) = open.last() else { return Ok(queued) };
             let mut newest = (*newest).clone();
             newest.repeats += 1;
             newest.last = entry.event.time;
@@ -152,8 +152,8 @@ impl<'a> Notifier<'a> {
         if entry.deliveries.is_empty() && !is_resolution {
             return Ok(RaiseResult::NoRecipients);
         }
-        for older in open.iter().filter(|_| !entry.closes.is_empty()) {
-            let mut older = (*older).clone();
+        for older_entry in open.iter().filter(|_| !entry.closes.is_empty()) {
+            let mut older = (*older_entry).clone();
             older.resolved = Some(entry.event.id.clone());
             if is_resolution && entry.calm_at.is_none() {
                 older.deliveries.iter_mut().filter(|one| is_held(one)).for_each(|one| {
@@ -162,7 +162,7 @@ impl<'a> Notifier<'a> {
             }
             self.outbox.save(&older)?;
         }
-        Ok(if entry.deliveries.is_empty() { RaiseResult::NoRecipients } else { notified })
+        Ok(if entry.deliveries.is_empty() { RaiseResult::NoRecipients } else { queued })
     }
 
     /// Adds a resolution message for everyone who was notified of the problem.
@@ -170,32 +170,32 @@ impl<'a> Notifier<'a> {
         let now = self.now().seconds;
         let mut seen = BTreeSet::new();
         for older in open.iter().rev() {
-            for (index, notified) in older.deliveries.iter().enumerate() {
-                let reached = matches!(
-                    notified.state,
+            for (index, sent) in older.deliveries.iter().enumerate() {
+                let was_reached = matches!(
+                    sent.state,
                     DeliveryState::Delivered | DeliveryState::InDoubt | DeliveryState::Pending
                 );
-                if notified.action != AlertAction::Trigger
-                    || !reached
-                    || is_held(notified) && entry.calm_at.is_none()
+                if sent.action != AlertAction::Trigger
+                    || !was_reached
+                    || is_held(sent) && entry.calm_at.is_none()
                 {
                     continue;
                 }
-                let route: Vec<String> = match &notified.by {
+                let route: Vec<String> = match &sent.by {
                     // Prefer the channel that delivered the original alert.
                     Some(by) => {
-                        let others = notified.route.iter().map(|hop| hop.channel.clone());
-                        [by.clone()].into_iter().chain(others.filter(|name| name != by)).collect()
+                        let route_channels = sent.route.iter().map(|hop| hop.channel.clone());
+                        [by.clone()].into_iter().chain(route_channels.filter(|name| name != by)).collect()
                     }
-                    None => notified.route.iter().map(|hop| hop.channel.clone()).collect(),
+                    None => sent.route.iter().map(|hop| hop.channel.clone()).collect(),
                 };
-                if !seen.insert((notified.contact.clone(), route.first().cloned())) {
+                if !seen.insert((sent.contact.clone(), route.first().cloned())) {
                     continue;
                 }
-                let calm = entry.calm_at.filter(|_| !self.receives_all(notified.recipient()));
-                let due = notified.due.max(calm.unwrap_or(now));
+                let held_until = entry.calm_at.filter(|_| !self.receives_all(sent.recipient()));
+                let due = sent.due.max(held_until.unwrap_or(now));
                 let mut delivery =
-                    Delivery::new(notified.contact.as_deref(), AlertAction::Resolve, &route, now, due);
+                    Delivery::new(sent.contact.as_deref(), AlertAction::Resolve, &route, now, due);
                 delivery.answers = Some(older.message_key(index));
                 entry.deliveries.push(delivery);
             }
@@ -203,7 +203,7 @@ impl<'a> Notifier<'a> {
         Ok(())
     }
 
-    fn apply_rule(&self, rule: &NotifyRule, entry: &OutboxEntry, is_repeat: bool, route: &mut DeliveryPlan) {
+    fn apply_rule(&self, rule: &NotifyRule, entry: &OutboxEntry, is_repeat: bool, plan: &mut DeliveryPlan) {
         let outcome = entry.event.outcome;
         let routing_key = RoutingKey {
             action: if is_repeat { AlertAction::Trigger } else { entry.action },
@@ -211,17 +211,17 @@ impl<'a> Notifier<'a> {
             now: self.now().seconds,
         };
         // A rule for failures also matches persistent notices, such as suspected ransomware.
-        let is_asked =
-            rule.on.contains(&outcome) || entry.event.is_lasting && rule.on.contains(&EventOutcome::Failed);
-        let wants_it = is_asked && !is_repeat && entry.event.severity >= rule.min_severity;
+        let matches_outcome = rule.outcomes.contains(&outcome)
+            || entry.event.is_lasting && rule.outcomes.contains(&EventOutcome::Failed);
+        let should_notify = matches_outcome && !is_repeat && entry.event.severity >= rule.min_severity;
         for name in &rule.to {
-            if wants_it || self.receives_all(name) {
-                route.add(self.config, name, routing_key);
+            if should_notify || self.receives_all(name) {
+                plan.add(self.config, name, routing_key);
             }
         }
         let escalation = rule.escalation.as_ref().and_then(|name| self.config.escalations.get(name));
-        if let Some(escalation) = escalation.filter(|_| wants_it) {
-            route.escalation(self.config, escalation, routing_key);
+        if let Some(escalation) = escalation.filter(|_| should_notify) {
+            plan.add_escalation(self.config, escalation, routing_key);
         }
     }
 
@@ -244,16 +244,16 @@ impl<'a> Notifier<'a> {
             Err(error) => return Err(error),
         }
         let routing_key = RoutingKey { action, severity: event.severity, now: self.now().seconds };
-        let mut route = DeliveryPlan::default();
-        to.iter().for_each(|name| route.add(self.config, name, routing_key));
+        let mut plan = DeliveryPlan::default();
+        to.iter().for_each(|name| plan.add(self.config, name, routing_key));
         if let Some(name) = escalation {
             let found = self.config.escalations.get(name);
             let escalation = found.ok_or_else(|| NotifyError::NoEscalation(name.to_owned()))?;
-            route.escalation(self.config, escalation, routing_key);
+            plan.add_escalation(self.config, escalation, routing_key);
         }
         let mut entry = OutboxEntry::new(event, action);
-        entry.deliveries = route.deliveries;
-        entry.ladders = route.escalations;
+        entry.deliveries = plan.deliveries;
+        entry.ladders = plan.escalations;
         self.outbox.save(&entry)?;
         Ok(entry.event.id)
     }
@@ -267,14 +267,15 @@ impl<'a> Notifier<'a> {
     /// reminder has replaced the event, the acknowledgement applies to the reminder.
     pub fn acknowledge(&self, id: &EventId, ack: Acknowledgement) -> Result<OutboxEntry, NotifyError> {
         let now = self.now().seconds;
-        let event = self.outbox.load(id)?;
-        let first = |entry: &OutboxEntry| entry.trigger.as_ref().unwrap_or(&entry.event).id.clone();
-        let is_reminder =
-            |one: &OutboxEntry| first(one) == first(&event) && one.event.severity <= event.event.severity;
+        let target = self.outbox.load(id)?;
+        let first_event_id = |entry: &OutboxEntry| entry.trigger.as_ref().unwrap_or(&entry.event).id.clone();
+        let is_reminder = |one: &OutboxEntry| {
+            first_event_id(one) == first_event_id(&target) && one.event.severity <= target.event.severity
+        };
         let current = self.unresolved()?.into_iter().rfind(is_reminder).map(|one| one.event.id);
         self.outbox.update(current.as_ref().unwrap_or(id), |entry| {
-            let is_same = |one: &Acknowledgement| one.by == ack.by && one.via == ack.via;
-            if entry.acknowledged.iter().any(is_same) {
+            let is_same_ack = |one: &Acknowledgement| one.by == ack.by && one.via == ack.via;
+            if entry.acknowledged.iter().any(is_same_ack) {
                 return;
             }
             if entry.acknowledged.is_empty() && entry.is_open() {
@@ -301,15 +302,15 @@ impl<'a> Notifier<'a> {
     fn notify_services(&self, entry: &mut OutboxEntry, action: AlertAction, now: i64) {
         let is_incident =
             |hop: &str| self.config.channels.get(hop).is_some_and(|channel| channel.kind.has_incidents());
-        let took =
+        let was_accepted =
             |one: &Delivery| one.action == AlertAction::Trigger && one.by.as_deref().is_some_and(is_incident);
-        let all = entry.deliveries.iter().cloned().enumerate();
-        let notified: Vec<(usize, Delivery)> = all.filter(|(_, one)| took(one)).collect();
-        for (index, one) in notified {
-            let channel = one.by.clone().unwrap_or_default();
-            let mut more = Delivery::new(one.contact.as_deref(), action, &[channel], now, now);
-            more.answers = Some(entry.message_key(index));
-            entry.deliveries.push(more);
+        let deliveries = entry.deliveries.iter().cloned().enumerate();
+        let notified: Vec<(usize, Delivery)> = deliveries.filter(|(_, one)| was_accepted(one)).collect();
+        for (index, delivery) in notified {
+            let channel = delivery.by.clone().unwrap_or_default();
+            let mut update = Delivery::new(delivery.contact.as_deref(), action, &[channel], now, now);
+            update.answers = Some(entry.message_key(index));
+            entry.deliveries.push(update);
         }
     }
 
@@ -318,14 +319,14 @@ impl<'a> Notifier<'a> {
         let now = self.now().seconds;
         let mut count = 0;
         self.outbox.update(id, |entry| {
-            for one in &mut entry.deliveries {
-                let is_done = matches!(one.state, DeliveryState::Delivered | DeliveryState::Dropped);
-                if is_done || one.claim.is_some() {
+            for delivery in &mut entry.deliveries {
+                let is_done = matches!(delivery.state, DeliveryState::Delivered | DeliveryState::Dropped);
+                if is_done || delivery.claim.is_some() {
                     continue;
                 }
-                (one.state, one.due, one.made, one.next, one.rounds) =
+                (delivery.state, delivery.due, delivery.made, delivery.next, delivery.rounds) =
                     (DeliveryState::Pending, now, now, 0, 0);
-                one.route.iter_mut().for_each(|hop| (hop.refused, hop.attempts) = (None, 0));
+                delivery.route.iter_mut().for_each(|hop| (hop.refused, hop.attempts) = (None, 0));
                 count += 1;
             }
         })?;
@@ -337,8 +338,8 @@ impl<'a> Notifier<'a> {
         let mut count = 0;
         self.outbox.update(id, |entry| {
             entry.ladders.clear();
-            for one in entry.deliveries.iter_mut().filter(|one| one.state == DeliveryState::Pending) {
-                one.state = DeliveryState::Dropped;
+            for delivery in entry.deliveries.iter_mut().filter(|one| one.state == DeliveryState::Pending) {
+                delivery.state = DeliveryState::Dropped;
                 count += 1;
             }
         })?;
@@ -357,8 +358,8 @@ fn is_held(delivery: &Delivery) -> bool {
 /// Entries of an unresolved problem, the oldest first.
 fn open_entries<'e>(entries: &'e [OutboxEntry], key: &str) -> Vec<&'e OutboxEntry> {
     let closed: BTreeSet<&EventId> = entries.iter().flat_map(|entry| &entry.closes).collect();
-    let of_key = entries.iter().filter(|entry| entry.event.key == key);
-    of_key.filter(|entry| entry.is_open() && !closed.contains(&entry.event.id)).collect()
+    let with_key = entries.iter().filter(|entry| entry.event.key == key);
+    with_key.filter(|entry| entry.is_open() && !closed.contains(&entry.event.id)).collect()
 }
 
 fn matches_kind(rule: &NotifyRule, event: &NotifyEvent) -> bool {

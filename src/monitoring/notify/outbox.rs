@@ -35,9 +35,9 @@ pub struct OutboxListing {
 }
 
 impl Outbox {
-    /// Opens the outbox in the state directory `state`; creates it if it is missing.
-    pub fn open(state: &Path) -> Result<Self, NotifyError> {
-        let dir = state.join("notify").join("outbox");
+    /// Opens the outbox in the state directory `state_dir`; creates it if it is missing.
+    pub fn open(state_dir: &Path) -> Result<Self, NotifyError> {
+        let dir = state_dir.join("notify").join("outbox");
         create_private_dir(&dir)?;
         Ok(Self { dir })
     }
@@ -78,16 +78,16 @@ impl Outbox {
     ) -> Result<OutboxEntry, NotifyError> {
         let _lock = self.lock()?;
         let mut entry = self.load(id)?;
-        let before = entry.clone();
+        let original = entry.clone();
         change(&mut entry);
-        if entry != before {
+        if entry != original {
             self.save(&entry)?;
         }
         Ok(entry)
     }
 
     pub fn list(&self) -> Result<OutboxListing, NotifyError> {
-        let mut found = OutboxListing::default();
+        let mut listing = OutboxListing::default();
         let failed = |error| NotifyError::Sys(SysError::at("list", &self.dir, error));
         for item in fs::read_dir(&self.dir).map_err(failed)? {
             let path = item.map_err(failed)?.path();
@@ -95,24 +95,25 @@ impl Outbox {
                 continue;
             }
             match read(&path) {
-                Ok(entry) => found.entries.push(entry),
+                Ok(entry) => listing.entries.push(entry),
                 // The file was removed after the directory was listed.
                 Err(NotifyError::NoEvent(_)) => {}
-                Err(error) => found.damaged.push((path, error.to_string())),
+                Err(error) => listing.damaged.push((path, error.to_string())),
             }
         }
-        found.entries.sort_by(|left, right| {
+        listing.entries.sort_by(|left, right| {
             (left.event.time, left.event.id.as_str()).cmp(&(right.event.time, right.event.id.as_str()))
         });
-        Ok(found)
+        Ok(listing)
     }
 
     pub(crate) fn find(&self, prefix: &str) -> Result<OutboxEntry, NotifyError> {
-        let wanted = EventId::parse_prefix(prefix).ok_or_else(|| NotifyError::NoEvent(prefix.to_owned()))?;
+        let id_prefix =
+            EventId::parse_prefix(prefix).ok_or_else(|| NotifyError::NoEvent(prefix.to_owned()))?;
         let entries = self.list()?.entries;
-        let mut fitting = entries.into_iter().filter(|entry| entry.event.id.as_str().starts_with(wanted));
-        let first = fitting.next().ok_or_else(|| NotifyError::NoEvent(prefix.to_owned()))?;
-        match fitting.next() {
+        let mut matches = entries.into_iter().filter(|entry| entry.event.id.as_str().starts_with(id_prefix));
+        let first = matches.next().ok_or_else(|| NotifyError::NoEvent(prefix.to_owned()))?;
+        match matches.next() {
             Some(_) => Err(NotifyError::Ambiguous(prefix.to_owned())),
             None => Ok(first),
         }

@@ -19,7 +19,7 @@ pub struct QuietHours {
     /// The days on which the window starts; empty means every day.
     pub days: Vec<Weekday>,
     /// Messages of this severity or higher are sent anyway.
-    pub below: EventSeverity,
+    pub min_exempt_severity: EventSeverity,
 }
 
 /// Names of days, Monday first.
@@ -48,16 +48,18 @@ impl QuietHours {
 
 /// The earliest Unix time, at or after `now`, when a message of this severity may be sent.
 pub(crate) fn not_before(windows: &[QuietHours], zone: Zone, severity: EventSeverity, now: i64) -> i64 {
-    let mut at = now;
+    let mut send_at = now;
     for _ in 0..WINDOWS_MAX {
-        let ends =
-            windows.iter().filter(|window| severity < window.below).filter_map(|window| window.end(zone, at));
-        match ends.filter(|end| *end > at).max() {
-            Some(end) => at = end,
+        let ends = windows
+            .iter()
+            .filter(|window| severity < window.min_exempt_severity)
+            .filter_map(|window| window.end(zone, send_at));
+        match ends.filter(|end| *end > send_at).max() {
+            Some(end) => send_at = end,
             None => break,
         }
     }
-    at
+    send_at
 }
 
 #[cfg(test)]
@@ -71,7 +73,7 @@ mod tests {
             from: parse_time_of_day(from).unwrap(),
             until: parse_time_of_day(until).unwrap(),
             days: days.iter().map(|day| parse_day(day).unwrap()).collect(),
-            below: EventSeverity::Critical,
+            min_exempt_severity: EventSeverity::Critical,
         }
     }
 

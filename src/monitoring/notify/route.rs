@@ -30,22 +30,24 @@ pub(crate) struct RoutingKey {
 pub(crate) struct DeliveryPlan {
     pub deliveries: Vec<Delivery>,
     pub escalations: Vec<EscalationState>,
-    seen: BTreeSet<String>,
+    seen_recipients: BTreeSet<String>,
 }
 
 impl DeliveryPlan {
     /// An empty plan that skips anyone who is already a recipient in `deliveries`.
     pub(crate) fn skipping_recipients(deliveries: &[Delivery]) -> Self {
         let seen = deliveries.iter().map(|one| one.recipient().to_owned()).collect();
-        Self { seen, ..Self::default() }
+        Self { seen_recipients: seen, ..Self::default() }
     }
 
     /// Adds the recipients that `name` refers to. An unknown name is ignored.
     pub(crate) fn add(&mut self, config: &NotifyConfig, name: &str, routing_key: RoutingKey) {
         match config.find(name) {
-            Some(NamedRecipient::Contact(contact)) => self.contact(name, contact, routing_key),
-            Some(NamedRecipient::Channel(_)) => self.channel(name, routing_key),
-            Some(NamedRecipient::Group(group)) if group.on_call => self.on_call(config, group, routing_key),
+            Some(NamedRecipient::Contact(contact)) => self.push_contact(name, contact, routing_key),
+            Some(NamedRecipient::Channel(_)) => self.push_channel(name, routing_key),
+            Some(NamedRecipient::Group(group)) if group.is_on_call => {
+                self.add_on_call(config, group, routing_key)
+            }
             Some(NamedRecipient::Group(group)) => {
                 group.members.iter().for_each(|member| self.add_contact(config, member, routing_key));
             }
@@ -55,12 +57,12 @@ impl DeliveryPlan {
 
     fn add_contact(&mut self, config: &NotifyConfig, name: &str, routing_key: RoutingKey) {
         if let Some(contact) = config.contacts.get(name) {
-            self.contact(name, contact, routing_key);
+            self.push_contact(name, contact, routing_key);
         }
     }
 
-    fn channel(&mut self, name: &str, routing_key: RoutingKey) {
-        if self.seen.insert(name.to_owned()) {
+    fn push_channel(&mut self, name: &str, routing_key: RoutingKey) {
+        if self.seen_recipients.insert(name.to_owned()) {
             let channels = [name.to_owned()];
             self.deliveries.push(Delivery::new(
                 None,
@@ -72,11 +74,11 @@ impl DeliveryPlan {
         }
     }
 
-    fn contact(&mut self, name: &str, contact: &Contact, routing_key: RoutingKey) {
-        if !self.seen.insert(name.to_owned()) {
+    fn push_contact(&mut self, name: &str, contact: &Contact, routing_key: RoutingKey) {
+        if !self.seen_recipients.insert(name.to_owned()) {
             return;
         }
-        let due = not_before(&contact.quiet, contact.zone, routing_key.severity, routing_key.now);
+        let due = not_before(&contact.quiet_hours, contact.zone, routing_key.severity, routing_key.now);
         let mut push = |channels: &[String]| {
             self.deliveries.push(Delivery::new(
                 Some(name),
@@ -86,48 +88,53 @@ impl DeliveryPlan {
                 due,
             ));
         };
-        if contact.all_channels { contact.channels.chunks(1).for_each(push) } else { push(&contact.channels) }
+        if contact.uses_all_channels {
+            contact.channels.chunks(1).for_each(push)
+        } else {
+            push(&contact.channels)
+        }
     }
 
     /// Adds the contact currently on call, with the other members as escalation steps.
-    fn on_call(&mut self, config: &NotifyConfig, group: &ContactGroup, routing_key: RoutingKey) {
+    fn add_on_call(&mut self, config: &NotifyConfig, group: &ContactGroup, routing_key: RoutingKey) {
         let order = call_order(group, routing_key.now);
         let Some((first, others)) = order.split_first() else { return };
-        let before = self.deliveries.len();
+        let first_index = self.deliveries.len();
         self.add_contact(config, first, routing_key);
         let ack_within = seconds(group.ack_within.unwrap_or(DEFAULT_ACK_TIMEOUT));
         let steps = others.iter().map(|name| QueuedEscalationStep { to: vec![name.clone()], ack_within });
-        self.start_escalation(steps.collect(), ack_within, before, routing_key);
+        self.start_escalation(steps.collect(), ack_within, first_index, routing_key);
     }
 
     /// Adds the first step of an escalation, and keeps the others for later.
-    pub(crate) fn escalation(
+    pub(crate) fn add_escalation(
         &mut self,
         config: &NotifyConfig,
         escalation: &Escalation,
         routing_key: RoutingKey,
     ) {
-        let rounds = usize::try_from(escalation.repeat).unwrap_or(0) + 1;
-        let all = escalation.steps.iter().cycle().take(escalation.steps.len() * rounds);
-        let mut steps = all.take(STEPS_MAX);
+        let rounds = usize::try_from(escalation.repeat_count).unwrap_or(0) + 1;
+        let repeated_steps = escalation.steps.iter().cycle().take(escalation.steps.len() * rounds);
+        let mut steps = repeated_steps.take(STEPS_MAX);
         let Some(first) = steps.next() else { return };
-        let before = self.deliveries.len();
+        let first_index = self.deliveries.len();
         first.to.iter().for_each(|name| self.add(config, name, routing_key));
         let steps = steps
             .map(|step| QueuedEscalationStep { to: step.to.clone(), ack_within: seconds(step.ack_within) });
-        self.start_escalation(steps.collect(), seconds(first.ack_within), before, routing_key);
+        self.start_escalation(steps.collect(), seconds(first.ack_within), first_index, routing_key);
     }
 
     fn start_escalation(
         &mut self,
         steps: Vec<QueuedEscalationStep>,
         ack_within: i64,
-        before: usize,
+        first_index: usize,
         routing_key: RoutingKey,
     ) {
         if routing_key.action == AlertAction::Trigger && !steps.is_empty() {
             // The acknowledgement timeout starts when quiet hours end.
-            let due = self.deliveries[before..].iter().map(|one| one.due).max().unwrap_or(routing_key.now);
+            let due =
+                self.deliveries[first_index..].iter().map(|one| one.due).max().unwrap_or(routing_key.now);
             self.escalations.push(EscalationState { steps, next: 0, due: due.saturating_add(ack_within) });
         }
     }
@@ -137,8 +144,8 @@ impl DeliveryPlan {
 pub fn call_order(group: &ContactGroup, now: i64) -> Vec<String> {
     let mut order = group.members.clone();
     if let (Some(every), false) = (group.rotate_every, order.is_empty()) {
-        let turns = now.saturating_sub(group.rotate_from).div_euclid(seconds(every).max(1));
-        let first = turns.rem_euclid(order.len() as i64);
+        let rotation_count = now.saturating_sub(group.rotate_from).div_euclid(seconds(every).max(1));
+        let first = rotation_count.rem_euclid(order.len() as i64);
         order.rotate_left(usize::try_from(first).unwrap_or(0));
     }
     order
@@ -211,13 +218,13 @@ mod tests {
     fn escalations_go_on_step_by_step_and_begin_again_as_often_as_they_say() {
         let config = directory();
         let mut route = DeliveryPlan::default();
-        route.escalation(&config, &config.escalations["site"], NOW);
+        route.add_escalation(&config, &config.escalations["site"], NOW);
         assert_eq!(told(&route), [("anna", vec!["hook", "backup"])]);
         let steps: Vec<&str> = route.escalations[0].steps.iter().map(|step| step.to[0].as_str()).collect();
         assert_eq!(steps, ["ben", "anna", "ben"]);
         let mut route = DeliveryPlan::default();
         let notice = RoutingKey { action: AlertAction::Notice, ..NOW };
-        route.escalation(&config, &config.escalations["site"], notice);
+        route.add_escalation(&config, &config.escalations["site"], notice);
         assert!(route.escalations.is_empty());
     }
 }

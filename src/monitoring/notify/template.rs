@@ -22,39 +22,39 @@ pub struct MessageContent {
 
 /// The first error in a template's text, if any.
 pub fn validation_error(text: &str) -> Option<String> {
-    let mut wrong = None;
+    let mut error = None;
     fill(text, &mut |name| {
         if !PLACEHOLDERS.contains(&name) && !name.starts_with("details.") {
-            wrong.get_or_insert(format!("unknown placeholder `{{{name}}}`"));
+            error.get_or_insert(format!("unknown placeholder `{{{name}}}`"));
         }
         String::new()
     });
-    wrong
+    error
 }
 
-/// Renders the message for `event`. `trigger` is the event that it resolves, if any, and `others` describes
+/// Renders the message for `event`. `trigger` is the event that it resolves, if any, and `other_recipients` describes
 /// who else was notified.
 pub fn render_message(
     templates: &[MessageTemplate],
     event: &NotifyEvent,
     action: AlertAction,
     trigger: Option<&NotifyEvent>,
-    others: &str,
+    other_recipients: &str,
     audience: MessageAudience,
     zone: &Zone,
 ) -> MessageContent {
-    let own = templates.iter().find(|template| {
+    let custom = templates.iter().find(|template| {
         (template.events.is_empty() || template.events.contains(&event.kind))
-            && (template.on.is_empty() || template.on.contains(&event.outcome))
+            && (template.outcomes.is_empty() || template.outcomes.contains(&event.outcome))
             && template.audience.is_none_or(|wanted| wanted == audience)
     });
-    let default = default_content(event, action, trigger, others, audience, zone);
-    let value = |name: &str| value(name, event, trigger, &default, zone);
+    let default = default_content(event, action, trigger, other_recipients, audience, zone);
+    let value = |name: &str| placeholder_value(name, event, trigger, &default, zone);
     let filled = |template: Option<&String>, default: &str| {
         template.map_or_else(|| default.to_owned(), |text| fill(text, &mut |name| value(name)))
     };
-    let mut title = filled(own.and_then(|own| own.title.as_ref()), &default.title);
-    let text = filled(own.and_then(|own| own.text.as_ref()), &default.text);
+    let mut title = filled(custom.and_then(|own| own.title.as_ref()), &default.title);
+    let text = filled(custom.and_then(|own| own.text.as_ref()), &default.text);
     if event.is_drill {
         title.insert_str(0, "[DRILL] ");
     }
@@ -63,7 +63,7 @@ pub fn render_message(
     MessageContent { title, text: text.trim().to_owned() }
 }
 
-fn value(
+fn placeholder_value(
     name: &str,
     event: &NotifyEvent,
     trigger: Option<&NotifyEvent>,
@@ -80,8 +80,8 @@ fn value(
         "host" => event.host.clone(),
         "key" => event.key.clone(),
         "id" => event.id.to_string(),
-        "time" => zone.show(event.time.seconds),
-        "began" => zone.show(trigger.unwrap_or(event).time.seconds),
+        "time" => zone.format_time(event.time.seconds),
+        "began" => zone.format_time(trigger.unwrap_or(event).time.seconds),
         "details" => details(event),
         name => name
             .strip_prefix("details.")
@@ -101,7 +101,7 @@ fn default_content(
     event: &NotifyEvent,
     action: AlertAction,
     trigger: Option<&NotifyEvent>,
-    others: &str,
+    other_recipients: &str,
     audience: MessageAudience,
     zone: &Zone,
 ) -> MessageContent {
@@ -125,13 +125,13 @@ fn default_content(
         text.push_str(&event.text);
         text.push_str("\n\n");
     }
-    text.push_str(others);
+    text.push_str(other_recipients);
     text.push_str(&details(event));
     let line = |name: &str, value: &str| format!("{name}: {value}\n");
     text.push_str(&line("host", &event.host));
-    text.push_str(&line("time", &zone.show(event.time.seconds)));
+    text.push_str(&line("time", &zone.format_time(event.time.seconds)));
     if let Some(trigger) = trigger {
-        text.push_str(&line("began", &zone.show(trigger.time.seconds)));
+        text.push_str(&line("began", &zone.format_time(trigger.time.seconds)));
         text.push_str(&line("lasted", &format_duration(trigger.time, event.time)));
     }
     text.push_str(&line("event", event.id.as_str()));
@@ -148,7 +148,7 @@ fn format_duration(from: Timestamp, until: Timestamp) -> String {
 }
 
 /// Substitutes each placeholder. `{{` is a literal brace, and an unclosed brace is ordinary text.
-fn fill(template: &str, value: &mut dyn FnMut(&str) -> String) -> String {
+fn fill(template: &str, resolve: &mut dyn FnMut(&str) -> String) -> String {
     let mut filled = String::with_capacity(template.len());
     let mut rest = template;
     while let Some(at) = rest.find('{') {
@@ -161,7 +161,7 @@ fn fill(template: &str, value: &mut dyn FnMut(&str) -> String) -> String {
         }
         match inner.find('}') {
             Some(end) => {
-                filled.push_str(&value(&inner[..end]));
+                filled.push_str(&resolve(&inner[..end]));
                 rest = &inner[end + 1..];
             }
             None => {
@@ -229,7 +229,7 @@ mod tests {
     fn the_first_template_that_fits_gives_the_words() {
         let template = |audience, title: &str| MessageTemplate {
             events: vec!["backup".into()],
-            on: vec![EventOutcome::Failed],
+            outcomes: vec![EventOutcome::Failed],
             audience,
             title: Some(title.into()),
             text: Some("{details.read}|{details.none}|{{x}|{job}{".into()),

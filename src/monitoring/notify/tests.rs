@@ -276,11 +276,11 @@ fn quiet_hours_hold_what_can_wait_and_what_is_over_by_then_is_not_told() {
     let mut directory = directory_with(hook(&receiver.url("/")), hook(&receiver.url("/")));
     let anna = directory.contacts.get_mut("anna").unwrap();
     anna.zone = Zone::parse("UTC").unwrap();
-    anna.quiet = vec![QuietHours {
+    anna.quiet_hours = vec![QuietHours {
         from: parse_time_of_day("22:00").unwrap(),
         until: parse_time_of_day("07:00").unwrap(),
         days: Vec::new(),
-        below: EventSeverity::Critical,
+        min_exempt_severity: EventSeverity::Critical,
     }];
     let notifier = notifier(state.path(), &directory, &clock);
     let (rule, other) = (rule(&["anna"]), rule(&["ben"]));
@@ -509,7 +509,7 @@ fn an_on_call_group_in_a_later_step_escalates_through_its_members() {
     let receiver = Receiver::start([Reply::status(200)]);
     let mut directory = directory_with(hook(&receiver.url("/")), hook(&receiver.url("/")));
     let site = directory.escalations.get_mut("site").unwrap();
-    (site.repeat, site.steps[1].to) = (0, vec!["oncall".into()]);
+    (site.repeat_count, site.steps[1].to) = (0, vec!["oncall".into()]);
     escalating(&directory, |notifier, clock, entry| {
         for expected in [("anna", 1), ("ben", 2), ("cleo", 3)] {
             clock.advance(600);

@@ -17,10 +17,10 @@ use machine::container::record::ProjectRecord;
 use monitoring::health::record::{TaskHistory, TaskHistoryStore};
 use support::schedule::calendar::CalendarSchedule;
 
-use crate::status::inventory::server;
+use crate::status::inventory::dumped_server;
 
 /// A job without a schedule is expected daily.
-const UNSCHEDULED_HOURS: u64 = 26;
+const UNSCHEDULED_OVERDUE_HOURS: u64 = 26;
 
 /// Exclude patterns for the covered files among the sources of `job`, and in the folders of its `project`.
 pub(super) fn patterns(
@@ -28,18 +28,19 @@ pub(super) fn patterns(
     project: Option<&ProjectRecord>,
     context: &Context,
 ) -> Result<Vec<String>, Failure> {
-    let is_inside = |path: &Path| {
+    let is_below_source = |path: &Path| {
         job.sources.iter().any(|source| path.starts_with(source))
             && !job.sources.iter().any(|source| source == path)
     };
     let mut patterns = Vec::new();
-    let whole = job.database.iter().filter(|one| one.databases.is_empty() && one.exclude.is_empty());
-    let dumped: Vec<_> = whole.filter(|one| one.required != Some(false)).filter_map(server).collect();
+    let complete_dumps = job.database.iter().filter(|one| one.databases.is_empty() && one.exclude.is_empty());
+    let dumped: Vec<_> =
+        complete_dumps.filter(|one| one.required != Some(false)).filter_map(dumped_server).collect();
     let running = if dumped.is_empty() { Vec::new() } else { servers() };
     for dump in dumped.iter().filter(|dump| ServerFamily::of_engine(dump.engine).is_some()) {
         // If several servers match, it is unknown which one is dumped.
         if let [one] = running.iter().filter(|one| dump.matches(one)).collect::<Vec<_>>()[..] {
-            let directory = one.directory.as_deref().filter(|directory| is_inside(directory));
+            let directory = one.directory.as_deref().filter(|directory| is_below_source(directory));
             patterns.extend(
                 directory.into_iter().flat_map(|directory| unusable_files(&literal_pattern(directory))),
             );
@@ -47,13 +48,16 @@ pub(super) fn patterns(
     }
     for other in other_projects((name, job), context)? {
         // Mounting /srv or a home directory into a container does not make it part of the project.
-        let is_part = |path: &PathBuf| path.components().count() > 2 && !other.is_shared_directory(path);
+        let is_project_path =
+            |path: &PathBuf| path.components().count() > 2 && !other.is_shared_directory(path);
         let paths: Vec<PathBuf> = match project {
             // Two projects that share a folder must not both exclude it.
             Some(own) => other.data_paths().into_iter().filter(|path| own.saves_incidentally(path)).collect(),
-            None => {
-                other.writable_paths().into_iter().filter(|path| is_part(path) && is_inside(path)).collect()
-            }
+            None => other
+                .writable_paths()
+                .into_iter()
+                .filter(|path| is_project_path(path) && is_below_source(path))
+                .collect(),
         };
         patterns.extend(paths.iter().map(literal_pattern));
     }
@@ -63,30 +67,32 @@ pub(super) fn patterns(
 /// The projects that other jobs save in the repository of `job`.
 fn other_projects((name, job): NamedJob<'_>, context: &Context) -> Result<Vec<ProjectRecord>, Failure> {
     let (settings, records) = (context.settings()?, TaskHistoryStore::open(&context.state_dir()?));
-    let own = records.load("backup", name);
-    let saved = |(name, other): (&String, &JobSettings)| {
-        let is_beside =
+    let own_runs = records.load("backup", name);
+    let saved_project = |(name, other): (&String, &JobSettings)| {
+        let is_sibling_job =
             settings.repository_of(other) == settings.repository_of(job) && other.compose != job.compose;
-        let compose = other.compose.as_ref().filter(|_| is_beside)?;
-        if is_lagging(records.load("backup", name).as_ref(), other.schedule.as_deref(), own.as_ref()) {
+        let compose = other.compose.as_ref().filter(|_| is_sibling_job)?;
+        if is_lagging(records.load("backup", name).as_ref(), other.schedule.as_deref(), own_runs.as_ref()) {
             return None;
         }
-        let rules = other.rules(&context.environment.home()).ok()?;
+        let rules = other.exclude_rules(&context.environment.home()).ok()?;
         Some(ComposeProject::find(compose).ok()?.scan(&rules).ok()?.record)
     };
-    Ok(settings.job.iter().filter_map(saved).collect())
+    Ok(settings.job.iter().filter_map(saved_project).collect())
 }
 
 /// Whether the job with `runs` has only ever failed, or was overdue at the last success of the job with `own`.
 /// Comparing with the current time would be wrong: after a machine was off, all its jobs are overdue, and about to run.
-fn is_lagging(runs: Option<&TaskHistory>, schedule: Option<&str>, own: Option<&TaskHistory>) -> bool {
+fn is_lagging(runs: Option<&TaskHistory>, schedule: Option<&str>, own_runs: Option<&TaskHistory>) -> bool {
     if runs.is_some_and(|runs| runs.last.is_some() && runs.done.is_none()) {
         return true;
     }
     let calendar = schedule.and_then(|text| CalendarSchedule::parse(text).ok());
-    let allowed_seconds = calendar.map_or(UNSCHEDULED_HOURS, |calendar| calendar.overdue_hours()) * 3600;
-    let since = runs.and_then(TaskHistory::done_at).or(runs.or(own).map(|runs| runs.known_since));
-    own.and_then(TaskHistory::done_at)
+    let allowed_seconds =
+        calendar.map_or(UNSCHEDULED_OVERDUE_HOURS, |calendar| calendar.overdue_hours()) * 3600;
+    let since = runs.and_then(TaskHistory::done_at).or(runs.or(own_runs).map(|runs| runs.known_since));
+    own_runs
+        .and_then(TaskHistory::done_at)
         .zip(since)
         .is_some_and(|(own, since)| own.seconds - since.seconds > allowed_seconds as i64)
 }

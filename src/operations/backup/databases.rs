@@ -8,7 +8,7 @@ use context::passwords::password;
 use database::client::DumpSource;
 use database::spec::{DatabaseSpec, ServerConnection};
 use engine::base::error_kind::ErrorKind;
-use engine::repo::snapshot::attachment::{Necessity, is_name};
+use engine::repo::snapshot::attachment::{Necessity, is_valid_file_name};
 use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::sys::meta::owners::account;
 use machine::container::exec::{ContainerExec, DatabaseContainer};
@@ -25,8 +25,8 @@ pub(crate) fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<JobDump>
         match spec(settings, engine) {
             Ok(mut spec) => {
                 spec.necessity = if is_optional { Necessity::Expected } else { Necessity::Required };
-                spec.scratch = context.environment.path("TMPDIR").unwrap_or(spec.scratch);
-                if spec.point_in_time.is_some() {
+                spec.scratch_dir = context.environment.path("TMPDIR").unwrap_or(spec.scratch_dir);
+                if spec.recovery_window.is_some() {
                     spec.stores = context.repository(Some(job))?.urls().map(str::to_owned).collect();
                 }
                 Ok(JobDump::Ready(Box::new(spec)))
@@ -55,31 +55,31 @@ fn engine(settings: &DatabaseSettings) -> Result<DatabaseEngine, Failure> {
 }
 
 fn spec(settings: &DatabaseSettings, engine: DatabaseEngine) -> Result<DatabaseSpec, Failure> {
-    if let Some(file) = settings.file.as_ref().filter(|file| !is_name(file)) {
+    if let Some(file) = settings.file.as_ref().filter(|file| !is_valid_file_name(file)) {
         return Err(Failure::usage(format!(
             "{file:?} is not a valid name for the dump of {}",
             settings.name
         )));
     }
     let mut spec = DatabaseSpec::new(&settings.name, engine);
-    spec.point_in_time = settings.point_in_time;
-    spec.time_limit = settings.time_limit;
+    spec.recovery_window = settings.point_in_time;
+    spec.timeout = settings.time_limit;
     spec.server = server(settings)?;
     spec.databases = settings.databases.clone();
     spec.exclude = settings.exclude.clone();
     spec.globals = settings.globals.unwrap_or(true);
     spec.verify = settings.verify.unwrap_or(true);
     spec.path = settings.path.clone().unwrap_or_default();
-    if let Some(found) = spec.server.container.take_if(|_| engine.is_embedded()) {
+    if let Some(container) = spec.server.container.take_if(|_| engine.is_embedded()) {
         // Few images have sqlite3, and its file locks work between the host and a container.
-        spec.path = found.container.host_path(&spec.path).ok_or_else(|| {
-            let (path, name) = (spec.path.display(), &found.exec.name);
+        spec.path = container.container.host_path(&spec.path).ok_or_else(|| {
+            let (path, name) = (spec.path.display(), &container.exec.name);
             Failure::usage(format!("{path} is not in any volume or bind mount of the container {name}"))
         })?;
     }
     spec.bgsave = settings.method.as_deref() == Some("bgsave");
     spec.program = settings.program.clone();
-    spec.restore = settings.restore.clone();
+    spec.restore_command = settings.restore.clone();
     spec.file = settings.file.clone().unwrap_or(spec.file);
     Ok(spec)
 }
@@ -88,17 +88,18 @@ fn server(settings: &DatabaseSettings) -> Result<ServerConnection, Failure> {
     let find = |name: &String| ContainerExec::find(name, settings.run_as.clone());
     let container = settings.container.as_ref().map(find).transpose();
     // The reason of an optional dump is shown without a hint.
-    let advice = format!("if the container was renamed, change `container` of the database {}", settings.name);
+    let advice =
+        format!("if the container was renamed, change `container` of the database {}", settings.name);
     let container =
         container.map_err(|error| Failure::new(ErrorKind::Failed, format!("{error}; {advice}")))?;
     let run_as = match settings.run_as.as_ref().filter(|_| container.is_none()) {
         None => None,
         Some(name) => {
-            let found = account(name).ok_or_else(|| {
+            let user = account(name).ok_or_else(|| {
                 Failure::new(ErrorKind::Usage, format!("there is no account {name:?} on this machine"))
                     .hint(format!("check `run_as` of the database {}", settings.name))
             })?;
-            Some((name.clone(), found))
+            Some((name.clone(), user))
         }
     };
     Ok(ServerConnection {

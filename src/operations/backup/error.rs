@@ -18,11 +18,11 @@ pub(crate) enum JobError {
     Lock(#[from] FileLockError),
     #[error(transparent)]
     Local(#[from] SysError),
-    #[error("the hook `{hook}` of job {name} {ending}")]
-    Hook { name: String, hook: Hook, ending: String, is_interrupted: bool },
+    #[error("the hook `{hook}` of job {name} {exit_description}")]
+    Hook { name: String, hook: Hook, exit_description: String, is_interrupted: bool },
     /// The program of a hook cannot be started.
     #[error(transparent)]
-    Start(SysError),
+    HookSpawn(SysError),
     #[error(transparent)]
     Project(ContainerError),
     #[error(transparent)]
@@ -58,7 +58,7 @@ impl JobError {
             JobError::Local(error) => error.kind(),
             JobError::Hook { is_interrupted: true, .. } => ErrorKind::Interrupted,
             JobError::Hook { .. }
-            | JobError::Start(_)
+            | JobError::HookSpawn(_)
             | JobError::Project(_)
             | JobError::Freeze(_)
             | JobError::Volume(_)
@@ -69,7 +69,7 @@ impl JobError {
 
 impl From<JobError> for Failure {
     fn from(error: JobError) -> Self {
-        let failure = Failure::of(error.kind(), &error);
+        let failure = Failure::from_error(error.kind(), &error);
         match error {
             JobError::Busy { .. } => failure.naming_job(),
             JobError::ThawedEarly { .. } => failure.naming_job().hint(

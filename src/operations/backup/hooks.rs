@@ -24,17 +24,17 @@ pub(super) fn with_hooks(
     work: impl FnOnce() -> Result<JobOutcome, Failure>,
 ) -> Result<JobOutcome, Failure> {
     let (hooks, interrupt) = (&settings.hooks, context.interrupt_flag());
-    let begun =
+    let before_result =
         hooks.before.iter().try_for_each(|script| run(job, Hook::Before, script, &[], Some(interrupt)));
-    let done = begun.map_err(Failure::from).and_then(|()| work());
+    let result = before_result.map_err(Failure::from).and_then(|()| work());
     if interrupt.is_set() && !hooks.after.is_empty() {
         context.output.note(&format!("interrupted; the hook `after` of job {name} still runs"));
     }
-    let variables = result_variables(done.as_ref());
+    let variables = result_variables(result.as_ref());
     // Every `after` hook runs, even if an earlier one failed.
-    let undone = hooks.after.iter().map(|script| run(job, Hook::After, script, &variables, None));
-    let undone = undone.fold(Ok(()), Result::and).map_err(Failure::from);
-    let failure = match (done, undone) {
+    let after_results = hooks.after.iter().map(|script| run(job, Hook::After, script, &variables, None));
+    let after_result = after_results.fold(Ok(()), Result::and).map_err(Failure::from);
+    let failure = match (result, after_result) {
         (Ok(done), Ok(())) => return Ok(done),
         (Ok(_), Err(hook)) => hook.hint("the backup itself is valid"),
         (Err(failure), Ok(())) => failure,
@@ -52,8 +52,8 @@ pub(crate) fn run_on_failure(job @ (_, settings): NamedJob<'_>, failure: Failure
 }
 
 /// The variables that describe the result to hooks.
-fn result_variables(done: Result<&JobOutcome, &Failure>) -> Vec<(&'static str, String)> {
-    match done {
+fn result_variables(result: Result<&JobOutcome, &Failure>) -> Vec<(&'static str, String)> {
+    match result {
         Ok(done) => vec![
             ("LIFEBOAT_STATUS", done.error_kind().map_or(0, ErrorKind::exit_status).to_string()),
             ("LIFEBOAT_SNAPSHOT", done.report.snapshot.to_string()),
@@ -75,16 +75,16 @@ fn run(
     interrupt: Option<&Interrupt>,
 ) -> Result<(), JobError> {
     // Both output streams become part of the message if the command fails.
-    let words = ["-c", "exec >&2; exec /bin/sh -c \"$1\"", "sh", script];
-    let mut shell = Invocation::new("/bin/sh", words).without_secrets();
-    shell = shell.with_timeout(settings.hooks.timeout.unwrap_or(HOOK_TIMEOUT)).variable("LIFEBOAT_JOB", name);
+    let args = ["-c", "exec >&2; exec /bin/sh -c \"$1\"", "sh", script];
+    let mut shell = Invocation::new("/bin/sh", args).without_secrets();
+    shell = shell.with_timeout(settings.hooks.timeout.unwrap_or(HOOK_TIMEOUT)).with_env("LIFEBOAT_JOB", name);
     for (name, value) in variables {
-        shell = shell.variable(name, value);
+        shell = shell.with_env(name, value);
     }
-    let finished = shell.run(ChildInput::Nothing, interrupt).map_err(JobError::Start)?;
-    if finished.is_success() {
+    let output = shell.run(ChildInput::Nothing, interrupt).map_err(JobError::HookSpawn)?;
+    if output.is_success() {
         return Ok(());
     }
-    let is_interrupted = matches!(finished.kill_reason, Some(KillReason::Interrupted));
-    Err(JobError::Hook { name: name.to_owned(), hook, ending: finished.describe(), is_interrupted })
+    let is_interrupted = matches!(output.kill_reason, Some(KillReason::Interrupted));
+    Err(JobError::Hook { name: name.to_owned(), hook, exit_description: output.describe(), is_interrupted })
 }

@@ -18,7 +18,7 @@ use crate::backup::spec::BackupSpec;
 pub(super) struct ProjectPause {
     project: String,
     record: ProjectRecord,
-    limit: Duration,
+    timeout: Duration,
     script: PathBuf,
     interrupt: Interrupt,
     /// `Err` with the reason if the containers could not be paused.
@@ -26,24 +26,25 @@ pub(super) struct ProjectPause {
 }
 
 impl ProjectPause {
-    /// The pause that `work` requires, if any.
-    pub(crate) fn of(work: &BackupSpec, interrupt: &Interrupt) -> Option<Self> {
-        let (spec, record) = (work.project.as_ref()?, work.project_record.as_ref()?.record.clone());
+    /// The pause that `backup_spec` requires, if any.
+    pub(crate) fn for_backup(backup_spec: &BackupSpec, interrupt: &Interrupt) -> Option<Self> {
+        let (spec, record) =
+            (backup_spec.project.as_ref()?, backup_spec.project_record.as_ref()?.record.clone());
         let (project, script, interrupt) = (spec.name.clone(), spec.script.clone(), interrupt.clone());
-        Some(Self { project, record, limit: spec.pause?, script, interrupt, paused: None })
+        Some(Self { project, record, timeout: spec.pause?, script, interrupt, paused: None })
     }
 
     /// The containers are listed again, because the backup may have begun hours ago.
     pub(crate) fn prepare(&self) -> Result<(WriterContainers, FreezeSpec), String> {
         let writers = ComposeProject::find(&self.project).map_err(|error| error.0)?.writers(&self.record);
-        let spec = writers.prepare(&self.script, self.limit).map_err(|error| chain(&error))?;
+        let spec = writers.prepare(&self.script, self.timeout).map_err(|error| chain(&error))?;
         Ok((writers, spec))
     }
 }
 
 impl QuiesceHook for ProjectPause {
     /// Files that may be inconsistent are better than none, so a failure to pause only makes the backup partial.
-    fn before(&mut self) -> Result<(), String> {
+    fn quiesce(&mut self) -> Result<(), String> {
         self.paused =
             Some(match self.prepare().map(|(writers, spec)| (writers, freeze(&spec, &self.interrupt))) {
                 Ok((writers, Ok(frozen))) => Ok((writers, frozen)),
@@ -54,14 +55,14 @@ impl QuiesceHook for ProjectPause {
         Ok(())
     }
 
-    fn after(&mut self) -> Result<Option<String>, String> {
+    fn resume(&mut self) -> Result<Option<String>, String> {
         let (name, consequence) = (&self.record.name, "its files may not be from the same moment");
         match self.paused.take() {
             Some(Ok((_, frozen))) => {
                 let is_late = !frozen.thaw().map_err(|error| error.to_string())?.in_time;
-                let limit = format::duration(self.limit);
+                let timeout = format::duration(self.timeout);
                 Ok(is_late.then(|| {
-                    format!("{name} was resumed after {limit}, so {consequence}; raise `pause_limit`")
+                    format!("{name} was resumed after {timeout}, so {consequence}; raise `pause_limit`")
                 }))
             }
             Some(Err(why)) => Ok(Some(format!("{name} could not be paused, so {consequence}: {why}"))),

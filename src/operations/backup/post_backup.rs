@@ -7,7 +7,7 @@ use engine::base::error_kind::{ErrorKind, chain};
 use engine::base::monitor::Interrupt;
 use engine::maintain::lock::renew::{self, LockFailures};
 use engine::maintain::replicas::catch_up;
-use engine::repo::snapshot::attachment::dumps_in_instant;
+use engine::repo::snapshot::attachment::dumps_covered_by_files;
 use engine::repo::tree::live_servers::{DumpTarget, without_dump};
 use engine::store::replicas::status::ReplicaSetState;
 use engine::sys::error::show_path;
@@ -26,7 +26,7 @@ pub struct JobOutcome {
     /// Warnings that the backup itself has not printed.
     pub warnings: Vec<String>,
     /// The objects that could not be locked, by store.
-    pub unlocked: Vec<LockFailures>,
+    pub lock_failures: Vec<LockFailures>,
     /// True if the disk is one of several, and is damaged or lacks the keys or the configuration.
     pub has_disk_problem: bool,
 }
@@ -36,7 +36,7 @@ impl JobOutcome {
     pub(crate) fn error_kind(&self) -> Option<ErrorKind> {
         if self.report.faults > 0 || self.has_disk_problem {
             Some(ErrorKind::Partial)
-        } else if !self.unlocked.iter().all(LockFailures::is_for_old_policy) {
+        } else if !self.lock_failures.iter().all(LockFailures::is_due_to_old_policy) {
             Some(ErrorKind::Objective)
         } else {
             self.replicas.as_ref().filter(|state| state.is_degraded()).map(|_| ErrorKind::Degraded)
@@ -44,45 +44,45 @@ impl JobOutcome {
     }
 }
 
-/// `before` is the job's record of earlier backups.
+/// `previous_runs` is the job's record of earlier backups.
 pub(super) fn finish_backup(
     mut report: BackupReport,
-    work: &BackupSpec,
+    backup_spec: &BackupSpec,
     destination: &JobDestination,
-    before: Option<&TaskHistory>,
+    previous_runs: Option<&TaskHistory>,
     interrupt: &Interrupt,
 ) -> JobOutcome {
-    let JobDestination { repository, title, windows, local } = destination;
-    let mut warnings = running_servers(work, &report);
+    let JobDestination { repository, title, lock_windows: windows, local_paths: local } = destination;
+    let mut warnings = running_server_warnings(backup_spec, &report);
     report.warning_count += warnings.len() as u64;
     report.warnings.extend(warnings.iter().cloned());
     let replicas = catch_up::finish_with_disks(repository, interrupt);
-    if let Some(job) = &work.options.job
+    if let Some(job) = &backup_spec.options.job
         && let Err(error) =
             wal::after_backup(&local.state, (repository, title), (&report.host, job), &report.attachments)
     {
         warnings.push(format!("`lifeboat status` cannot show the WAL: {}", chain(&error)));
     }
-    let own = (report.host.as_str(), report.snapshot);
-    let unlocked = renew::renew_dependencies(
+    let new_snapshot = (report.host.as_str(), report.snapshot);
+    let lock_failures = renew::renew_dependencies(
         repository.client(),
-        Some(own),
+        Some(new_snapshot),
         &report.live_packs,
         *windows,
         local,
         interrupt,
     );
-    let metrics = run_metrics(&report, before, replicas.as_ref());
-    JobOutcome { report, replicas, metrics, warnings, unlocked, has_disk_problem: false }
+    let metrics = run_metrics(&report, previous_runs, replicas.as_ref());
+    JobOutcome { report, replicas, metrics, warnings, lock_failures, has_disk_problem: false }
 }
 
 /// Warnings about database servers whose files were copied while they ran, and that no job dumps.
-fn running_servers(work: &BackupSpec, report: &BackupReport) -> Vec<String> {
+fn running_server_warnings(backup_spec: &BackupSpec, report: &BackupReport) -> Vec<String> {
     // A snapshot of the file system is crash-consistent: a server recovers from it as from a power loss.
-    if work.volumes.is_some() || dumps_in_instant(&report.attachments).is_some() {
+    if backup_spec.snapshot_method.is_some() || dumps_covered_by_files(&report.attachments).is_some() {
         return Vec::new();
     }
-    let dumps: Vec<DumpTarget<'_>> = work
+    let dumps: Vec<DumpTarget<'_>> = backup_spec
         .all_dumps
         .iter()
         .map(|(engine, host)| DumpTarget { engine: *engine, host: host.as_deref() })
@@ -101,7 +101,7 @@ fn running_servers(work: &BackupSpec, report: &BackupReport) -> Vec<String> {
 
 fn run_metrics(
     report: &BackupReport,
-    before: Option<&TaskHistory>,
+    previous_runs: Option<&TaskHistory>,
     replicas: Option<&ReplicaSetState>,
 ) -> RunMetrics {
     let counts = &report.statistics;
@@ -111,6 +111,6 @@ fn run_metrics(
         replicas: Some(
             replicas.map_or_else(Vec::new, |set| set.replicas.iter().map(ReplicaHealth::from).collect()),
         ),
-        ..measure(before, counts)
+        ..measure(previous_runs, counts)
     }
 }

@@ -23,15 +23,15 @@ use crate::backup::task;
 const PATH_MAX_BYTES: u64 = 4096;
 
 /// Returns the contributor that records the project in the snapshot.
-pub(super) fn add(
+pub(super) fn add_project_sources(
     spec: &ProjectSpec,
     options: &mut BackupOptions,
     context: &Context,
 ) -> Result<ProjectContributor, Failure> {
     let project = ComposeProject::find(&spec.name).map_err(JobError::Project)?;
-    let survey = project.scan(&task::rules(&options.filter)?).map_err(JobError::Project)?;
-    let (mut record, mut warnings, mut lacks) = (survey.record, survey.warnings, survey.omissions);
-    lacks.extend(missing_compose_file(&record, spec));
+    let scan = project.scan(&task::exclude_rules(&options.filter)?).map_err(JobError::Project)?;
+    let (mut record, mut warnings, mut omissions) = (scan.record, scan.warnings, scan.omissions);
+    omissions.extend(missing_compose_file(&record, spec));
     record.compose_program = record.runtime.compose_command().unwrap_or_default();
     let resolved = release::resolved_config(&record).unwrap_or_else(|why| {
         warnings.push(format!("a rescue may be unable to start {}: `compose config` {why}", record.name));
@@ -41,19 +41,19 @@ pub(super) fn add(
         resolved.as_deref().and_then(|resolved| release::unapplied_variables_warning(&record, resolved)),
     );
     record.images = release::images(&record, resolved.as_deref());
-    let (mut excluded, mut instant) = (Vec::new(), Vec::new());
+    let (mut excluded, mut paused_dumps) = (Vec::new(), Vec::new());
     for database in &spec.databases {
-        let data = data_of(&project, database);
-        let has_files = spec.pause.is_some() && has_files(&record, database, data.as_ref());
-        instant.extend(has_files.then(|| database.name.clone()));
+        let data_dir = data_dir_of(&project, database);
+        let has_files = spec.pause.is_some() && has_files(&record, database, data_dir.as_ref());
+        paused_dumps.extend(has_files.then(|| database.name.clone()));
         // A server's files are excluded only if the dump covers all their data and is required.
-        let is_whole = database.databases.is_empty() && database.exclude.is_empty();
-        if let Some((container, data)) = database.container.clone().zip(data)
-            && is_whole
+        let dumps_all_databases = database.databases.is_empty() && database.exclude.is_empty();
+        if let Some((container, data_dir)) = database.container.clone().zip(data_dir)
+            && dumps_all_databases
             && (has_files || database.required != Some(false))
         {
-            excluded.extend((!has_files).then(|| data.clone()));
-            record.dumped.push((container, RootDirectory::of(&data)));
+            excluded.extend((!has_files).then(|| data_dir.clone()));
+            record.dumped.push((container, RootDirectory::of(&data_dir)));
         }
     }
     let mut paths = if let BackupSource::Paths(paths) = &options.source { paths.clone() } else { Vec::new() };
@@ -64,18 +64,18 @@ pub(super) fn add(
         .cloned()
         .collect();
     paths.extend(added);
-    let is_below = |data: &&PathBuf| paths.iter().any(|path| data.starts_with(path));
-    options.filter.exclude.extend(excluded.iter().filter(is_below).map(literal_pattern));
+    let is_below_source = |data: &&PathBuf| paths.iter().any(|path| data.starts_with(path));
+    options.filter.exclude.extend(excluded.iter().filter(is_below_source).map(literal_pattern));
     options.source = if paths.is_empty() { BackupSource::Attachments } else { BackupSource::Paths(paths) };
-    let (instant, interrupt) = (spec.pause.map(|_| instant), context.interrupt()?.clone());
-    Ok(ProjectContributor { record, resolved, paused_dumps: instant, warnings, omissions: lacks, interrupt })
+    let (paused_dumps, interrupt) = (spec.pause.map(|_| paused_dumps), context.interrupt()?.clone());
+    Ok(ProjectContributor { record, resolved_config: resolved, paused_dumps, warnings, omissions, interrupt })
 }
 
 /// A message that the compose file is missing, if the job has saved one before. Some projects never have one here, as with
 /// Portainer.
 fn missing_compose_file(record: &ProjectRecord, spec: &ProjectSpec) -> Option<String> {
     let record_path = &spec.compose_file_record;
-    let known = read_text(record_path, PATH_MAX_BYTES).ok();
+    let recorded_file = read_text(record_path, PATH_MAX_BYTES).ok();
     let Some(file) = record.compose_files.first().map(|file| file.display().to_string()) else {
         let is_named = |file: &String| {
             record
@@ -84,13 +84,13 @@ fn missing_compose_file(record: &ProjectRecord, spec: &ProjectSpec) -> Option<St
                 .flat_map(|one| one.labels.values())
                 .any(|label| label.contains(file.as_str()))
         };
-        return known.filter(is_named).map(|file| {
+        return recorded_file.filter(is_named).map(|file| {
             format!(
                 "its compose file {file} is missing; `lifeboat history {file}` shows the snapshots that have it"
             )
         });
     };
-    if known.as_ref() != Some(&file) {
+    if recorded_file.as_ref() != Some(&file) {
         let written = record_path.parent().map_or(Ok(()), create_private_dir);
         warnings::record(
             written.and_then(|()| atomic_write(record_path, file.as_bytes())),
@@ -101,14 +101,14 @@ fn missing_compose_file(record: &ProjectRecord, spec: &ProjectSpec) -> Option<St
 }
 
 /// The data directory of the server of `database`, if that runs in the project.
-fn data_of(project: &ComposeProject, database: &DatabaseSettings) -> Option<PathBuf> {
+fn data_dir_of(project: &ComposeProject, database: &DatabaseSettings) -> Option<PathBuf> {
     let container = database.container.as_ref().filter(|_| database.host.is_none())?;
     project.data_directory_of(container, ServerFamily::of_engine(database.engine()?)?)
 }
 
 /// Whether the project's files include all data of `database`. A base backup is still needed, because the WAL is replayed onto
 /// it.
-fn has_files(record: &ProjectRecord, database: &DatabaseSettings, data: Option<&PathBuf>) -> bool {
+fn has_files(record: &ProjectRecord, database: &DatabaseSettings, data_dir: Option<&PathBuf>) -> bool {
     let container = record.containers.iter().find(|one| database.container.as_ref() == Some(&one.name));
     match (database.engine(), container) {
         (None | Some(DatabaseEngine::Command), _) => false,
@@ -119,6 +119,6 @@ fn has_files(record: &ProjectRecord, database: &DatabaseSettings, data: Option<&
         (Some(engine), None) if engine.is_file() => {
             database.path.as_ref().is_some_and(|path| record.saves(path))
         }
-        _ => data.is_some_and(|data| record.saves(data)),
+        _ => data_dir.is_some_and(|data| record.saves(data)),
     }
 }

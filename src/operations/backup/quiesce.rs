@@ -20,14 +20,14 @@ use crate::backup::spec::BackupSpec;
 
 /// Runners for commands: one for making snapshots, and one that ignores interrupts for removing them.
 pub(super) struct VolumeRunners {
-    name: String,
-    maker: ProcessToolRunner,
+    job_name: String,
+    creator: ProcessToolRunner,
     remover: ProcessToolRunner,
 }
 
 /// A job's volume snapshots, with the lock that stops another run from removing them.
 pub(super) struct HeldVolumes<'r> {
-    made: Option<VolumeSnapshots<'r>>,
+    snapshots: Option<VolumeSnapshots<'r>>,
     _lock: Option<FileLock>,
 }
 
@@ -35,8 +35,8 @@ impl VolumeRunners {
     pub(crate) fn new(backup_spec: &BackupSpec, interrupt: &Interrupt) -> Self {
         let name = backup_spec.options.job.clone().unwrap_or_default();
         let variables = vec![("LIFEBOAT_JOB".to_owned(), name.clone())];
-        let maker = ProcessToolRunner { variables: variables.clone(), interrupt: Some(interrupt.clone()) };
-        Self { name, maker, remover: ProcessToolRunner { variables, interrupt: None } }
+        let creator = ProcessToolRunner { variables: variables.clone(), interrupt: Some(interrupt.clone()) };
+        Self { job_name: name, creator, remover: ProcessToolRunner { variables, interrupt: None } }
     }
 }
 
@@ -49,56 +49,57 @@ pub(super) fn quiesce_sources<'r>(
     interrupt: &Interrupt,
     output: &Output,
 ) -> Result<(PreparedSources, HeldVolumes<'r>), JobError> {
-    let (name, pause) = (&runners.name, ProjectPause::of(backup_spec, interrupt));
-    let Some(method) = &backup_spec.volumes else {
+    let (name, pause) = (&runners.job_name, ProjectPause::for_backup(backup_spec, interrupt));
+    let Some(method) = &backup_spec.snapshot_method else {
         let resolved = match (backup_spec.freeze.clone(), pause) {
             (_, Some(pause)) => resolved.point_in_time(Box::new(pause)),
-            (Some(spec), _) => resolved.guarded(Box::new(FreezeWhileReading {
+            (Some(spec), _) => resolved.with_quiesce_hook(Box::new(FreezeWhileReading {
                 spec,
                 interrupt: interrupt.clone(),
-                frozen: None,
+                guard: None,
             })),
             (None, None) => resolved,
         };
-        return Ok((resolved, HeldVolumes { made: None, _lock: None }));
+        return Ok((resolved, HeldVolumes { snapshots: None, _lock: None }));
     };
     let dir = state_dir.join("volumes");
     create_private_dir(&dir)?;
-    let file = blake3::hash(name.as_bytes()).to_hex()[..32].to_owned();
-    let lock = FileLock::acquire(&dir.join(format!("{file}.lock")))?;
-    let record = dir.join(format!("{file}.json"));
-    if volume::clean(&record, &runners.remover)? > 0 {
+    let file_stem = blake3::hash(name.as_bytes()).to_hex()[..32].to_owned();
+    let lock = FileLock::acquire(&dir.join(format!("{file_stem}.lock")))?;
+    let record_path = dir.join(format!("{file_stem}.json"));
+    if volume::remove_leftovers(&record_path, &runners.remover)? > 0 {
         output.warn(&format!("job {name}: an earlier run was killed; the snapshots it left were removed"));
     }
     let mounts = MountTable::read()?;
     let sources = resolved.source_paths();
-    let planned = volume::plan(method, &sources, name, &dir, &mounts, &runners.maker)?;
+    let planned = volume::plan(method, &sources, name, &dir, &mounts, &runners.creator)?;
     let paused = pause
         .map(|pause| pause.prepare())
         .transpose()
         .map_err(|why| JobError::Project(ContainerError(why)))?;
-    let frozen = paused
+    let freeze_guard = paused
         .as_ref()
         .map(|(_, spec)| spec)
         .or(backup_spec.freeze.as_ref())
         .map(|spec| freeze(spec, interrupt))
         .transpose()?;
-    let made = volume::make(&planned, &record, &runners.maker, &runners.remover);
+    let snapshots = volume::make(&planned, &record_path, &runners.creator, &runners.remover);
     // Thaw first, even if the snapshot failed.
-    let thawed = frozen.map(FreezeGuard::thaw).transpose()?;
-    let made = made?;
+    let thawed = freeze_guard.map(FreezeGuard::thaw).transpose()?;
+    let snapshots = snapshots?;
     if thawed.is_some_and(|thawed| !thawed.in_time) {
         return Err(JobError::ThawedEarly { name: name.clone() });
     }
-    let missing = volume::missing(planned, &sources, &mounts, backup_spec.options.filter.one_file_system);
-    let resolved = resolved.redirected(made.redirects.clone(), missing);
-    Ok((resolved, HeldVolumes { made: Some(made), _lock: Some(lock) }))
+    let missing =
+        volume::missing_paths(planned, &sources, &mounts, backup_spec.options.filter.one_file_system);
+    let resolved = resolved.redirected(snapshots.redirects.clone(), missing);
+    Ok((resolved, HeldVolumes { snapshots: Some(snapshots), _lock: Some(lock) }))
 }
 
 impl HeldVolumes<'_> {
     /// Removes the volume snapshots. A failure is only a warning, because the next run cleans up.
     pub(crate) fn release(self, output: &Output) {
-        if let Some(Err(error)) = self.made.map(VolumeSnapshots::remove) {
+        if let Some(Err(error)) = self.snapshots.map(VolumeSnapshots::remove) {
             let why = chain(&error);
             output.warn(&format!("a file system snapshot could not be removed, and still uses space: {why}"));
         }
@@ -109,18 +110,18 @@ impl HeldVolumes<'_> {
 struct FreezeWhileReading {
     spec: FreezeSpec,
     interrupt: Interrupt,
-    frozen: Option<FreezeGuard>,
+    guard: Option<FreezeGuard>,
 }
 
 impl QuiesceHook for FreezeWhileReading {
-    fn before(&mut self) -> Result<(), String> {
+    fn quiesce(&mut self) -> Result<(), String> {
         let frozen = freeze(&self.spec, &self.interrupt).map_err(|error| error.to_string())?;
-        self.frozen = Some(frozen);
+        self.guard = Some(frozen);
         Ok(())
     }
 
-    fn after(&mut self) -> Result<Option<String>, String> {
-        let Some(frozen) = self.frozen.take() else { return Ok(None) };
+    fn resume(&mut self) -> Result<Option<String>, String> {
+        let Some(frozen) = self.guard.take() else { return Ok(None) };
         let thawed = frozen.thaw().map_err(|error| error.to_string())?;
         let deadline = self.spec.deadline.as_secs_f64();
         Ok((!thawed.in_time).then(|| {

@@ -24,7 +24,7 @@ use engine::sys::file::create_private_dir;
 use engine::sys::lock::{FileLock, FileLockError};
 use engine::sys::parallel::lock;
 use machine::capture::contribute::SystemContributor;
-use machine::container::pause::{resume_leftovers, script_of};
+use machine::container::pause::{resume_leftovers, script_path};
 use machine::coverage::BackupScope;
 use monitoring::health::change::history::{FinishedSnapshot, LossHistory};
 use monitoring::health::record::{RunMetrics, TaskHistory, TaskHistoryStore};
@@ -37,7 +37,7 @@ use crate::backup::spec::{BackupSpec, JobDestination};
 use crate::backup::{covered, databases, project, quiesce, task};
 use crate::inventory;
 use crate::status::host_report::RepositoryAccess;
-use crate::status::inventory::jobs;
+use crate::status::inventory::job_scopes;
 use crate::status::rotation::record_write;
 
 /// Shows a finished backup. It is called before the hook `after`, which may take long.
@@ -48,8 +48,8 @@ pub type ShowResult<'a> = &'a dyn Fn(&JobOutcome) -> CommandResult;
 pub(crate) fn lock_job(name: &str, state: &Path) -> Result<FileLock, JobError> {
     let directory = state.join("jobs");
     create_private_dir(&directory)?;
-    let file = blake3::hash(name.as_bytes()).to_hex()[..32].to_owned();
-    match FileLock::acquire(&directory.join(format!("{file}.lock"))) {
+    let file_stem = blake3::hash(name.as_bytes()).to_hex()[..32].to_owned();
+    match FileLock::acquire(&directory.join(format!("{file_stem}.lock"))) {
         Ok(lock) => Ok(lock),
         Err(FileLockError::Busy { pid, .. }) => Err(JobError::Busy { name: name.to_owned(), pid }),
         Err(error) => Err(error.into()),
@@ -63,13 +63,13 @@ pub struct JobRun<'a> {
     job: Option<NamedJob<'a>>,
     interrupt: &'a Interrupt,
     /// The name of the job's records. Backups without a job often have different sources, so they are not compared.
-    pub recorded_as: Option<String>,
+    pub record_name: Option<String>,
     /// True if the backup does not go to the job's repository. Suspected data loss is then reported once, and needs no
     /// acknowledgement.
     pub is_other_repository: bool,
     change_history: Arc<Mutex<LossHistory>>,
     /// How far the backup got with its repository.
-    pub reached: RefCell<RepositoryAccess>,
+    pub repository_access: RefCell<RepositoryAccess>,
     /// The metrics and warnings for the notification. They are kept even if the hook `after` fails.
     pub findings: RefCell<(RunMetrics, String)>,
 }
@@ -80,16 +80,16 @@ impl<'a> JobRun<'a> {
         context: &'a Context,
         job: Option<NamedJob<'a>>,
     ) -> Result<Self, Failure> {
-        let (recorded_as, history, reached, findings) = Default::default();
+        let (record_name, history, repository_access, findings) = Default::default();
         Ok(Self {
             request,
             context,
             job,
             interrupt: context.interrupt()?,
-            recorded_as,
+            record_name,
             is_other_repository: false,
             change_history: history,
-            reached,
+            repository_access,
             findings,
         })
     }
@@ -101,24 +101,24 @@ impl<'a> JobRun<'a> {
     /// Creates the snapshot, and runs the post-backup steps.
     pub(crate) fn back_up(&self, show: ShowResult<'_>) -> Result<JobOutcome, Failure> {
         if let Some((name, _)) = self.job.filter(|(_, job)| job.compose.is_some())
-            && resume_leftovers(&script_of(&self.context.state_dir()?, name))
+            && resume_leftovers(&script_path(&self.context.state_dir()?, name))
         {
             self.context
                 .output
                 .warn(&format!("job {name}: an earlier run was killed; its project was resumed"));
         }
         let backup_spec = self.build_spec()?;
-        let mut first = Some(self.resolve(&backup_spec)?);
+        let mut initial_sources = Some(self.resolve(&backup_spec)?);
         let destination = self.destination()?;
         let progress = self.progress();
         let engine =
             BackupContext { monitor: &*progress, interrupt: self.interrupt, clock: self.context.clock };
-        let report = restart::until_valid(&backup_spec.options, &engine, || {
-            let mut resolved = first.take().map_or_else(|| self.resolve(&backup_spec), Ok)?;
+        let report = restart::retry_until_valid(&backup_spec.options, &engine, || {
+            let mut resolved = initial_sources.take().map_or_else(|| self.resolve(&backup_spec), Ok)?;
             resolved.damage_detector = self.mass_change_detector(&destination, &backup_spec.options.host);
             let repository = destination.repository.clone();
             let runners = quiesce::VolumeRunners::new(&backup_spec, engine.interrupt);
-            let (resolved, held) = quiesce::quiesce_sources(
+            let (resolved, held_volumes) = quiesce::quiesce_sources(
                 &backup_spec,
                 &repository.state_dir(),
                 resolved,
@@ -127,7 +127,7 @@ impl<'a> JobRun<'a> {
                 &self.context.output,
             )?;
             let result = backup(repository, &backup_spec.options, resolved, &engine);
-            held.release(&self.context.output);
+            held_volumes.release(&self.context.output);
             Ok::<_, Failure>(result.inspect_err(|error| {
                 self.advise_pause(&backup_spec, matches!(error, BackupError::Attachment { .. }))
             }))
@@ -138,30 +138,30 @@ impl<'a> JobRun<'a> {
         );
         drop(progress);
         let suspicion = self.save_change_history(report.snapshot);
-        let mut done = post_backup::finish_backup(
+        let mut outcome = post_backup::finish_backup(
             report,
             &backup_spec,
             &destination,
             self.previous_runs().as_ref(),
             self.interrupt,
         );
-        done.metrics.suspicion = suspicion;
-        let job = self.job.filter(|_| !done.metrics.lacks_source);
-        let complete = job.map(|(name, _)| (title(&done.report.host, name), done.report.time));
-        done.has_disk_problem = !record_write(
+        outcome.metrics.suspicion = suspicion;
+        let job = self.job.filter(|_| !outcome.metrics.lacks_source);
+        let completed_job = job.map(|(name, _)| (title(&outcome.report.host, name), outcome.report.time));
+        outcome.has_disk_problem = !record_write(
             self.context,
             (&self.choice()?, &destination.repository),
-            done.replicas.as_ref(),
-            complete,
+            outcome.replicas.as_ref(),
+            completed_job,
         );
-        self.report_backup(&done)?;
-        show(&done)?;
-        Ok(done)
+        self.report_backup(&outcome)?;
+        show(&outcome)?;
+        Ok(outcome)
     }
 
     /// Suggests `pause`. It is never enabled automatically, because it blocks the application.
     fn advise_pause(&self, backup_spec: &BackupSpec, would_help: bool) {
-        let is_quiesced = backup_spec.volumes.is_some() || backup_spec.freeze.is_some();
+        let is_quiesced = backup_spec.snapshot_method.is_some() || backup_spec.freeze.is_some();
         let is_live =
             backup_spec.project.as_ref().is_some_and(|project| project.pause.is_none()) && !is_quiesced;
         if let Some((name, _)) = self.job.filter(|_| is_live && would_help) {
@@ -183,7 +183,8 @@ impl<'a> JobRun<'a> {
     fn build_spec(&self) -> Result<BackupSpec, Failure> {
         let mut backup_spec = task::backup_spec(self.request, self.context, self.job)?;
         if let Some(spec) = &backup_spec.project {
-            backup_spec.project_record = Some(project::add(spec, &mut backup_spec.options, self.context)?);
+            backup_spec.project_record =
+                Some(project::add_project_sources(spec, &mut backup_spec.options, self.context)?);
         }
         if let Some(job) = self.job.filter(|(_, job)| job.exclude_covered == Some(true)) {
             let project = backup_spec.project_record.as_ref().map(|own| &own.record);
@@ -193,16 +194,17 @@ impl<'a> JobRun<'a> {
             self.job.map_or(Ok(Vec::new()), |(_, job)| databases::dumps(job, self.context))?;
         // A stopped project's files contain its complete databases, and there is no server to dump.
         let stopped = backup_spec.project_record.as_ref().filter(|own| own.record.is_stopped());
-        let in_files = stopped.and_then(|own| own.paused_dumps.as_deref()).unwrap_or_default();
-        backup_spec.dumps.retain(|dump| !in_files.iter().any(|name| name == dump.name()));
+        let paused_dumps = stopped.and_then(|own| own.paused_dumps.as_deref()).unwrap_or_default();
+        backup_spec.dumps.retain(|dump| !paused_dumps.iter().any(|name| name == dump.name()));
         Ok(backup_spec)
     }
 
     /// Finds the sources, and adds the dumps and the system's state.
     fn resolve(&self, backup_spec: &BackupSpec) -> Result<PreparedSources, BackupError> {
         let interrupt = self.interrupt;
-        let mut attached: Vec<_> = backup_spec.dumps.iter().map(|dump| dump.contributor(interrupt)).collect();
-        attached.extend(backup_spec.project_record.clone().map(|record| Box::new(record) as _));
+        let mut contributors: Vec<_> =
+            backup_spec.dumps.iter().map(|dump| dump.contributor(interrupt)).collect();
+        contributors.extend(backup_spec.project_record.clone().map(|record| Box::new(record) as _));
         let prepared = prepare(&backup_spec.options)?;
         if let Some(options) = &backup_spec.system {
             let scope = BackupScope {
@@ -210,27 +212,27 @@ impl<'a> JobRun<'a> {
                 rules: prepared.rules(),
                 empty_mounts: Vec::new(),
             };
-            let (stores, wishes) = (backup_spec.options.filter.own.clone(), backup_spec.boot.clone());
+            let (stores, boot_spec) = (backup_spec.options.filter.own_dirs.clone(), backup_spec.boot.clone());
             let mut system =
-                SystemContributor::new(options.clone(), scope, stores, wishes, interrupt.clone());
+                SystemContributor::new(options.clone(), scope, stores, boot_spec, interrupt.clone());
             if let Some(settings) = self.job.and_then(|_| self.context.settings().ok()) {
-                let missing = jobs(settings, self.context).missing(&inventory::list(interrupt));
+                let missing = job_scopes(settings, self.context).missing(&inventory::list(interrupt));
                 system.not_covered = missing.into_iter().map(|(_, line)| line).collect();
             }
-            attached.push(Box::new(system));
+            contributors.push(Box::new(system));
         }
-        prepared.attach(attached)
+        prepared.attach(contributors)
     }
 
     fn mass_change_detector(&self, destination: &JobDestination, host: &str) -> Option<DamageDetector> {
-        let mut history = LossHistory::load(&self.context.state_dir().ok()?, self.recorded_as.as_ref()?);
+        let mut history = LossHistory::load(&self.context.state_dir().ok()?, self.record_name.as_ref()?);
         // After a disk swap, the data that is new to this disk is more than what changed since the last backup.
         let disks = rotation::load(self.context, &destination.repository.client().location());
         let has_moved = self.job.is_some_and(|(name, _)| disks.has_moved(&title(host, name)));
-        let (before, shared_history) =
+        let (previous_runs, shared_history) =
             (self.previous_runs().filter(|_| !has_moved), Arc::clone(&self.change_history));
         Some(Box::new(move |snapshot, catalogues| {
-            history.evaluate(snapshot, catalogues, before.as_ref());
+            history.evaluate(snapshot, catalogues, previous_runs.as_ref());
             *lock(&shared_history) = history;
         }))
     }
@@ -240,38 +242,44 @@ impl<'a> JobRun<'a> {
     fn save_change_history(&self, id: SnapshotId) -> Option<String> {
         let mut history = lock(&self.change_history);
         history.last = Some(FinishedSnapshot { id, time: self.context.clock.now() });
-        let open = if self.is_other_repository { history.open.take() } else { history.open.clone() };
-        if let Err(error) = history.save(&self.context.state_dir().ok()?, self.recorded_as.as_ref()?) {
-            self.context.listener.unusable(LocalDir::State, &chain(&error));
+        let open_suspicion =
+            if self.is_other_repository { history.open.take() } else { history.open.clone() };
+        if let Err(error) = history.save(&self.context.state_dir().ok()?, self.record_name.as_ref()?) {
+            self.context.listener.report_unusable_dir(LocalDir::State, &chain(&error));
         }
-        Some(open?.text)
+        Some(open_suspicion?.text)
     }
 
     fn destination(&self) -> Result<JobDestination, Failure> {
-        self.reached.replace(RepositoryAccess::Refused);
+        self.repository_access.replace(RepositoryAccess::Refused);
         let repository =
             opening::repository_for(self.context, self.job.map(|(_, job)| job), OpenPurpose::Backup)?;
-        self.reached.replace(RepositoryAccess::Open(Box::new(repository.clone())));
-        let (choice, local) = (self.choice()?, self.context.local_paths()?);
-        Ok(JobDestination { repository, title: choice.title(), windows: choice.lock_windows, local })
+        self.repository_access.replace(RepositoryAccess::Open(Box::new(repository.clone())));
+        let (choice, local_paths) = (self.choice()?, self.context.local_paths()?);
+        Ok(JobDestination {
+            repository,
+            title: choice.title(),
+            lock_windows: choice.lock_windows,
+            local_paths,
+        })
     }
 
     fn previous_runs(&self) -> Option<TaskHistory> {
-        TaskHistoryStore::open(&self.context.state_dir().ok()?).load("backup", self.recorded_as.as_ref()?)
+        TaskHistoryStore::open(&self.context.state_dir().ok()?).load("backup", self.record_name.as_ref()?)
     }
 
     fn progress(&self) -> Box<dyn ProgressDisplay> {
         let replicas = self.choice().map(|choice| choice.replicas).unwrap_or_default();
-        let buckets = replicas.iter().filter(|one| Scheme::of(&one.url).is_bucket()).count();
+        let bucket_count = replicas.iter().filter(|one| Scheme::of(&one.url).is_bucket()).count();
         let progress = self.context.output.progress();
-        progress.watch_traffic(&self.context.counters, buckets as u64);
+        progress.watch_traffic(&self.context.counters, bucket_count as u64);
         progress
     }
 
-    fn report_backup(&self, done: &JobOutcome) -> Result<(), Failure> {
+    fn report_backup(&self, outcome: &JobOutcome) -> Result<(), Failure> {
         let context = self.context;
-        let behind = done.replicas.iter().flat_map(|set| &set.replicas).filter(|one| one.state != "ok");
-        let behind = behind.map(|one| {
+        let lagging = outcome.replicas.iter().flat_map(|set| &set.replicas).filter(|one| one.state != "ok");
+        let lagging_lines = lagging.map(|one| {
             format!(
                 "replica {} is {}: {}",
                 one.name,
@@ -279,13 +287,16 @@ impl<'a> JobRun<'a> {
                 one.error.as_deref().unwrap_or("run `lifeboat replica sync`")
             )
         });
-        let lines = Vec::from_iter(done.report.first_faults.iter().cloned().chain(behind));
-        self.findings.replace((done.metrics.clone(), lines.join("\n")));
-        done.warnings.iter().for_each(|text| context.output.warning(text));
-        if let RepositoryAccess::Open(repository) = &*self.reached.borrow() {
-            replicas::warn(context, repository.client(), done.replicas.as_ref());
+        let lines = Vec::from_iter(outcome.report.first_faults.iter().cloned().chain(lagging_lines));
+        self.findings.replace((outcome.metrics.clone(), lines.join("\n")));
+        outcome.warnings.iter().for_each(|text| context.output.warning(text));
+        if let RepositoryAccess::Open(repository) = &*self.repository_access.borrow() {
+            replicas::warn(context, repository.client(), outcome.replicas.as_ref());
         }
-        done.unlocked.iter().for_each(|one| locks::report_failures(context, &one.store, &one.objects));
+        outcome
+            .lock_failures
+            .iter()
+            .for_each(|one| locks::report_failures(context, &one.store, &one.objects));
         Ok(())
     }
 }

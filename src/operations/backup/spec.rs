@@ -28,7 +28,7 @@ pub(crate) struct BackupSpec {
     pub boot: BootTestSpec,
     pub freeze: Option<FreezeSpec>,
     /// How a snapshot of the file system is made, from which the files are then read.
-    pub volumes: Option<SnapshotMethod>,
+    pub snapshot_method: Option<SnapshotMethod>,
     /// The engine and the host of each dump that any job of this machine makes.
     pub all_dumps: Vec<(DatabaseEngine, Option<String>)>,
 }
@@ -53,6 +53,6 @@ pub(crate) struct JobDestination {
     pub repository: Repository,
     /// Its name in this machine's records.
     pub title: String,
-    pub windows: LockWindows,
-    pub local: LocalPaths,
+    pub lock_windows: LockWindows,
+    pub local_paths: LocalPaths,
 }

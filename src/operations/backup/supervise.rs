@@ -36,7 +36,8 @@ pub fn run_one(
     };
     let _lock = job.map(lock).transpose()?;
     let mut activity = activity(context, job);
-    let is_other_repository = activity.as_ref().is_some_and(|activity| activity.recorded_as.is_some());
+    let is_other_repository =
+        activity.as_ref().is_some_and(|activity| activity.record_name_override.is_some());
     let _running = job.filter(|_| !is_other_repository).and_then(|(name, _)| {
         let state = context.state_dir().ok()?;
         WakeHistory::update(&state, context.clock.now());
@@ -51,19 +52,20 @@ pub fn run_one(
         notify::report_start(context, activity);
     }
     let mut run = JobRun::new(request, context, job)?;
-    let separate_name = activity.as_ref().and_then(|activity| activity.recorded_as.clone());
-    (run.recorded_as, run.is_other_repository) =
+    let separate_name = activity.as_ref().and_then(|activity| activity.record_name_override.clone());
+    (run.record_name, run.is_other_repository) =
         (separate_name.or(job.map(|(name, _)| name.to_owned())), is_other_repository);
-    let done = match job {
+    let job_result = match job {
         Some(job) => hooks::with_hooks(job, context, || run.back_up(show)),
         None => {
             // Force an exit after an interrupt: reading a dead mount may hang, and there is nothing to undo.
-            let interrupted = ErrorKind::Interrupted.exit_status();
-            let _deadline = ExitDeadline::start(context.interrupt_flag(), UPLOAD_GRACE, interrupted);
+            let interrupted_status = ErrorKind::Interrupted.exit_status();
+            let _deadline = ExitDeadline::start(context.interrupt_flag(), UPLOAD_GRACE, interrupted_status);
             run.back_up(show)
         }
     };
-    let result = done.map(|done| done.error_kind().map_or(CommandOutcome::Done, CommandOutcome::Reported));
+    let result =
+        job_result.map(|done| done.error_kind().map_or(CommandOutcome::Done, CommandOutcome::Reported));
     if let Some(activity) = &mut activity {
         (activity.metrics, activity.findings) = run.findings.take();
         raise_mass_change_alarm(context, activity);
@@ -73,7 +75,13 @@ pub fn run_one(
         notify::report_result(context, activity, &result);
     }
     if let Some(job) = job.filter(|_| !is_other_repository && !context.interrupt_flag().is_set()) {
-        host_report::after_backup(context, job, request.host.as_ref(), run.reached.take(), result.is_err());
+        host_report::after_backup(
+            context,
+            job,
+            request.host.as_ref(),
+            run.repository_access.take(),
+            result.is_err(),
+        );
     }
     result
 }
@@ -82,14 +90,16 @@ pub fn run_one(
 /// sent, or a heartbeat monitor would treat that success as the final state.
 fn raise_mass_change_alarm(context: &Context, activity: &Activity) {
     let Some(text) = &activity.metrics.suspicion else { return };
-    let (name, typed) = (&activity.name, escape::shell(&activity.name));
-    if activity.recorded_as.is_some() {
+    let (name, quoted_name) = (&activity.name, escape::shell(&activity.name));
+    if activity.record_name_override.is_some() {
         context.output.warning(&format!("{name}: {text}"));
-        let (says, severity) = (Some("was found".into()), Some(EventSeverity::Error));
-        let notice = Activity { kind: "mass-change", outcome_text: says, severity, ..activity.clone() };
+        let (outcome_text, severity) = (Some("was found".into()), Some(EventSeverity::Error));
+        let notice = Activity { kind: "mass-change", outcome_text, severity, ..activity.clone() };
         return notify::notify(context, &notice, EventOutcome::Notice, text);
     }
-    context.output.warning(&format!("{name}: {text}; if that was intended, run `lifeboat notify ack {typed}`"));
+    context
+        .output
+        .warning(&format!("{name}: {text}; if that was intended, run `lifeboat notify ack {quoted_name}`"));
     alarms::raise(context, ProblemKind::MassChange);
 }
 
@@ -100,22 +110,23 @@ fn activity(context: &Context, job: Option<NamedJob<'_>>) -> Option<Activity> {
     let Some((name, job)) = job else { return activity };
     let activity = activity.unwrap_or_else(|| Activity::begin("backup", name));
     let settings = context.settings().ok()?;
-    let own = settings.repository_of(job);
-    let Some(other) = choice.filter(|choice| !fleet::is_same_repository(settings, own, choice)) else {
+    let job_repository = settings.repository_of(job);
+    let Some(other) = choice.filter(|choice| !fleet::is_same_repository(settings, job_repository, choice))
+    else {
         return Some(Activity { name: name.to_owned(), job: Some(name.to_owned()), ..activity });
     };
     // Recorded under a separate name, so that it does not count as the job's backup, clear its alarm or ping its
     // heartbeat.
-    let (other, own) = (other.title(), own.unwrap_or_default());
-    let by = if context.global.repo.is_some() { "--repo" } else { "LIFEBOAT_REPO" };
-    context
-        .output
-        .warning(&format!("{by} sends {name} to {other}; that does not count as its backup in {own}"));
+    let (other, job_repository) = (other.title(), job_repository.unwrap_or_default());
+    let override_source = if context.global.repo.is_some() { "--repo" } else { "LIFEBOAT_REPO" };
+    context.output.warning(&format!(
+        "{override_source} sends {name} to {other}; that does not count as its backup in {job_repository}"
+    ));
     let separate_name = Some(format!("{name} to {other}"));
     Some(Activity {
         name: name.to_owned(),
         key_subject: separate_name.clone(),
-        recorded_as: separate_name,
+        record_name_override: separate_name,
         ..activity
     })
 }

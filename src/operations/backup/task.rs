@@ -26,7 +26,7 @@ use engine::sys::file::absolute;
 use engine::sys::stat::FileKind;
 use engine::text::{escape, format};
 use machine::capture::CaptureOptions;
-use machine::container::pause::script_of;
+use machine::container::pause::script_path;
 use machine::freeze::FreezeSpec;
 use machine::volume::SnapshotMethod;
 use support::schema::diagnostic::closest_match;
@@ -36,7 +36,7 @@ use crate::backup::spec;
 
 /// Default time limit for a freeze or a pause.
 const FREEZE_DEADLINE: Duration = Duration::from_secs(60);
-const LVM_SIZE: &str = "10%ORIGIN";
+const DEFAULT_LVM_SIZE: &str = "10%ORIGIN";
 
 /// The jobs to run; a single `None` stands for paths or a stream given on the command line.
 pub fn selected_jobs<'a>(
@@ -66,9 +66,7 @@ pub fn selected_jobs<'a>(
     match (jobs.first(), path) {
         (Some(Some((job, _))), Some(path)) => {
             let path = escape::path(path);
-            Err(Failure::usage(format!(
-                "{job} is a job and {path} is a path; back them up separately"
-            )))
+            Err(Failure::usage(format!("{job} is a job and {path} is a path; back them up separately")))
         }
         (None, _) => Ok(vec![None]),
         _ if jobs.len() > 1 && !request.files_from.is_empty() => {
@@ -107,8 +105,8 @@ pub(crate) fn backup_spec(
         },
     };
     let settings = job.map(|(_, job)| job);
-    let all = context.settings()?.job.values().flat_map(|job| &job.database);
-    let options = options(request, context, job, source)?;
+    let all_databases = context.settings()?.job.values().flat_map(|job| &job.database);
+    let options = backup_options(request, context, job, source)?;
     if let Some(path) = first_excluded(&listed, &options.filter) {
         context.output.warning(&format!("excludes do not apply to the paths in a list, so {} and any others like it are backed up; filter the \
              list instead", escape::path(path)));
@@ -118,30 +116,31 @@ pub(crate) fn backup_spec(
         project: job.map_or(Ok(None), |job| project(job, context))?,
         project_record: None,
         dumps: Vec::new(),
-        system: system(request, settings)?,
-        boot: settings.map(JobSettings::boot_expectations).unwrap_or_default(),
+        system: capture_options(request, settings)?,
+        boot: settings.map(JobSettings::boot_test_spec).unwrap_or_default(),
         freeze: job.and_then(|(name, job)| Some(freeze_spec(name, job.freeze.as_ref()?))),
-        volumes: settings.and_then(|job| job.snapshot.as_ref()).map(snapshot_method),
-        all_dumps: all.filter_map(|one| Some((one.engine()?, one.host.clone()))).collect(),
+        snapshot_method: settings.and_then(|job| job.snapshot.as_ref()).map(snapshot_method),
+        all_dumps: all_databases.filter_map(|one| Some((one.engine()?, one.host.clone()))).collect(),
     })
 }
 
 fn project((name, job): NamedJob<'_>, context: &Context) -> Result<Option<spec::ProjectSpec>, Failure> {
     let Some(project) = job.compose.clone() else { return Ok(None) };
     let pause = (job.pause == Some(true)).then(|| job.pause_limit.unwrap_or(FREEZE_DEADLINE));
-    let script = script_of(&context.state_dir()?, name);
-    let known_file = context.state_dir()?.join("compose-files").join(script.file_stem().unwrap_or_default());
+    let script = script_path(&context.state_dir()?, name);
+    let compose_file_record =
+        context.state_dir()?.join("compose-files").join(script.file_stem().unwrap_or_default());
     Ok(Some(spec::ProjectSpec {
         name: project,
         databases: job.database.clone(),
         pause,
         script,
-        compose_file_record: known_file,
+        compose_file_record,
     }))
 }
 
 /// The patterns of `filter`.
-pub(super) fn rules(filter: &FilterOptions) -> Result<ExcludeRules, Failure> {
+pub(super) fn exclude_rules(filter: &FilterOptions) -> Result<ExcludeRules, Failure> {
     let filter = Filter::new(filter.clone()).map_err(|error| Failure::usage(error.to_string()))?;
     Ok(filter.snapshot_rules().unwrap_or_default())
 }
@@ -160,13 +159,13 @@ fn listed_paths(
                 if context.interrupt_flag().is_set() { ErrorKind::Interrupted } else { ErrorKind::Usage };
             Failure::new(kind, format!("cannot read {name}: {error}"))
         })?;
-        let found = path_list::paths(&list, &context.environment.home());
-        let found = found.map_err(|why| Failure::usage(format!("cannot read {name}: {why}")))?;
+        let parsed = path_list::parse_paths(&list, &context.environment.home());
+        let parsed = parsed.map_err(|why| Failure::usage(format!("cannot read {name}: {why}")))?;
         // The program that writes the list may have failed, and the other sources would hide that.
-        if found.is_empty() {
+        if parsed.is_empty() {
             return Err(Failure::usage(format!("{name} contains no paths, so nothing is backed up")));
         }
-        paths.extend(found);
+        paths.extend(parsed);
     }
     Ok(paths)
 }
@@ -177,14 +176,15 @@ fn first_excluded<'p>(listed: &'p [PathBuf], rules: &FilterOptions) -> Option<&'
         return None;
     }
     let (rules, mut seen) = (Filter::new(rules.clone()).ok()?.for_snapshot(), HashSet::new());
-    let is_out = |path: &Path, kind| rules.evaluate_path(path.as_os_str().as_bytes(), Some(kind)).is_some();
+    let is_excluded =
+        |path: &Path, kind| rules.evaluate_path(path.as_os_str().as_bytes(), Some(kind)).is_some();
     listed.iter().find(|path| {
         let path = absolute(path);
-        let mut above = path
+        let mut ancestors = path
             .ancestors()
             .skip(1)
             .take_while(|one| one.parent().is_some() && seen.insert(one.to_path_buf()));
-        is_out(&path, FileKind::File) || above.any(|one| is_out(one, FileKind::Dir))
+        is_excluded(&path, FileKind::File) || ancestors.any(|one| is_excluded(one, FileKind::Dir))
     })
 }
 
@@ -217,15 +217,17 @@ fn named_job<'a>(source: &OsStr, context: &'a Context) -> Result<Option<NamedJob
         return Ok(None);
     }
     let names: Vec<&str> = jobs.keys().map(String::as_str).collect();
-    let meant = closest_match(name, names.iter().copied()).map(|near| format!("did you mean {near}? "));
-    let word = escape::shell(name);
-    if meant.is_none() && std::fs::symlink_metadata(name).is_ok() {
-        context.output.warning(&format!("there is no job {name}, so it is treated as a path; write ./{word}"));
+    let suggestion = closest_match(name, names.iter().copied()).map(|near| format!("did you mean {near}? "));
+    let quoted_name = escape::shell(name);
+    if suggestion.is_none() && std::fs::symlink_metadata(name).is_ok() {
+        context
+            .output
+            .warning(&format!("there is no job {name}, so it is treated as a path; write ./{quoted_name}"));
         return Ok(None);
     }
-    let (meant, names) = (meant.unwrap_or_default(), names.join(", "));
+    let (suggestion, names) = (suggestion.unwrap_or_default(), names.join(", "));
     Err(Failure::usage(format!("there is no job {name}"))
-        .hint(format!("{meant}the jobs are: {names}; write ./{word} for a file or directory")))
+        .hint(format!("{suggestion}the jobs are: {names}; write ./{quoted_name} for a file or directory")))
 }
 
 fn command_line_source(request: &BackupRequest, paths: Vec<PathBuf>) -> BackupSource {
@@ -244,7 +246,7 @@ fn command_line_source(request: &BackupRequest, paths: Vec<PathBuf>) -> BackupSo
     }
 }
 
-fn options(
+fn backup_options(
     request: &BackupRequest,
     context: &Context,
     job: Option<NamedJob<'_>>,
@@ -257,38 +259,39 @@ fn options(
         Some(host) => host.clone(),
         None => own_host(context)?,
     };
-    let reading = &request.reading;
+    let read_options = &request.reading;
     let mut tags = request.tag.clone();
     tags.extend(settings.into_iter().flat_map(|job| job.tags.iter().cloned()));
-    let concurrency = reading
+    let concurrency = read_options
         .read_concurrency
         .map(Into::into)
         .or(settings.and_then(|job| job.read_concurrency))
         .or(defaults.read_concurrency);
-    let level = reading.compression.or(settings.and_then(|job| job.compression)).or(defaults.compression);
+    let level =
+        read_options.compression.or(settings.and_then(|job| job.compression)).or(defaults.compression);
     Ok(BackupOptions {
         source,
-        filter: filter(request, context, settings)?,
+        filter: filter_options(request, context, settings)?,
         host,
         user: context.environment.get("USER").map(|user| user.to_string_lossy().into_owned()),
         job: job.map(|(name, _)| name.to_owned()),
         tags,
         time: request.time,
-        force: reading.force,
-        leniency: IgnoredMetadata {
-            ignore_ctime: flag(reading.ignore_ctime, settings.and_then(|job| job.ignore_ctime)),
-            ignore_inode: flag(reading.ignore_inode, settings.and_then(|job| job.ignore_inode)),
+        force: read_options.force,
+        ignored_metadata: IgnoredMetadata {
+            ignore_ctime: flag(read_options.ignore_ctime, settings.and_then(|job| job.ignore_ctime)),
+            ignore_inode: flag(read_options.ignore_inode, settings.and_then(|job| job.ignore_inode)),
         },
-        with_atime: flag(reading.with_atime, settings.and_then(|job| job.with_atime)),
-        level: level.unwrap_or(0),
+        with_atime: flag(read_options.with_atime, settings.and_then(|job| job.with_atime)),
+        compression_level: level.unwrap_or(0),
         allow_empty: request.stream.allow_empty
             || settings.and_then(|job| job.stream.as_ref()).is_some_and(|stream| stream.allow_empty),
         threads: concurrency.unwrap_or(0),
-        tool: format!("lifeboat {}", env!("CARGO_PKG_VERSION")),
+        tool_version: format!("lifeboat {}", env!("CARGO_PKG_VERSION")),
     })
 }
 
-fn filter(
+fn filter_options(
     request: &BackupRequest,
     context: &Context,
     settings: Option<&JobSettings>,
@@ -306,8 +309,9 @@ fn filter(
     let mut exclude_files = Vec::new();
     for path in job.exclude_files.iter().chain(&excludes.exclude_file) {
         let read = read_exclude_file(path);
-        exclude_files
-            .push(read.map_err(|error| Failure::of(ErrorKind::Usage, &error).context("the exclude file"))?);
+        exclude_files.push(
+            read.map_err(|error| Failure::from_error(ErrorKind::Usage, &error).context("the exclude file"))?,
+        );
     }
     Ok(FilterOptions {
         exclude: joined(&job.exclude, excludes.exclude.clone()),
@@ -320,13 +324,16 @@ fn filter(
         xattr_names: joined(&job.exclude_xattrs, texts(&excludes.exclude_xattr)?),
         one_file_system: excludes.one_file_system || job.one_file_system.unwrap_or(false),
         ignore_files: true,
-        own: context.repository_directories(settings),
+        own_dirs: context.repository_directories(settings),
         home: context.environment.home(),
     })
 }
 
 /// How the system's state is captured, if requested.
-fn system(request: &BackupRequest, job: Option<&JobSettings>) -> Result<Option<CaptureOptions>, Failure> {
+fn capture_options(
+    request: &BackupRequest,
+    job: Option<&JobSettings>,
+) -> Result<Option<CaptureOptions>, Failure> {
     let flag = |typed: bool, configured: Option<bool>| typed || configured.unwrap_or(false);
     let keeps_luks_headers = flag(request.with_luks_headers, job.and_then(|job| job.luks_headers));
     if !flag(request.system, job.and_then(|job| job.system)) {
@@ -352,7 +359,9 @@ fn snapshot_method(settings: &SnapshotSettings) -> SnapshotMethod {
     match settings.kind.as_str() {
         "btrfs" => SnapshotMethod::Btrfs,
         "zfs" => SnapshotMethod::Zfs,
-        "lvm" => SnapshotMethod::Lvm { size: settings.size.clone().unwrap_or_else(|| LVM_SIZE.into()) },
+        "lvm" => {
+            SnapshotMethod::Lvm { size: settings.size.clone().unwrap_or_else(|| DEFAULT_LVM_SIZE.into()) }
+        }
         _ => SnapshotMethod::Commands {
             of: settings.of.clone().unwrap_or_default(),
             create: settings.create.clone(),

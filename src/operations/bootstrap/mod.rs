@@ -13,7 +13,7 @@ use config::global::opening_options;
 use config::model::Settings;
 use context::Context;
 use context::exit::Failure;
-use context::published::{CONFIGURATION, RUNBOOKS, mark_recovered};
+use context::published::{CONFIG_NAME, RUNBOOKS_DIR, mark_recovered};
 use context::secrets::OtherKeys;
 use context::selection::{self, FilterArgs};
 use context::{missing_jobs, opening};
@@ -55,26 +55,26 @@ pub struct BootstrapReport {
     pub others: Vec<String>,
 }
 
-/// Runs the bootstrap. If `kit` is a kit's passphrase file, the restored configuration is pointed at it.
+/// Runs the bootstrap. If `kit_passphrase_file` is a kit's passphrase file, the restored configuration is pointed at it.
 pub fn restore_configuration(
     request: &BootstrapRequest,
-    kit: Option<&Path>,
+    kit_passphrase_file: Option<&Path>,
     context: &Context,
 ) -> Result<BootstrapReport, Failure> {
     // If the specified configuration file does not exist, it is the destination; use default settings until then.
-    let named = config::locate(context.global.config.as_deref(), &context.environment);
-    if named.is_some_and(|path| !path.exists()) {
+    let config_path = config::locate(context.global.config.as_deref(), &context.environment);
+    if config_path.is_some_and(|path| !path.exists()) {
         context.use_fallback_settings(Settings::default());
     }
     let (url, repository) = open(request, context)?;
-    let path = destination(context)?;
+    let path = config_destination(context)?;
     let mut problems = Vec::new();
     let host = host::choose_lost_host(request.host.as_deref(), &repository, context)?;
     if host.is_none() {
         problems.push("no configuration was published (`lifeboat config publish`)".to_owned());
     }
     let mut files = fetch(host.as_deref(), &path, &repository, &mut problems)?;
-    install(&mut files, (&url, kit), &path, request.force, context)?;
+    install(&mut files, (&url, kit_passphrase_file), &path, request.force, context)?;
     let mut settings = Settings::default();
     if files.iter().any(|(file, _)| *file == path) {
         match config::load(&path, &context.environment) {
@@ -86,23 +86,27 @@ pub fn restore_configuration(
     let snapshot_list = selection::select(context, &repository, &[], &FilterArgs::default())?;
     let options = opening_options(request.url.as_deref(), &context.global);
     if let Some(host) = &host {
-        let lacking = missing_jobs::find_missing(context, &repository, &snapshot_list, Some(host))?;
-        let findings = lacking.into_iter().flat_map(|(_, job)| job.findings);
+        let jobs_without_backup =
+            missing_jobs::find_missing(context, &repository, &snapshot_list, Some(host))?;
+        let findings = jobs_without_backup.into_iter().flat_map(|(_, job)| job.findings);
         problems.extend(findings.map(|finding| format!("{}: {}", finding.what, finding.why)));
     }
-    let (next, others) = next_steps::commands(&snapshot_list, host.as_deref(), &settings, &options);
+    let (next_commands, other_hosts) =
+        next_steps::commands(&snapshot_list, host.as_deref(), &settings, &options);
     Ok(BootstrapReport {
         schema: "lifeboat.bootstrap/1",
         location: repository.client().location(),
         fingerprint: repository.config().fingerprint().to_hex(),
         shown_fingerprint: repository.config().fingerprint().to_string(),
-        take_over: host.as_deref().and_then(|host| next_steps::take_over(&snapshot_list, host, &options)),
+        take_over: host
+            .as_deref()
+            .and_then(|host| next_steps::take_over_command(&snapshot_list, host, &options)),
         host,
         written: files.into_iter().map(|(path, _)| path).collect::<Vec<_>>(),
         missing,
         problems,
-        next,
-        others,
+        next: next_commands,
+        others: other_hosts,
     })
 }
 
@@ -120,11 +124,12 @@ fn open(request: &BootstrapRequest, context: &Context) -> Result<(String, Reposi
 }
 
 /// Where to write the configuration: the file in use, or else the first default location.
-pub(crate) fn destination(context: &Context) -> Result<PathBuf, Failure> {
-    let used = config::locate(context.global.config.as_deref(), &context.environment);
-    let path = used.or_else(|| config::search_paths(&context.environment).into_iter().next());
-    let path = path
-        .ok_or_else(|| Failure::usage("there is no directory for a configuration; specify a file with --config"))?;
+pub(crate) fn config_destination(context: &Context) -> Result<PathBuf, Failure> {
+    let current_path = config::locate(context.global.config.as_deref(), &context.environment);
+    let path = current_path.or_else(|| config::search_paths(&context.environment).into_iter().next());
+    let path = path.ok_or_else(|| {
+        Failure::usage("there is no directory for a configuration; specify a file with --config")
+    })?;
     // Make the path absolute: a bare file name has no parent directory to create.
     Ok(absolute(path))
 }
@@ -138,21 +143,22 @@ fn fetch(
 ) -> Result<Vec<(PathBuf, String)>, Failure> {
     let client = repository.client();
     let dir = path.parent().unwrap_or(Path::new("/"));
-    let own = library::published_files(client)?.into_iter().filter(|(_, of)| Some(of.as_str()) == host);
-    let mut wanted: Vec<(String, PathBuf)> = own
+    let host_files =
+        library::published_files(client)?.into_iter().filter(|(_, of)| Some(of.as_str()) == host);
+    let mut to_fetch: Vec<(String, PathBuf)> = host_files
         .map(|(file, host)| {
-            let place = if file == CONFIGURATION { path.to_owned() } else { dir.join(&file) };
-            (format!("{file}@{host}"), place)
+            let file_path = if file == CONFIG_NAME { path.to_owned() } else { dir.join(&file) };
+            (format!("{file}@{host}"), file_path)
         })
         .collect();
     for name in library::published_names(client)? {
-        let place = dir.join(RUNBOOKS).join(format!("{name}.toml"));
-        wanted.push((name, place));
+        let file_path = dir.join(RUNBOOKS_DIR).join(format!("{name}.toml"));
+        to_fetch.push((name, file_path));
     }
     let mut files = Vec::new();
-    for (name, place) in wanted {
+    for (name, file_path) in to_fetch {
         match library::fetch(client, repository.keyring(), &name, None) {
-            Ok(found) => files.push((place, found.published.text)),
+            Ok(found) => files.push((file_path, found.published.text)),
             Err(error) => problems.push(Failure::from(&error).context(&name).message().to_owned()),
         }
     }
@@ -162,7 +168,7 @@ fn fetch(
 /// Points this machine's configuration at the repository `url` again, after a rescue has overwritten it with
 /// the lost machine's.
 pub(crate) fn keep_repository_url(url: &str, context: &Context) -> Result<(), Failure> {
-    let path = destination(context)?;
+    let path = config_destination(context)?;
     let Ok(mut text) = config::read(&path) else { return Ok(()) };
     if let Some(old) = retarget::point_at_repository(&mut text, (url, None), &path, &context.environment) {
         atomic_write(&path, text.as_bytes())?;
@@ -183,9 +189,9 @@ fn install(
     context: &Context,
 ) -> Result<(), Failure> {
     let Some((_, text)) = files.iter_mut().find(|(file, _)| file == path) else { return write(files, force) };
-    let moved = retarget::point_at_repository(text, (url, kit), path, &context.environment);
+    let old_url = retarget::point_at_repository(text, (url, kit), path, &context.environment);
     write(files, force)?;
-    if let Some(old) = moved {
+    if let Some(old) = old_url {
         let (old, new, path) = (escape::text(&old), escape::text(url), escape::path(path));
         context.output.note(&format!("backups now go to {new} instead of {old}; see `url` in {path}"));
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use config::external::{SecretPurpose, describe, external_dependencies};
 use config::model::Settings;
-use config::{HOOK_FILE, environment};
+use config::{WEBHOOK_FILE, environment};
 use engine::repo::layout::host_for_key;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::SnapshotList;
@@ -22,54 +22,60 @@ pub(crate) fn commands(
     settings: &Settings,
     options: &str,
 ) -> (Vec<String>, Vec<String>) {
-    let all: BTreeSet<&str> = snapshot_list.snapshots.iter().map(|snapshot| snapshot.host.as_str()).collect();
-    if all.is_empty() {
+    let all_hosts: BTreeSet<&str> =
+        snapshot_list.snapshots.iter().map(|snapshot| snapshot.host.as_str()).collect();
+    if all_hosts.is_empty() {
         return (Vec::new(), Vec::new());
     }
-    let own = |host: &str| all.iter().find(|other| host_for_key(other) == host_for_key(host)).copied();
+    let find_host =
+        |host: &str| all_hosts.iter().find(|other| host_for_key(other) == host_for_key(host)).copied();
     let hosts = settings.job.values().filter_map(|job| job.host.as_deref().or(host));
-    let hosts: BTreeSet<&str> = hosts.filter_map(own).collect();
-    let hosts = if hosts == all { BTreeSet::new() } else { hosts };
-    let others = all.difference(&hosts).filter(|_| !hosts.is_empty()).map(|host| (*host).to_owned());
+    let hosts: BTreeSet<&str> = hosts.filter_map(find_host).collect();
+    let hosts = if hosts == all_hosts { BTreeSet::new() } else { hosts };
+    let others = all_hosts.difference(&hosts).filter(|_| !hosts.is_empty()).map(|host| (*host).to_owned());
     let names: String = hosts.iter().map(|host| format!(" {}", shell(host))).collect();
     // Reuse `argv[0]`, because the program may not be installed.
     let program = environment::command_line_args().next().unwrap_or("lifeboat".into());
     let command = format!("{} rescue{names} --target {TARGET}{options}", shell(&program));
     let mut commands = vec![command];
-    let is_lost = |one: &&Snapshot| host.is_some_and(|host| host_for_key(host) == host_for_key(&one.host));
-    if let Some(whole) = snapshot_list.snapshots.iter().filter(is_lost).rfind(|one| is_full_system(one)) {
+    let is_from_lost_host =
+        |one: &&Snapshot| host.is_some_and(|host| host_for_key(host) == host_for_key(&one.host));
+    if let Some(system_snapshot) =
+        snapshot_list.snapshots.iter().filter(is_from_lost_host).rfind(|one| is_full_system(one))
+    {
         commands.push(format!(
             "{} rescue {} --to-disk SERIAL{options}   # or this: the whole machine, on an empty disk",
             shell(&program),
-            shell(&whole.host)
+            shell(&system_snapshot.host)
         ));
     }
     (commands, others.collect())
 }
 
 /// The command that makes this machine replace `host`. It is kept out of `commands`, because scripts run all of those.
-pub(crate) fn take_over(snapshot_list: &SnapshotList, host: &str, options: &str) -> Option<String> {
-    let lost = snapshot_list.snapshots.iter().rfind(|one| host_for_key(host) == host_for_key(&one.host))?;
+pub(crate) fn take_over_command(snapshot_list: &SnapshotList, host: &str, options: &str) -> Option<String> {
+    let snapshot =
+        snapshot_list.snapshots.iter().rfind(|one| host_for_key(host) == host_for_key(&one.host))?;
     let program = environment::command_line_args().next().unwrap_or("lifeboat".into());
-    Some(format!("{} rescue {} --target / --take-over{options}", shell(&program), shell(&lost.host)))
+    Some(format!("{} rescue {} --target / --take-over{options}", shell(&program), shell(&snapshot.host)))
 }
 
 /// Lists the configured secrets and files that this machine lacks, each with its purpose.
 pub(crate) fn missing_secrets(settings: &Settings) -> Vec<String> {
     let line = |(source, purpose): &(SecretSource, SecretPurpose)| {
-        let what = match (purpose, source) {
+        let purpose_text = match (purpose, source) {
             (_, SecretSource::File(path)) if path.exists() => return None,
             (SecretPurpose::Repository(name), _) => format!("opens the repository {name}"),
             (SecretPurpose::Excludes { job }, _) => format!("exclude patterns of job {job}"),
             (SecretPurpose::Database { name, job }, _) => {
                 format!("password of the database {name} in job {job}")
             }
-            (SecretPurpose::Channel(name), SecretSource::File(path)) if path.ends_with(HOOK_FILE) => {
+            (SecretPurpose::Channel(name), SecretSource::File(path)) if path.ends_with(WEBHOOK_FILE) => {
                 format!("for the channel {name}; after the rescue, run `lifeboat setup --notify URL`")
             }
             (SecretPurpose::Channel(name), _) => format!("for the channel {name}"),
         };
-        Some(format!("{}: {what}", describe(source)?))
+        Some(format!("{}: {purpose_text}", describe(source)?))
     };
     external_dependencies(settings).iter().filter_map(line).collect()
 }

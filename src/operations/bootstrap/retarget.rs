@@ -21,25 +21,25 @@ pub(crate) fn point_at_repository(
     let url = directory_of(url).map_or(url.to_owned(), |path| absolute(&path).to_string_lossy().into_owned());
     let file = file.map(absolute);
     let read = |text: &str| config::parse(text, path, environment).ok();
-    let before = read(text)?;
-    let (name, is_there) = repository_at(&url, &before)?;
+    let old_settings = read(text)?;
+    let (name, url_matches) = repository_at(&url, &old_settings)?;
     // Without a kit, the repository that was opened may be any of several.
-    if file.is_none() && before.repository.len() > 1 {
+    if file.is_none() && old_settings.repository.len() > 1 {
         return None;
     }
-    let moved = (!is_there).then_some(url.as_str());
+    let new_url = (!url_matches).then_some(url.as_str());
     // A TOML key is either on its own line or in an inline table, so try both separators.
     for separator in ["\n", ", "] {
-        let changed = edit_repository(text, &name, moved, file.as_deref(), separator)?;
-        let opens = read(&changed).is_some_and(|settings| {
-            let is_named =
+        let changed = edit_repository(text, &name, new_url, file.as_deref(), separator)?;
+        let is_valid = read(&changed).is_some_and(|settings| {
+            let has_passphrase_file =
                 |it: &config::repository::RepositorySettings| file.is_none() || it.passphrase_file == file;
-            settings.repository.get(&name).is_some_and(is_named)
+            settings.repository.get(&name).is_some_and(has_passphrase_file)
                 && repository_at(&url, &settings) == Some((name.clone(), true))
         });
-        if opens {
+        if is_valid {
             *text = changed;
-            return moved.map(|_| before.repository[&name].url.clone());
+            return new_url.map(|_| old_settings.repository[&name].url.clone());
         }
     }
     None
@@ -48,24 +48,25 @@ pub(crate) fn point_at_repository(
 /// The name of the repository at `url`, and whether the URL matched. Without a match, the default or only
 /// repository is assumed to have moved.
 fn repository_at(url: &str, settings: &Settings) -> Option<(String, bool)> {
-    let all = &settings.repository;
+    let repositories = &settings.repository;
     // A URL without its query options still names the same location.
-    let is_it = |own: &str| own == url || own.split('?').next().map(Path::new) == Some(Path::new(url));
-    let there =
-        all.iter().find(|(_, one)| is_it(&one.url) || one.replica.iter().any(|replica| is_it(&replica.url)));
-    if let Some((name, _)) = there {
+    let matches_url = |own: &str| own == url || own.split('?').next().map(Path::new) == Some(Path::new(url));
+    let matching = repositories.iter().find(|(_, one)| {
+        matches_url(&one.url) || one.replica.iter().any(|replica| matches_url(&replica.url))
+    });
+    if let Some((name, _)) = matching {
         return Some((name.clone(), true));
     }
-    let only = || all.keys().next().filter(|_| all.len() == 1);
-    Some((settings.defaults.repository.as_ref().or_else(only)?.clone(), false))
+    let sole_repository = || repositories.keys().next().filter(|_| repositories.len() == 1);
+    Some((settings.defaults.repository.as_ref().or_else(sole_repository)?.clone(), false))
 }
 
-/// Returns `text` with the repository `name` changed: `passphrase_file` to `file`, and `url` to `moved`.
+/// Returns `text` with the repository `name` changed: `passphrase_file` to `file`, and `url` to `new_url`.
 fn edit_repository(
     text: &str,
     name: &str,
-    moved: Option<&str>,
-    file: Option<&Path>,
+    new_url: Option<&str>,
+    passphrase_file: Option<&Path>,
     separator: &str,
 ) -> Option<String> {
     // A JSON string is also a valid TOML string.
@@ -75,17 +76,17 @@ fn edit_repository(
         document.get_ref().get("repository")?.get_ref().as_table()?.get(name)?.get_ref().as_table()?;
     let (url_key, url) = table.get_key_value("url")?;
     let mut changes: Vec<(Range<usize>, String)> = Vec::new();
-    if let Some(file) = file {
+    if let Some(file) = passphrase_file {
         let line = format!("passphrase_file = {}", quoted(&file.to_string_lossy())?);
-        let before =
+        let existing_key =
             ["passphrase_file", "passphrase_command"].iter().find_map(|key| table.get_key_value(*key));
-        changes.push(match before {
+        changes.push(match existing_key {
             Some((key, value)) => (key.span().start..value.span().end, line),
             None => (url_key.span().start..url_key.span().start, line + separator),
         });
     }
-    if let Some(moved) = moved {
-        changes.push((url.span(), quoted(moved)?));
+    if let Some(new_url) = new_url {
+        changes.push((url.span(), quoted(new_url)?));
     }
     // Apply the edits back to front, so that the remaining offsets stay valid.
     changes.sort_by_key(|(place, _)| std::cmp::Reverse(place.start));

@@ -12,10 +12,10 @@ use engine::text::escape;
 use machine::capture::contribute::BootTestSpec;
 use recovery::drill::boot::{self, VmOptions, disk_images};
 use recovery::drill::error::DrillError;
-use recovery::drill::prepare::of_snapshot;
+use recovery::drill::prepare::prepare_snapshot;
 use recovery::drill::run::execute;
 use recovery::drill::scratch::release;
-use recovery::plan::files::reading;
+use recovery::plan::files::new_browse_context;
 use recovery::rescue;
 use recovery::rescue::components::name_of;
 use recovery::rescue::disks::{BOOT, OriginalHost, is_full_system};
@@ -39,22 +39,23 @@ pub(crate) fn run_boot_drills(
     let is_chosen =
         |one: &Snapshot| newest.iter().any(|new| series(new) == series(one) && one.time <= new.time);
     snapshot_list.snapshots.retain(is_chosen);
-    let limits = VmOptions { memory_bytes: request.memory, boot_timeout: request.boot_timeout, before: None };
+    let vm_options =
+        VmOptions { memory_bytes: request.memory, boot_timeout: request.boot_timeout, before: None };
     let mut by_host: BTreeMap<String, Vec<JobToRestore<'_>>> = BTreeMap::new();
     let (mut recoveries, mut skipped) = (Vec::new(), Vec::new());
-    let reading = reading(rescue_context.indexed, rescue_context.interrupt);
-    for job in jobs(&snapshot_list, &reading, context.clock.now(), |_| true) {
+    let browse_context = new_browse_context(rescue_context.indexed, rescue_context.interrupt);
+    for job in jobs(&snapshot_list, &browse_context, context.clock.now(), |_| true) {
         let (disks, number) = (disk_images::disks_of(rescue_context, job.newest), recoveries.len());
         if disks.is_empty() || is_full_system(job.newest) {
             by_host.entry(host_of(job.newest)).or_default().push(job);
             continue;
         }
-        let prepared = of_snapshot(rescue_context, job.newest, number)?;
+        let prepared = prepare_snapshot(rescue_context, job.newest, number)?;
         prepared.ensure_space()?;
         let (mut recovery, _) = execute(rescue_context, prepared)?;
         if recovery.verdict() < RecoveryVerdict::Damage {
-            let place = rescue_context.scratch.join(format!("{number}-machine"));
-            disk_images::start(rescue_context, &disks, &limits, &place, &mut recovery)?;
+            let machine_dir = rescue_context.scratch.join(format!("{number}-machine"));
+            disk_images::boot_disks(rescue_context, &disks, &vm_options, &machine_dir, &mut recovery)?;
         }
         if !request.check.is_empty() {
             let why = "no command can be run inside a saved disk";
@@ -65,7 +66,7 @@ pub(crate) fn run_boot_drills(
         release(recovery.target.as_ref());
         recoveries.push(recovery);
     }
-    let is_alone = by_host.len() == 1 && recoveries.is_empty();
+    let is_only_machine = by_host.len() == 1 && recoveries.is_empty();
     for (name, jobs) in &by_host {
         if !jobs.iter().flat_map(|job| &job.parts).any(is_full_system) {
             skipped.extend(jobs.iter().map(|job| name_of(job.newest)));
@@ -73,27 +74,27 @@ pub(crate) fn run_boot_drills(
         }
         let original = OriginalHost::find(rescue_context, name, jobs)?;
         // The store's clock may be a little ahead.
-        let stored = jobs.iter().map(|job| job.newest.finished.plus(Duration::from_secs(300))).max();
-        let limits = VmOptions { before: stored.filter(|_| request.random), ..limits.clone() };
-        let place = rescue_context.scratch.join(recoveries.len().to_string());
+        let cutoff = jobs.iter().map(|job| job.newest.finished.plus(Duration::from_secs(300))).max();
+        let vm_options = VmOptions { before: cutoff.filter(|_| request.random), ..vm_options.clone() };
+        let machine_dir = rescue_context.scratch.join(recoveries.len().to_string());
         match boot::run_boot_drill(
             rescue_context,
             &original,
-            (&boot_checks(request, &original, context)?, &limits),
-            &place,
+            (&boot_checks(request, &original, context)?, &vm_options),
+            &machine_dir,
         ) {
             // A problem with one host must not keep the others from being drilled.
             Err(error @ (DrillError::NoSpace { .. } | DrillError::Rescue(RescueError::Infeasible(_))))
-                if !is_alone =>
+                if !is_only_machine =>
             {
-                let mut jobs = original.host(rescue_context, "", None).jobs;
+                let mut jobs = original.initial_rescue(rescue_context, "", None).jobs;
                 jobs.iter_mut()
                     .for_each(|job| job.report(RecoveryVerdict::Partial, BOOT, name, error.to_string()));
                 recoveries.extend(jobs);
             }
             result => recoveries.extend(result?),
         }
-        release(&place);
+        release(&machine_dir);
     }
     let skipped = escape::text(&skipped.join(", ")).into_owned();
     if recoveries.is_empty() {
@@ -101,7 +102,7 @@ pub(crate) fn run_boot_drills(
             .hint("--boot requires a backup of / with --system, or of a disk; see `lifeboat man rebuild`"));
     } else if !skipped.is_empty() {
         context.output.warning(&format!("not drilled, because there is nothing to boot in them: {skipped}"));
-        recoveries[0].skip(skipped, "there is nothing to boot");
+        recoveries[0].skip_check(skipped, "there is nothing to boot");
     }
     Ok(recoveries)
 }
@@ -117,7 +118,7 @@ fn boot_checks(
     let job = snapshot.job.as_ref().and_then(|name| settings.job.get(name));
     let job =
         job.filter(|job| job.host.clone().unwrap_or_else(|| selection::event_host(context)) == snapshot.host);
-    let mut wishes = job.map_or_else(|| BootTestSpec::from_snapshot(snapshot), |job| job.boot_expectations());
-    wishes.checks.extend(request.check.iter().cloned());
-    Ok(wishes)
+    let mut boot_spec = job.map_or_else(|| BootTestSpec::from_snapshot(snapshot), |job| job.boot_test_spec());
+    boot_spec.checks.extend(request.check.iter().cloned());
+    Ok(boot_spec)
 }

@@ -29,7 +29,7 @@ impl FleetDrillJobs {
         list: &SnapshotList,
     ) -> Result<Self, Failure> {
         let name = context.repository(None)?.title();
-        let seen = match health::quick_view(repository, &name, list) {
+        let view = match health::quick_view(repository, &name, list) {
             Ok(seen) => seen,
             // Continue: a drill matters most when there is damage, and it reports the damage itself.
             Err(failure) if failure.kind() == ErrorKind::Damage => {
@@ -40,32 +40,32 @@ impl FleetDrillJobs {
             }
             Err(failure) => return Err(failure),
         };
-        let knowledge = health::collect_inputs(context, false)?;
+        let inputs = health::collect_inputs(context, false)?;
         // A machine without jobs, such as a CI runner, is not one of the hosts, even if it has the same name.
-        let is_visitor = context.settings()?.job.is_empty();
-        let is_other = |entry: &ExpectedJob| is_visitor && entry.job != NO_JOB || !knowledge.is_own(entry);
-        let with_cover = |entry: ExpectedJob| {
-            let policies = matching_policies(&knowledge.policies, &name, host_name(&entry.host), &entry.job);
+        let has_no_jobs = context.settings()?.job.is_empty();
+        let is_other = |entry: &ExpectedJob| has_no_jobs && entry.job != NO_JOB || !inputs.is_own(entry);
+        let with_coverage = |entry: ExpectedJob| {
+            let policies = matching_policies(&inputs.policies, &name, host_name(&entry.host), &entry.job);
             let is_covered =
                 policies.iter().any(|policy| policy.is_fleet) && entry.host != selection::event_host(context);
             (entry, is_covered)
         };
-        Ok(Self(knowledge.host_list(&seen).into_iter().filter(is_other).map(with_cover).collect()))
+        Ok(Self(inputs.host_list(&view).into_iter().filter(is_other).map(with_coverage).collect()))
     }
 
     fn find(&self, host: &str, job: Option<&str>) -> Option<&(ExpectedJob, bool)> {
-        let of_job = || self.0.iter().filter(|(entry, _)| entry.job == job.unwrap_or(NO_JOB));
-        of_job()
+        let job_entries = || self.0.iter().filter(|(entry, _)| entry.job == job.unwrap_or(NO_JOB));
+        job_entries()
             .find(|(entry, _)| entry.host == host)
-            .or_else(|| of_job().find(|(entry, _)| entry.host == host_name(host)))
+            .or_else(|| job_entries().find(|(entry, _)| entry.host == host_name(host)))
     }
 
     /// Whether `snapshot` belongs to a retired or paused job. Such a job is drilled only if its host is named.
     pub(crate) fn is_inactive(&self, snapshot: &Snapshot) -> bool {
-        let of_host = || self.0.iter().filter(|(entry, _)| host_name(&entry.host) == snapshot.host);
+        let host_entries = || self.0.iter().filter(|(entry, _)| host_name(&entry.host) == snapshot.host);
         match self.find(&host_of(snapshot), snapshot.job.as_deref()) {
             Some((entry, _)) => entry.mute.is_some(),
-            None => of_host().next().is_some() && of_host().all(|(entry, _)| entry.mute.is_some()),
+            None => host_entries().next().is_some() && host_entries().all(|(entry, _)| entry.mute.is_some()),
         }
     }
 
@@ -93,9 +93,10 @@ impl FleetDrillJobs {
             );
             job.name = title(&entry.host, &entry.job);
             job.job.take_if(|name| name == NO_JOB);
-            let is_asked = |name: &String| [&entry.host, &entry.job, &job.name].contains(&name);
-            let is_wanted =
-                request.selects_all() || request.fleet && *is_covered || request.names.iter().any(is_asked);
+            let matches_name = |name: &String| [&entry.host, &entry.job, &job.name].contains(&name);
+            let is_wanted = request.selects_all()
+                || request.fleet && *is_covered
+                || request.names.iter().any(matches_name);
             if is_wanted && missing.iter().all(|(_, other)| other.name != job.name) {
                 missing.push((entry.host.clone(), job));
             }
@@ -103,11 +104,11 @@ impl FleetDrillJobs {
     }
 
     /// The objectives of another host's job, and whether it is paused or retired.
-    pub(crate) fn objectives(&self, rehearsal: &JobRecovery) -> Option<(Objectives, bool)> {
-        let (host, job) = (&rehearsal.snapshots.first()?.host, rehearsal.job.as_deref());
+    pub(crate) fn objectives(&self, recovery: &JobRecovery) -> Option<(Objectives, bool)> {
+        let (host, job) = (&recovery.snapshots.first()?.host, recovery.job.as_deref());
         // The result's name identifies the machine if several share a host name.
-        let of_machine = self.0.iter().find(|(entry, _)| title(&entry.host, &entry.job) == rehearsal.name);
-        let (entry, _) = of_machine.or_else(|| self.find(host, job))?;
+        let machine_entry = self.0.iter().find(|(entry, _)| title(&entry.host, &entry.job) == recovery.name);
+        let (entry, _) = machine_entry.or_else(|| self.find(host, job))?;
         Some((entry.objectives.clone(), entry.mute.is_some()))
     }
 }

@@ -41,10 +41,15 @@ impl FleetRetention {
 
     /// The entry of the group's job. Backups without a job use any entry of their host.
     fn entry(&self, group: &SnapshotGroup) -> Option<&ExpectedJob> {
-        let of_host =
+        let host_entries =
             self.entries.iter().filter(|entry| entry.host == group.title || entry.host == group.host);
-        let mut of_job = of_host.filter(|entry| group.job.as_ref().is_none_or(|job| *job == entry.job));
-        if group.job.is_some() { of_job.next() } else { of_job.min_by_key(|entry| entry.mute.is_some()) }
+        let mut job_entries =
+            host_entries.filter(|entry| group.job.as_ref().is_none_or(|job| *job == entry.job));
+        if group.job.is_some() {
+            job_entries.next()
+        } else {
+            job_entries.min_by_key(|entry| entry.mute.is_some())
+        }
     }
 
     /// Whether the group's job has ended permanently, so that its snapshots stay as they are.
@@ -75,11 +80,14 @@ impl FleetRetention {
 
     /// Warns of the jobs that no policy covers, apart from those that are reported elsewhere.
     pub(crate) fn warn_uncovered(&self, reported: &BTreeSet<&str>, context: &Context) {
-        let grows = |entry: &&ExpectedJob| {
+        let has_no_retention = |entry: &&ExpectedJob| {
             entry.series.is_some() && entry.mute.is_none() && entry.retention.is_none()
         };
-        let uncovered =
-            self.entries.iter().filter(grows).filter(|entry| !reported.contains(entry.job.as_str()));
+        let uncovered = self
+            .entries
+            .iter()
+            .filter(has_no_retention)
+            .filter(|entry| !reported.contains(entry.job.as_str()));
         let names: Vec<String> = uncovered.map(|entry| title(&entry.host, &entry.job)).collect();
         if !names.is_empty() {
             let names = names.join(", ");

@@ -17,7 +17,7 @@ use engine::base::role::Role;
 use engine::maintain::replicas::catch_up;
 use engine::repo::open::Repository;
 use engine::repo::status::protections;
-use engine::repo::validity::decisions::decide;
+use engine::repo::validity::decisions::write_decision;
 use engine::repo::validity::visible::Visibility;
 
 use crate::forget::plan::{ForgetPlan, ForgetScope, GroupPlan, plan};
@@ -63,15 +63,15 @@ pub fn forget(
         opening::for_modification(context, job, Role::Maintainer, "forgetting snapshots")?.with_cache();
     let (client, keyring) = (repository.client(), repository.keyring());
     if request.makes_changes() {
-        catch_up::before_deleting(client, context.interrupt_flag());
+        catch_up::prepare_for_deletion(client, context.interrupt_flag());
     }
     let now = context.clock.now();
     let visibility = Visibility::read(client, keyring)?;
     let protected: HashSet<_> = protections::in_force(&repository, &visibility, now).into_keys().collect();
-    let ForgetPlan { groups, skipped, others } = plan(request, scope, &repository, &protected, now, context)?;
+    let ForgetPlan { groups, skipped, fleet } = plan(request, scope, &repository, &protected, now, context)?;
     let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
     if request.makes_changes() && !forgotten.is_empty() {
-        decide(client, keyring, visibility.decisions.forget(&forgotten), now)?;
+        write_decision(client, keyring, visibility.decisions.forget(&forgotten), now)?;
         // Refresh the local records, or `status` would show stale data.
         health::update_view_or_warn(context, &repository, &context.repository(job)?.title());
     }
@@ -90,13 +90,13 @@ pub fn forget(
             is_complete &= skipped::report(
                 *job,
                 &groups,
-                (&skipped, &host_rename::names(&repository)),
+                (&skipped, &host_rename::past_host_names(&repository)),
                 request.makes_changes(),
                 context,
             )?;
         }
         let reported = skipped.iter().filter_map(|group| group.job.as_deref()).collect();
-        others.iter().for_each(|others| others.warn_uncovered(&reported, context));
+        fleet.iter().for_each(|others| others.warn_uncovered(&reported, context));
     }
     Ok((repository, forgotten, is_complete))
 }

@@ -42,14 +42,14 @@ pub enum ForgetScope<'a> {
 
 /// Determines whether the arguments are jobs or snapshots.
 pub fn forget_scope<'a>(request: &ForgetOptions, context: &'a Context) -> Result<ForgetScope<'a>, Failure> {
-    let all = &context.settings()?.job;
-    let typed = request.policy.policy();
+    let configured_jobs = &context.settings()?.job;
+    let cli_policy = request.policy.policy();
     // Otherwise the job's own policy would apply in its place.
-    if typed.is_empty() && (typed.last.is_some() || !typed.periods.is_empty()) {
+    if cli_policy.is_empty() && (cli_policy.last.is_some() || !cli_policy.periods.is_empty()) {
         return Err(Failure::usage("this policy keeps nothing, so nothing is forgotten")
             .hint("keep at least one snapshot, or forget snapshots by their ids"));
     }
-    if request.fleet && (!typed.is_empty() || !has_fleet(context)?) {
+    if request.fleet && (!cli_policy.is_empty() || !has_fleet(context)?) {
         return Err(Failure::usage("--fleet applies only the policies configured for other hosts")
             .hint("set a policy in [fleet.NAME.retention]; see `lifeboat man fleet`"));
     }
@@ -58,23 +58,23 @@ pub fn forget_scope<'a>(request: &ForgetOptions, context: &'a Context) -> Result
             return Ok(ForgetScope::Everything);
         }
         let url = context.repository(None).map(|choice| choice.url);
-        let is_here = |job: &JobSettings| match (&url, context.repository(Some(job))) {
+        let uses_this_repository = |job: &JobSettings| match (&url, context.repository(Some(job))) {
             (Ok(url), Ok(choice)) => *url == choice.url,
             _ => true,
         };
         let has_policy = |job: &JobSettings| !job.retention.policy().is_empty();
-        let jobs: Vec<_> = all
+        let jobs: Vec<_> = configured_jobs
             .iter()
-            .filter(|(_, job)| has_policy(job) && is_here(job) && !request.fleet)
+            .filter(|(_, job)| has_policy(job) && uses_this_repository(job) && !request.fleet)
             .map(|(name, job)| (name.as_str(), job))
             .collect();
         if jobs.is_empty() && !has_fleet(context)? {
             return Err(Failure::usage("there is no retention policy")
                 .hint("pass a policy such as --keep-daily 7, or set one in [job.NAME.retention]"));
         }
-        return one_repository(jobs, context);
+        return scope_in_one_repository(jobs, context);
     }
-    let jobs: Vec<_> = request.names.iter().filter_map(|name| all.get_key_value(name)).collect();
+    let jobs: Vec<_> = request.names.iter().filter_map(|name| configured_jobs.get_key_value(name)).collect();
     match jobs.len() {
         0 => {
             for name in &request.names {
@@ -92,9 +92,10 @@ pub fn forget_scope<'a>(request: &ForgetOptions, context: &'a Context) -> Result
             }
             Ok(ForgetScope::Snapshots)
         }
-        count if count == request.names.len() => {
-            one_repository(jobs.into_iter().map(|(name, job)| (name.as_str(), job)).collect(), context)
-        }
+        count if count == request.names.len() => scope_in_one_repository(
+            jobs.into_iter().map(|(name, job)| (name.as_str(), job)).collect(),
+            context,
+        ),
         _ => Err(Failure::usage("specify either jobs or snapshots, not both")),
     }
 }
@@ -104,7 +105,7 @@ fn has_fleet(context: &Context) -> Result<bool, Failure> {
     Ok(fleet::policies(context)?.iter().any(|policy| policy.is_fleet && policy.has_retention))
 }
 
-fn one_repository<'a>(
+fn scope_in_one_repository<'a>(
     jobs: Vec<(&'a str, &'a JobSettings)>,
     context: &Context,
 ) -> Result<ForgetScope<'a>, Failure> {
@@ -137,7 +138,7 @@ pub(crate) struct ForgetPlan {
     pub groups: Vec<GroupPlan>,
     /// The groups of configured jobs that belong to other machines, and that no policy here covers.
     pub skipped: Vec<SnapshotGroup>,
-    pub others: Option<FleetRetention>,
+    pub fleet: Option<FleetRetention>,
 }
 
 /// Which policy applies to a group.
@@ -159,11 +160,11 @@ fn choose_policy<'a>(
     }
     let ForgetScope::Jobs(jobs) = scope else { return Ok(PolicyChoice::Apply(None)) };
     let job = jobs.iter().find(|(name, _)| group.job.as_deref() == Some(*name)).map(|(_, job)| *job);
-    let of_fleet = others.and_then(|others| others.retention(group, context));
+    let fleet_policy = others.and_then(|others| others.retention(group, context));
     if request.follows_configuration() && others.is_some_and(|others| others.has_ended(group)) {
         return Ok(PolicyChoice::NotSelected);
     }
-    Ok(match (job, of_fleet) {
+    Ok(match (job, fleet_policy) {
         (_, Some(retention)) if request.covers_fleet() => PolicyChoice::Apply(Some(retention)),
         (Some(job), _)
             if !request.follows_configuration()
@@ -197,43 +198,44 @@ pub(crate) fn plan(
         check_policies(jobs, context)?;
     }
     let (client, keyring) = (repository.client(), repository.keyring());
-    let (known, listed) = client.join(|| damage::load(repository), || listing::list(client, keyring));
+    let (known_damage, listed) = client.join(|| damage::load(repository), || listing::list(client, keyring));
     let listed = listed?;
     let mut readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
     check_hosts(&request.host, &readable)?;
     let tags: BTreeSet<String> = readable.iter().flat_map(|snapshot| snapshot.tags.clone()).collect();
-    let clock = clock::ahead_warning(now, readable.iter().map(|snapshot| snapshot.time));
+    let clock_warning = clock::ahead_warning(now, readable.iter().map(|snapshot| snapshot.time));
     let (mut plans, mut skipped) = (Vec::new(), Vec::new());
-    let collected = Visibility::read(client, keyring)?;
+    let visibility = Visibility::read(client, keyring)?;
     // A protection does not expire by this machine's clock alone: a backup must also be dated after its expiry.
-    let reached = readable.iter().map(|one| one.finished).filter(|time| *time <= now).max();
+    let last_finished = readable.iter().map(|one| one.finished).filter(|time| *time <= now).max();
     let mut protected = protected.clone();
     protected.extend(
-        reached
+        last_finished
             .filter(|_| !request.force)
             .into_iter()
-            .flat_map(|time| collected.decisions.protected(time).into_keys()),
+            .flat_map(|time| visibility.decisions.protected(time).into_keys()),
     );
     let protected = &protected;
-    let ever_protected = collected.decisions.protected(Timestamp::default());
+    let ever_protected = visibility.decisions.protected(Timestamp::default());
     let has_expired = |id| ever_protected.contains_key(&id) && !protected.contains(&id);
     if request.host.is_empty() {
-        info::follow_renames(repository, &mut readable, &collected.epoch.revoked)?;
+        info::follow_renames(repository, &mut readable, &visibility.epoch.revoked)?;
     }
-    let groups = group(readable, &collected, repository.id());
-    let first = if let ForgetScope::Jobs(jobs) = scope { jobs.first().map(|(_, job)| *job) } else { None };
-    let others = FleetRetention::read(context, (repository, first), &groups)?;
+    let groups = group(readable, &visibility, repository.id());
+    let first_job =
+        if let ForgetScope::Jobs(jobs) = scope { jobs.first().map(|(_, job)| *job) } else { None };
+    let fleet = FleetRetention::read(context, (repository, first_job), &groups)?;
     for mut group in groups {
-        group.damaged.extend(&known.snapshots);
-        let mut policy =
-            match choose_policy(&group, (request, scope), (repository, others.as_ref()), context)? {
-                PolicyChoice::Apply(retention) => policy(&request.policy, retention),
-                PolicyChoice::Skipped => {
-                    skipped.push(group);
-                    continue;
-                }
-                PolicyChoice::NotSelected => continue,
-            };
+        group.damaged.extend(&known_damage.snapshots);
+        let mut policy = match choose_policy(&group, (request, scope), (repository, fleet.as_ref()), context)?
+        {
+            PolicyChoice::Apply(retention) => effective_policy(&request.policy, retention),
+            PolicyChoice::Skipped => {
+                skipped.push(group);
+                continue;
+            }
+            PolicyChoice::NotSelected => continue,
+        };
         policy.ignores_data_loss = request.force;
         policy.includes_imported = request.imported;
         if let Some(misspelt) = policy.tags.iter().find(|tag| !tags.contains(*tag))
@@ -243,46 +245,48 @@ pub(crate) fn plan(
                 .hint(format!("did you mean {near}?")));
         }
         // A policy from the command line applies to the groups of configured jobs too.
-        let configured = group.job.as_ref().and_then(|name| context.settings().ok()?.job.get(name));
-        let stated = others.as_ref().and_then(|others| others.overdue_after(&group));
-        let expected = stated.or_else(|| configured?.overdue_after());
+        let job_settings = group.job.as_ref().and_then(|name| context.settings().ok()?.job.get(name));
+        let reported_overdue_after = fleet.as_ref().and_then(|others| others.overdue_after(&group));
+        let overdue_after = reported_overdue_after.or_else(|| job_settings?.overdue_after());
         // A suspect clock matters only for intervals and expired protections, not for counts.
-        let clock = clock
+        let clock_warning = clock_warning
             .clone()
             .filter(|_| policy.has_intervals() || group.snapshots.iter().any(|one| has_expired(one.id)));
-        let objection = group.skip_reason(expected, now).or(clock).filter(|_| !request.force);
-        let verdicts = group.evaluate(&policy, protected, objection.as_deref(), now);
-        let calendar = configured.and_then(JobSettings::calendar);
-        let simulated =
-            request.simulate.and_then(|time| predict(&group, calendar, &policy, protected, now, time));
+        let skip_reason = group.skip_reason(overdue_after, now).or(clock_warning).filter(|_| !request.force);
+        let verdicts = group.evaluate(&policy, protected, skip_reason.as_deref(), now);
+        let calendar = job_settings.and_then(JobSettings::calendar);
+        let simulated = request
+            .simulate
+            .and_then(|time| simulate_retention(&group, calendar, &policy, protected, now, time));
         plans.push(GroupPlan { group, verdicts, simulated });
     }
-    Ok(ForgetPlan { groups: plans, skipped, others })
+    Ok(ForgetPlan { groups: plans, skipped, fleet })
 }
 
-/// The snapshots that are left after `time`, if backups and `forget` follow the job's schedule. Without one,
+/// The snapshots that are left after `duration`, if backups and `forget` follow the job's schedule. Without one,
 /// backups continue at their usual rate and `forget` runs daily; `None` if there is no usual rate yet.
-fn predict(
+fn simulate_retention(
     group: &SnapshotGroup,
     calendar: Option<CalendarSchedule>,
     policy: &RetentionPolicy,
     protected: &HashSet<SnapshotId>,
     now: Timestamp,
-    time: Duration,
+    duration: Duration,
 ) -> Option<Vec<Timestamp>> {
     let (snapshots, begin) = (group.candidates(), now.seconds);
-    let end = begin.saturating_add(i64::try_from(time.as_secs()).unwrap_or(i64::MAX));
-    let forgetting =
+    let end = begin.saturating_add(i64::try_from(duration.as_secs()).unwrap_or(i64::MAX));
+    let forget_schedule =
         CalendarSchedule::parse(calendar.as_ref().map_or(FORGET_DAILY, CalendarSchedule::forget_schedule))
             .ok()?;
-    let forgets = forgetting.runs_after(begin, Zone::Machine).take_while(|run| *run < end).chain([end]);
+    let forget_times =
+        forget_schedule.runs_after(begin, Zone::Local).take_while(|run| *run < end).chain([end]);
     Some(match &calendar {
         Some(calendar) => {
-            simulate(policy, &snapshots, protected, calendar.runs_after(begin, Zone::Machine), forgets)
+            simulate(policy, &snapshots, protected, calendar.runs_after(begin, Zone::Local), forget_times)
         }
         None => {
             let gap = median_interval(&snapshots)?;
-            simulate(policy, &snapshots, protected, (1..).map(|count| begin + count * gap), forgets)
+            simulate(policy, &snapshots, protected, (1..).map(|count| begin + count * gap), forget_times)
         }
     })
 }
@@ -291,17 +295,18 @@ fn predict(
 fn check_policies(jobs: &[(&str, &JobSettings)], context: &Context) -> Result<(), Failure> {
     let fleets =
         context.settings()?.fleet.iter().map(|(name, fleet)| ("fleet", name.as_str(), &fleet.retention));
-    let mut all = jobs.iter().map(|(name, job)| ("job", *name, &job.retention)).chain(fleets);
-    let unclear = all.find(|(.., retention)| retention.keep_within.is_some_and(|within| within.is_ambiguous));
-    let Some((table, name, _)) = unclear else { return Ok(()) };
+    let mut policies = jobs.iter().map(|(name, job)| ("job", *name, &job.retention)).chain(fleets);
+    let ambiguous =
+        policies.find(|(.., retention)| retention.keep_within.is_some_and(|within| within.is_ambiguous));
+    let Some((table, name, _)) = ambiguous else { return Ok(()) };
     let text =
         format!("`keep_within` of the {table} {} is ambiguous, so nothing is forgotten", escape::text(name));
     Err(Failure::usage(text).hint("write `min` for minutes or `mo` for months, not `m`"))
 }
 
 /// Refuses a host without snapshots, because a mistyped name would silently disable retention.
-fn check_hosts(asked: &[String], snapshots: &[snapshot::Snapshot]) -> Result<(), Failure> {
-    match asked.iter().find(|host| !snapshots.iter().any(|one| one.host == **host)) {
+fn check_hosts(hosts: &[String], snapshots: &[snapshot::Snapshot]) -> Result<(), Failure> {
+    match hosts.iter().find(|host| !snapshots.iter().any(|one| one.host == **host)) {
         Some(host) => Err(Failure::usage(format!("there is no readable snapshot of host {host}"))
             .hint("`lifeboat snapshots` shows the hosts")),
         None => Ok(()),
@@ -317,20 +322,23 @@ fn is_covered(group: &SnapshotGroup, job: &JobSettings, own_host: &str, reposito
     let own_id = repository.machine_id();
     let is_own = |one: &snapshot::Snapshot| {
         let ids = one.machine.as_ref().zip(own_id.as_ref());
-        one.twin.is_none() || ids.is_some_and(|(machine, own)| machine.is(own))
+        one.twin.is_none() || ids.is_some_and(|(machine, own)| machine.has_identity(own))
     };
     group.host == job.host.as_deref().unwrap_or(own_host) && group.snapshots.iter().any(is_own)
 }
 
 /// The command-line policy, or else the configured one. Time zone and forget limit can be overridden separately.
-fn policy(typed: &RetentionSettings, configured: Option<&RetentionSettings>) -> RetentionPolicy {
-    let mut policy = typed.policy();
+fn effective_policy(
+    cli_policy: &RetentionSettings,
+    configured: Option<&RetentionSettings>,
+) -> RetentionPolicy {
+    let mut policy = cli_policy.policy();
     if let Some(configured) = configured.filter(|_| policy.is_empty()) {
-        let own = configured.policy();
+        let configured_policy = configured.policy();
         policy = RetentionPolicy {
-            zone: policy.zone.or(own.zone),
-            max_forget_percent: policy.max_forget_percent.or(own.max_forget_percent),
-            ..own
+            zone: policy.zone.or(configured_policy.zone),
+            max_forget_percent: policy.max_forget_percent.or(configured_policy.max_forget_percent),
+            ..configured_policy
         };
     }
     policy
@@ -356,7 +364,7 @@ fn plan_named(
     for name in &request.names {
         let parsed = parse_snapshot(name).map_err(Failure::usage)?;
         let chosen = choose(client, keyring, &parsed, &filter, now);
-        let found = match (chosen, SnapshotId::parse(name)) {
+        let target = match (chosen, SnapshotId::parse(name)) {
             // The name may refer to an unreadable snapshot; fail rather than forget an older one by mistake.
             (Ok(ChosenSnapshot { damage: Some(damage), .. }), _) => {
                 return Err(Failure::new(damage.kind, format!("{name} is ambiguous: {}", damage.text))
@@ -366,27 +374,29 @@ fn plan_named(
             (Err(error), Some(id)) if error.kind() == ErrorKind::Damage => {
                 refuse_protected(id, id.to_string())?;
                 let why = "named; it cannot be read".into();
-                let verdicts = vec![RetentionDecision { id, is_forgotten: true, why }];
+                let verdicts = vec![RetentionDecision { id, is_forgotten: true, reason: why }];
                 plans.push(GroupPlan { group: SnapshotGroup::default(), verdicts, simulated: None });
                 continue;
             }
             (Err(error), None) if error.kind() == ErrorKind::Damage => {
-                return Err(Failure::from(error).hint("to forget an unreadable snapshot, specify its full id"));
+                return Err(
+                    Failure::from(error).hint("to forget an unreadable snapshot, specify its full id")
+                );
             }
             (Err(error), _) => return Err(error.into()),
         };
-        let has_it = |one: &snapshot::Snapshot| shares_source(one, &found);
-        warn_of_other_host(context, repository, (&parsed, &FilterArgs::default()), &found, has_it)?;
-        refuse_protected(found.id, found.id.short())?;
-        let verdicts = vec![RetentionDecision { id: found.id, is_forgotten: true, why: "named".into() }];
-        let (job, host, sources) = (found.job.clone(), found.host.clone(), found.sources.clone());
+        let has_same_source = |one: &snapshot::Snapshot| shares_source(one, &target);
+        warn_of_other_host(context, repository, (&parsed, &FilterArgs::default()), &target, has_same_source)?;
+        refuse_protected(target.id, target.id.short())?;
+        let verdicts = vec![RetentionDecision { id: target.id, is_forgotten: true, reason: "named".into() }];
+        let (job, host, sources) = (target.job.clone(), target.host.clone(), target.sources.clone());
         plans.push(GroupPlan {
             group: SnapshotGroup {
                 job,
                 title: host.clone(),
                 host,
                 sources,
-                snapshots: vec![found],
+                snapshots: vec![target],
                 ..SnapshotGroup::default()
             },
             verdicts,

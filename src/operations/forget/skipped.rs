@@ -23,7 +23,7 @@ pub(crate) fn report(
     (name, job): NamedJob<'_>,
     plans: &[GroupPlan],
     (skipped, former): (&[SnapshotGroup], &[String]),
-    notifies: bool,
+    should_notify: bool,
     context: &Context,
 ) -> Result<bool, Failure> {
     let is_of_job = |group: &SnapshotGroup| group.job.as_deref() == Some(name);
@@ -41,13 +41,13 @@ pub(crate) fn report(
     } else if !hosts.is_empty() {
         context.output.note(&escape::text(&text));
     }
-    if notifies {
-        let prune = Activity::of_repository("prune", &context.repository(Some(job))?);
-        let says = if needs_hosts { "skips other hosts" } else { "covers the configured hosts" };
+    if should_notify {
+        let prune_activity = Activity::of_repository("prune", &context.repository(Some(job))?);
+        let outcome_text = if needs_hosts { "skips other hosts" } else { "covers the configured hosts" };
         let activity = Activity {
             key_subject: Some(format!("retention/{name}")),
-            outcome_text: Some(says.into()),
-            ..prune
+            outcome_text: Some(outcome_text.into()),
+            ..prune_activity
         };
         if needs_hosts {
             notify::notify(
@@ -68,18 +68,19 @@ pub(crate) fn report(
 pub(crate) fn report_clones(
     plans: &[GroupPlan],
     job: Option<&JobSettings>,
-    notifies: bool,
+    should_notify: bool,
     context: &Context,
 ) -> Result<bool, Failure> {
-    let (prune, now) = (Activity::of_repository("prune", &context.repository(job)?), context.clock.now());
+    let (prune_activity, now) =
+        (Activity::of_repository("prune", &context.repository(job)?), context.clock.now());
     let mut hosts: BTreeMap<&str, bool> = BTreeMap::new();
     plans.iter().for_each(|plan| *hosts.entry(&plan.group.title).or_default() |= plan.group.has_clones(now));
     for (host, has_clones) in &hosts {
-        let says = if *has_clones { "cannot tell machines apart" } else { "can tell machines apart" };
+        let outcome_text = if *has_clones { "cannot tell machines apart" } else { "can tell machines apart" };
         let activity = Activity {
             key_subject: Some(format!("clones/{host}")),
-            outcome_text: Some(says.into()),
-            ..prune.clone()
+            outcome_text: Some(outcome_text.into()),
+            ..prune_activity.clone()
         };
         let text = format!(
             "several machines back up as {host} with the same name and id, or one was rolled back; the snapshots of \
@@ -88,7 +89,7 @@ pub(crate) fn report_clones(
         if *has_clones {
             context.output.warning(&text);
         }
-        match (notifies, has_clones) {
+        match (should_notify, has_clones) {
             (true, true) => notify::notify(context, &activity, EventOutcome::Partial, &text),
             (true, false) => notify::resolve(context, &activity, None),
             (false, _) => {}

@@ -41,19 +41,19 @@ impl DumpedServer {
     /// Whether these settings match the server `running`. Settings that the job omits match any value.
     pub(crate) fn matches(&self, running: &RunningServer) -> bool {
         let (server, family) = (&running.server, ServerFamily::of_engine(self.engine));
-        let is_here =
+        let is_localhost =
             |host: &String| ["localhost", "127.", "::1", "/"].iter().any(|here| host.starts_with(here));
-        let real = |path: &PathBuf| path.canonicalize().ok();
+        let canonical = |path: &PathBuf| path.canonicalize().ok();
         (self.engine == running.engine
             || family.is_some() && family == ServerFamily::of_engine(running.engine))
             && self.container.as_ref() == server.container.as_ref().map(|found| &found.exec.name)
-            && self.host.as_ref().is_none_or(is_here)
+            && self.host.as_ref().is_none_or(is_localhost)
             && self.port.zip(server.port).is_none_or(|(one, other)| one == other)
             && self
                 .socket
                 .as_ref()
                 .zip(server.socket.as_ref())
-                .is_none_or(|(one, other)| real(one) == real(other))
+                .is_none_or(|(one, other)| canonical(one) == canonical(other))
     }
 }
 
@@ -102,23 +102,24 @@ impl JobScopes {
     pub(crate) fn missing(&self, inventory: &Inventory) -> Vec<(String, String)> {
         let line = |(data_source, coverage): (&DataSource, BackupCoverage)| {
             let BackupCoverage::Missing(remark) = coverage else { return None };
-            let words: Vec<String> =
+            let details: Vec<String> =
                 [data_source.detail(), remark].into_iter().filter(|text| !text.is_empty()).collect();
-            let words = if words.is_empty() { String::new() } else { format!(" ({})", words.join("; ")) };
-            Some((data_source.title(), data_source.title() + &words))
+            let details =
+                if details.is_empty() { String::new() } else { format!(" ({})", details.join("; ")) };
+            Some((data_source.title(), data_source.title() + &details))
         };
         self.evaluate(inventory).into_iter().filter_map(line).collect()
     }
 
     /// A message for each dump whose server is missing: its socket is dead, or its container was renamed.
     pub(crate) fn stale_dumps(&self, inventory: &Inventory) -> Vec<String> {
-        let of = |data_source: &DataSource| {
+        let renamed_container_message = |data_source: &DataSource| {
             let DataSource::Server(running) = data_source else { return None };
             let record = project_of(running, inventory)?;
             let job =
                 self.job_of(record).filter(|job| !job.dumps.iter().any(|dump| dump.matches(running)))?;
-            let alike = job.dumps.iter().filter(|dump| dump.engine == running.engine);
-            let mut names = alike.filter_map(|dump| dump.container.as_ref());
+            let same_engine = job.dumps.iter().filter(|dump| dump.engine == running.engine);
+            let mut names = same_engine.filter_map(|dump| dump.container.as_ref());
             let old = names.find(|name| container::find(name).is_err())?;
             let new = &running.server.container.as_ref()?.exec.name;
             Some(format!(
@@ -126,11 +127,12 @@ impl JobScopes {
                 job.name
             ))
         };
-        let mut lines: Vec<String> = inventory.data_sources.iter().filter_map(of).collect();
+        let mut lines: Vec<String> =
+            inventory.data_sources.iter().filter_map(renamed_container_message).collect();
         for job in &self.jobs {
             let local = job.dumps.iter().filter(|dump| dump.container.is_none());
             let sockets = local.filter_map(|dump| dump.socket.as_ref());
-            lines.extend(sockets.filter(|socket| is_dead(socket)).map(|socket| {
+            lines.extend(sockets.filter(|socket| is_stale_socket(socket)).map(|socket| {
                 format!(
                     "the job {0} dumps a server at {1}, where none is running; start it, or delete its [[job.{0}.database]]",
                     job.name,
@@ -143,7 +145,7 @@ impl JobScopes {
 
     fn coverage(&self, data_source: &DataSource, inventory: &Inventory) -> BackupCoverage {
         match data_source {
-            DataSource::FileSystem(mount) => self.of_file_system(mount, inventory),
+            DataSource::FileSystem(mount) => self.file_system_coverage(mount, inventory),
             DataSource::Device(device) => {
                 let disks = inventory.storage.disks_below(&device.key);
                 let disks = disks.iter().filter_map(|key| inventory.storage.device(key));
@@ -151,24 +153,24 @@ impl JobScopes {
                     .chain([&**device])
                     .filter_map(|one| Path::new(&one.name).canonicalize().ok())
                     .collect();
-                let has_it = |job: &&JobScope| {
+                let saves_device = |job: &&JobScope| {
                     job.files
                         .sources
                         .iter()
                         .any(|source| source.canonicalize().is_ok_and(|real| nodes.contains(&real)))
                 };
-                let points =
+                let mount_entries =
                     inventory.storage.fstab.iter().filter(|entry| entry.device.as_ref() == Some(&device.key));
-                let mut names = points.map(|entry| &entry.target).chain([&device.name]).map(Path::new);
-                match self.jobs.iter().find(has_it) {
+                let mut names = mount_entries.map(|entry| &entry.target).chain([&device.name]).map(Path::new);
+                match self.jobs.iter().find(saves_device) {
                     Some(job) => BackupCoverage::Saved(job.name.clone()),
                     None if names.any(|name| self.excludes(name)) => BackupCoverage::Excluded,
                     None => BackupCoverage::Missing(String::new()),
                 }
             }
-            DataSource::Server(running) => self.of_server(running, inventory),
-            DataSource::Project(record) => self.of_project(record, inventory),
-            DataSource::Volume { path, .. } => self.of_path(path, inventory),
+            DataSource::Server(running) => self.server_coverage(running, inventory),
+            DataSource::Project(record) => self.project_coverage(record, inventory),
+            DataSource::Volume { path, .. } => self.path_coverage(path, inventory),
             DataSource::Container(_) => BackupCoverage::Missing("a rescue does not recreate it".into()),
         }
     }
@@ -177,28 +179,30 @@ impl JobScopes {
         self.jobs.iter().any(|job| job.files.rules.excludes_directory(path, Path::new("/")))
     }
 
-    fn of_file_system(&self, mount: &CapturedMount, inventory: &Inventory) -> BackupCoverage {
+    fn file_system_coverage(&self, mount: &CapturedMount, inventory: &Inventory) -> BackupCoverage {
         if mount.class() == MountClass::View {
             return BackupCoverage::Alias("its underlying directories".into());
         }
-        let point = Path::new(&mount.target);
-        let coverage = self.of_path(point, inventory);
-        let shows_it = |other: &&CapturedMount| other.target != mount.target && other.contains(mount);
+        let mount_point = Path::new(&mount.target);
+        let coverage = self.path_coverage(mount_point, inventory);
+        let contains_mount = |other: &&CapturedMount| other.target != mount.target && other.contains(mount);
         let is_saved = |other: &&CapturedMount| {
-            matches!(self.of_path(other.target.as_ref(), inventory), BackupCoverage::Saved(_))
+            matches!(self.path_coverage(other.target.as_ref(), inventory), BackupCoverage::Saved(_))
         };
-        let wider = |other: &&CapturedMount| other.fs_root != mount.fs_root || is_saved(other);
-        match (coverage, inventory.storage.mounts.iter().filter(shows_it).find(wider)) {
+        let is_wider_or_saved = |other: &&CapturedMount| other.fs_root != mount.fs_root || is_saved(other);
+        match (coverage, inventory.storage.mounts.iter().filter(contains_mount).find(is_wider_or_saved)) {
             (coverage @ BackupCoverage::Saved(_), _) => coverage,
             (_, Some(other)) => BackupCoverage::Alias(other.target.clone()),
             (BackupCoverage::Missing(_), None) => {
                 let sources = self.jobs.iter().flat_map(|job| &job.files.sources);
-                let own = sources.filter(|source| source.is_dir() && mount_of(source, inventory) == point);
-                let own: Vec<String> = own.map(|source| escape::path(source).to_string()).collect();
-                BackupCoverage::Missing(if own.is_empty() {
+                let saved_dirs =
+                    sources.filter(|source| source.is_dir() && mount_of(source, inventory) == mount_point);
+                let saved_dirs: Vec<String> =
+                    saved_dirs.map(|source| escape::path(source).to_string()).collect();
+                BackupCoverage::Missing(if saved_dirs.is_empty() {
                     String::new()
                 } else {
-                    format!("only {} is saved", own.join(", "))
+                    format!("only {} is saved", saved_dirs.join(", "))
                 })
             }
             (coverage, None) => coverage,
@@ -206,16 +210,16 @@ impl JobScopes {
     }
 
     /// The coverage of the directory `path`, as plain files.
-    pub(crate) fn of_path(&self, path: &Path, inventory: &Inventory) -> BackupCoverage {
-        let point = mount_of(path, inventory);
-        let fate = |job: &JobScope| {
+    pub(crate) fn path_coverage(&self, path: &Path, inventory: &Inventory) -> BackupCoverage {
+        let mount_point = mount_of(path, inventory);
+        let job_coverage = |job: &JobScope| {
             let source = job.files.sources.iter().filter(|source| path.starts_with(source)).max()?;
             let is_reached =
-                source.starts_with(point) || job.files.coverage_at(point) == MountCoverage::Saved;
+                source.starts_with(mount_point) || job.files.coverage_at(mount_point) == MountCoverage::Saved;
             (is_reached && (source == path || !job.files.rules.excludes_directory(path, source)))
                 .then(|| job.name.clone())
         };
-        match self.jobs.iter().find_map(fate) {
+        match self.jobs.iter().find_map(job_coverage) {
             Some(job) => BackupCoverage::Saved(job),
             None if self.excludes(path) => BackupCoverage::Excluded,
             None => BackupCoverage::Missing(String::new()),
@@ -223,15 +227,16 @@ impl JobScopes {
     }
 
     fn job_of(&self, record: &ProjectRecord) -> Option<&JobScope> {
-        let real = |path: &Path| path.canonicalize().ok();
-        let is_it = |name: &String| {
-            let mut own = record.directory.iter().chain(&record.compose_files);
-            *name == record.name || name.contains('/') && own.any(|own| real(own) == real(name.as_ref()))
+        let canonical = |path: &Path| path.canonicalize().ok();
+        let matches_project = |name: &String| {
+            let mut project_paths = record.directory.iter().chain(&record.compose_files);
+            *name == record.name
+                || name.contains('/') && project_paths.any(|own| canonical(own) == canonical(name.as_ref()))
         };
-        self.jobs.iter().find(|job| job.compose.as_ref().is_some_and(is_it))
+        self.jobs.iter().find(|job| job.compose.as_ref().is_some_and(matches_project))
     }
 
-    fn of_project(&self, record: &ProjectRecord, inventory: &Inventory) -> BackupCoverage {
+    fn project_coverage(&self, record: &ProjectRecord, inventory: &Inventory) -> BackupCoverage {
         if let Some(job) = self.job_of(record) {
             return BackupCoverage::Saved(job.name.clone());
         }
@@ -239,18 +244,18 @@ impl JobScopes {
             return BackupCoverage::Excluded;
         }
         let coverages: Vec<BackupCoverage> =
-            record.paths.iter().map(|path| self.of_path(path, inventory)).collect();
-        let is_whole = coverages.iter().all(|coverage| !matches!(coverage, BackupCoverage::Missing(_)));
+            record.paths.iter().map(|path| self.path_coverage(path, inventory)).collect();
+        let is_complete = coverages.iter().all(|coverage| !matches!(coverage, BackupCoverage::Missing(_)));
         match coverages.into_iter().find(|coverage| matches!(coverage, BackupCoverage::Saved(_))) {
-            Some(saved) if is_whole && !record.containers.iter().any(|one| one.is_running) => saved,
-            Some(_) if is_whole => {
+            Some(saved) if is_complete && !record.containers.iter().any(|one| one.is_running) => saved,
+            Some(_) if is_complete => {
                 BackupCoverage::Missing("only its live files are saved, which may be inconsistent".into())
             }
             _ => BackupCoverage::Missing(String::new()),
         }
     }
 
-    fn of_server(&self, running: &RunningServer, inventory: &Inventory) -> BackupCoverage {
+    fn server_coverage(&self, running: &RunningServer, inventory: &Inventory) -> BackupCoverage {
         if let Some(job) = self.jobs.iter().find(|job| job.dumps.iter().any(|dump| dump.matches(running))) {
             return BackupCoverage::Saved(job.name.clone());
         }
@@ -259,7 +264,7 @@ impl JobScopes {
         // Redis replaces its file atomically.
         let is_consistent =
             |job: &JobScope| job.is_quiesced || ServerFamily::of_engine(running.engine).is_none();
-        match (project, self.of_path(directory, inventory)) {
+        match (project, self.path_coverage(directory, inventory)) {
             (Some((_, job)), _) if job.files.rules.excludes_directory(directory, Path::new("/")) => {
                 BackupCoverage::Excluded
             }
@@ -280,10 +285,10 @@ impl JobScopes {
 }
 
 /// Whether nothing listens at `socket`. PostgreSQL's is named by its directory, which only has to exist.
-fn is_dead(socket: &Path) -> bool {
-    let is_gone =
+fn is_stale_socket(socket: &Path) -> bool {
+    let is_not_listening =
         |error: io::Error| matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused);
-    socket.is_absolute() && !socket.is_dir() && UnixStream::connect(socket).is_err_and(is_gone)
+    socket.is_absolute() && !socket.is_dir() && UnixStream::connect(socket).is_err_and(is_not_listening)
 }
 
 /// The project in which the server `running` runs.
@@ -297,8 +302,8 @@ pub(crate) fn project_of<'i>(running: &RunningServer, inventory: &'i Inventory) 
 
 /// The mount point of the file system that has `path`.
 fn mount_of<'i>(path: &Path, inventory: &'i Inventory) -> &'i Path {
-    let points = inventory.storage.mounts.iter().map(|mount| Path::new(&mount.target));
-    points.filter(|point| path.starts_with(point)).max().unwrap_or(Path::new("/"))
+    let mount_points = inventory.storage.mounts.iter().map(|mount| Path::new(&mount.target));
+    mount_points.filter(|point| path.starts_with(point)).max().unwrap_or(Path::new("/"))
 }
 
 #[cfg(test)]
@@ -308,7 +313,7 @@ mod tests {
     use machine::model::storage::{DeviceKind, Partition, PhysicalDisk, StorageDevice, StorageLayout};
 
     use super::*;
-    use crate::inventory::{file_systems, unmounted};
+    use crate::inventory::{file_systems, unmounted_devices};
 
     /// A hypervisor with a pool, a share, a guest's volume and a spare partition.
     fn hypervisor() -> Inventory {
@@ -353,9 +358,10 @@ mod tests {
             StorageLayout { mounts: mounts.into(), devices: devices.into(), ..StorageLayout::default() };
         let mut data_sources: Vec<DataSource> =
             file_systems(&storage).cloned().map(DataSource::FileSystem).collect();
-        data_sources.extend(unmounted(&storage).map(|device| DataSource::Device(Box::new(device.clone()))));
+        data_sources
+            .extend(unmounted_devices(&storage).map(|device| DataSource::Device(Box::new(device.clone()))));
         data_sources.push(DataSource::Volume { name: "notes".into(), path: "/x/tank/volumes/notes".into() });
-        Inventory { storage, data_sources, volume_stores: Vec::new(), not_checked: Vec::new() }
+        Inventory { storage, data_sources, volume_dirs: Vec::new(), not_checked: Vec::new() }
     }
 
     fn judged(sources: &[&str], exclude: &[&str]) -> Vec<String> {

@@ -24,10 +24,10 @@ use machine::model::storage::mounts::{CapturedMount, MountClass};
 use machine::model::storage::{DeviceKind, StorageDevice, StorageLayout};
 
 /// Data in these directories is treated as temporary, unless a source contains it.
-const TEMPORARY: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
+const TEMP_DIRS: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 
 /// Where Docker keeps its containers, unless it is configured otherwise.
-const DOCKER_CONTAINERS: &str = "/var/lib/docker/containers";
+const DOCKER_CONTAINERS_DIR: &str = "/var/lib/docker/containers";
 
 /// Something that holds data.
 pub(crate) enum DataSource {
@@ -49,7 +49,7 @@ pub(crate) struct Inventory {
     pub storage: StorageLayout,
     pub data_sources: Vec<DataSource>,
     /// The directories in which the runtimes keep their volumes.
-    pub volume_stores: Vec<PathBuf>,
+    pub volume_dirs: Vec<PathBuf>,
     /// What may hold data, but could not be inspected.
     pub not_checked: Vec<CheckRecord>,
 }
@@ -61,24 +61,25 @@ pub(crate) fn list(interrupt: &Interrupt) -> Inventory {
     let mut data_sources: Vec<DataSource> =
         file_systems(&storage).filter(is_own).cloned().map(DataSource::FileSystem).collect();
     if process::is_root() {
-        data_sources.extend(unmounted(&storage).map(|device| DataSource::Device(Box::new(device.clone()))));
+        data_sources
+            .extend(unmounted_devices(&storage).map(|device| DataSource::Device(Box::new(device.clone()))));
     }
     data_sources.extend(running::servers().into_iter().map(|server| DataSource::Server(Box::new(server))));
-    let (mut volume_stores, mut not_checked) = (Vec::new(), Vec::new());
+    let (mut volume_dirs, mut not_checked) = (Vec::new(), Vec::new());
     for runtime in ContainerRuntime::ALL {
         // `docker` may be podman under another name.
-        if let Some(store) = runtime.volume_directory().filter(|store| !volume_stores.contains(store)) {
-            let is_of_container = |mount: &CapturedMount| {
+        if let Some(store) = runtime.volume_directory().filter(|store| !volume_dirs.contains(store)) {
+            let is_container_mount = |mount: &CapturedMount| {
                 mount.class() == MountClass::View
                     && store.parent().is_some_and(|top| Path::new(&mount.target).starts_with(top))
             };
             data_sources.retain(
-                |data_source| !matches!(data_source, DataSource::FileSystem(mount) if is_of_container(mount)),
+                |data_source| !matches!(data_source, DataSource::FileSystem(mount) if is_container_mount(mount)),
             );
             data_sources.extend(runtime_data_sources(runtime, &mut not_checked));
-            volume_stores.push(store);
+            volume_dirs.push(store);
         } else if runtime == ContainerRuntime::Docker
-            && fs::read_dir(DOCKER_CONTAINERS).is_ok_and(|mut all| all.next().is_some())
+            && fs::read_dir(DOCKER_CONTAINERS_DIR).is_ok_and(|mut all| all.next().is_some())
         {
             let result =
                 CheckResult::not_checked("docker does not respond; start it, and run `lifeboat setup` again");
@@ -86,16 +87,16 @@ pub(crate) fn list(interrupt: &Interrupt) -> Inventory {
             not_checked.push(CheckRecord::optional("the projects and volumes of Docker", result));
         }
     }
-    Inventory { storage, data_sources, volume_stores, not_checked }
+    Inventory { storage, data_sources, volume_dirs, not_checked }
 }
 
 fn is_owned(path: &Path) -> bool {
-    path.metadata().is_ok_and(|found| std::os::unix::fs::MetadataExt::uid(&found) == process::own_ids().0)
+    path.metadata().is_ok_and(|found| std::os::unix::fs::MetadataExt::uid(&found) == process::uid_and_gid().0)
 }
 
 /// The visible mounts, except single-file mounts.
 fn file_systems(storage: &StorageLayout) -> impl Iterator<Item = &CapturedMount> {
-    let is_last = |mount: &&CapturedMount| {
+    let is_topmost = |mount: &&CapturedMount| {
         storage
             .mounts
             .iter()
@@ -105,13 +106,13 @@ fn file_systems(storage: &StorageLayout) -> impl Iterator<Item = &CapturedMount>
     let local = storage
         .mounts
         .iter()
-        .filter(is_last)
+        .filter(is_topmost)
         .filter(|mount| matches!(mount.class(), MountClass::Local | MountClass::View));
     local.filter(|mount| !Path::new(&mount.target).is_file())
 }
 
 /// The devices that hold data but are not in use on this machine.
-fn unmounted(storage: &StorageLayout) -> impl Iterator<Item = &StorageDevice> {
+fn unmounted_devices(storage: &StorageLayout) -> impl Iterator<Item = &StorageDevice> {
     // A container sees the disks of its host.
     let is_machine = storage
         .mounts
@@ -124,16 +125,16 @@ fn unmounted(storage: &StorageLayout) -> impl Iterator<Item = &StorageDevice> {
     };
     storage.devices.iter().filter(move |device| {
         // Only one device of a btrfs is named in its mount.
-        let is_it = |key: &String| {
+        let is_same_device = |key: &String| {
             *key == device.key
                 || uuid_of(device).is_some() && storage.device(key).and_then(uuid_of) == uuid_of(device)
         };
-        let is_used = storage.mounts.iter().filter_map(|mount| mount.device.as_ref()).any(is_it)
-            || storage.swaps.iter().filter_map(|swap| swap.device.as_ref()).any(is_it)
+        let is_used = storage.mounts.iter().filter_map(|mount| mount.device.as_ref()).any(is_same_device)
+            || storage.swaps.iter().filter_map(|swap| swap.device.as_ref()).any(is_same_device)
             || storage.children(&device.key).next().is_some();
-        let is_file =
+        let is_loop_device =
             |key: &String| storage.device(key).is_some_and(|disk| matches!(disk.kind, DeviceKind::Loop(_)));
-        let holds = match (&device.content, &device.kind) {
+        let holds_data = match (&device.content, &device.kind) {
             (Some(DeviceContent::Swap(_) | DeviceContent::PhysicalVolume(_)), _) => false,
             (Some(DeviceContent::Other { name, .. }), _) if name == "zfs_member" => !has_zfs,
             // An empty partition table contains no data, but the partitions of a guest's volume are not shown.
@@ -149,32 +150,37 @@ fn unmounted(storage: &StorageLayout) -> impl Iterator<Item = &StorageDevice> {
             (Some(_), _) => true,
         };
         is_machine
-            && holds
+            && holds_data
             && !is_used
             && !device.is_snapshot()
-            && !storage.disks_below(&device.key).iter().any(is_file)
+            && !storage.disks_below(&device.key).iter().any(is_loop_device)
     })
 }
 
 fn runtime_data_sources(runtime: ContainerRuntime, not_checked: &mut Vec<CheckRecord>) -> Vec<DataSource> {
-    let mut note = |what: &str, why: String| {
+    let mut record_unchecked = |what: &str, why: String| {
         let subject = format!("{what} of {}", runtime.program());
         not_checked.push(CheckRecord::required(subject, CheckResult::not_checked(why)));
     };
-    let containers = runtime.containers(&[]).map_err(|why| note("the containers", why));
-    let (projects, others) =
+    let containers = runtime.containers(&[]).map_err(|why| record_unchecked("the containers", why));
+    let (projects, standalone) =
         ComposeProject::group_containers(runtime, containers.ok().flatten().unwrap_or_default());
-    let surveys = projects.iter().map(|project| project.scan(&ExcludeRules::default()));
-    let records: Vec<ProjectRecord> = surveys
-        .filter_map(|survey| Some(survey.map_err(|why| note("a project", why.to_string())).ok()?.record))
+    let scans = projects.iter().map(|project| project.scan(&ExcludeRules::default()));
+    let records: Vec<ProjectRecord> = scans
+        .filter_map(|survey| {
+            Some(survey.map_err(|why| record_unchecked("a project", why.to_string())).ok()?.record)
+        })
         .collect();
-    let is_used = |name: &str| others.iter().flat_map(|one| &one.mounts).any(|mount| mount.source == name);
+    let is_used =
+        |name: &str| standalone.iter().flat_map(|one| &one.mounts).any(|mount| mount.source == name);
     let mut data_sources = Vec::new();
-    for volume in runtime.all_volumes().map_err(|why| note("the volumes", why)).unwrap_or_default() {
-        let is_of_project =
+    for volume in
+        runtime.all_volumes().map_err(|why| record_unchecked("the volumes", why)).unwrap_or_default()
+    {
+        let is_in_project =
             records.iter().flat_map(|record| &record.volumes).any(|own| own.volume.name == volume.name);
         // An anonymous volume without a container is a leftover that nothing can use.
-        if !is_of_project
+        if !is_in_project
             && volume.backing() == VolumeBacking::Runtime
             && (is_used(&volume.name) || !volume.is_anonymous())
         {
@@ -183,7 +189,7 @@ fn runtime_data_sources(runtime: ContainerRuntime, not_checked: &mut Vec<CheckRe
     }
     let is_persistent = |one: &&Container| one.is_running && !["", "no"].contains(&one.restart.as_str());
     data_sources
-        .extend(others.iter().filter(is_persistent).map(|one| DataSource::Container(one.name.clone())));
+        .extend(standalone.iter().filter(is_persistent).map(|one| DataSource::Container(one.name.clone())));
     records.into_iter().map(|record| DataSource::Project(Box::new(record))).chain(data_sources).collect()
 }
 
@@ -218,9 +224,9 @@ impl DataSource {
             DataSource::Device(device) => format!("{}, not mounted", format::size(device.size_bytes)),
             DataSource::Server(_) => "database server".into(),
             DataSource::Project(record) => {
-                let named = record.volumes.iter().filter(|saved| !saved.volume.is_anonymous());
+                let named_volumes = record.volumes.iter().filter(|saved| !saved.volume.is_anonymous());
                 let parts = record.directory.iter().map(|path| escape::path(path).to_string());
-                Vec::from_iter(parts.chain(named.map(|saved| saved.volume.name.clone()))).join(", ")
+                Vec::from_iter(parts.chain(named_volumes.map(|saved| saved.volume.name.clone()))).join(", ")
             }
             DataSource::Volume { .. } => String::new(),
             DataSource::Container(_) => "not created by compose".into(),
@@ -243,7 +249,7 @@ impl DataSource {
         if matches!(self, DataSource::Server(running) if running.server.container.is_some()) {
             return true;
         }
-        let Some(dir) = self.directory().filter(|dir| TEMPORARY.iter().any(|top| dir.starts_with(top)))
+        let Some(dir) = self.directory().filter(|dir| TEMP_DIRS.iter().any(|top| dir.starts_with(top)))
         else {
             return true;
         };

@@ -18,7 +18,7 @@ use engine::store::location::{self, StoreLocation};
 use engine::store::s3::certificates;
 use engine::store::ssh::SshOptions;
 use engine::store::ssh::address::SshAddress;
-use engine::store::ssh::command::{self, PROGRAM, quoted, saved_login};
+use engine::store::ssh::command::{self, PROGRAM, quoted, saved_login_path};
 use engine::sys::child::ExitReason;
 use engine::sys::command::{ChildInput, CommandOutput, Invocation};
 use engine::sys::file::{atomic_write, create_private_dir, read_bounded};
@@ -26,10 +26,10 @@ use engine::sys::mounts::MountTable;
 use engine::text::escape;
 use zeroize::Zeroizing;
 
-use crate::kit::connection::{SSH_KEYS, SshServer, StoreConnection};
+use crate::kit::connection::{SSH_KEYS_FILE, SshServer, StoreConnection};
 use crate::kit::{FILE_MAX_BYTES, KitArchive, KitManifest};
 
-const TIME_LIMIT: Duration = Duration::from_secs(60);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum number of servers in one chain, because jump hosts can form a cycle.
 const SERVERS_MAX: usize = 8;
 
@@ -37,12 +37,12 @@ const SERVERS_MAX: usize = 8;
 type SshPrivateKeys = BTreeMap<String, String>;
 
 /// The connection details for the stores of `choice`, and the encrypted SSH login keys. Without the kit's `passphrase`,
-/// the keys of the previous kit are reused. Anything missing is added to `left_out`.
+/// the keys of the previous kit are reused. Anything missing is added to `omissions`.
 pub(crate) fn collect(
     choice: &RepositoryChoice,
     passphrase: Option<&SecretText>,
-    before: Option<&KitArchive>,
-    left_out: &mut Vec<String>,
+    previous_kit: Option<&KitArchive>,
+    omissions: &mut Vec<String>,
 ) -> (Vec<StoreConnection>, Option<Vec<u8>>) {
     let (mut connections, mut keys) = (Vec::new(), SshPrivateKeys::new());
     for url in choice.urls() {
@@ -56,10 +56,10 @@ pub(crate) fn collect(
                 if connection.servers.is_empty()
                     || connection.servers.iter().any(|server| server.host_keys.is_empty())
                 {
-                    left_out.push(format!("the host key for {location}: it is not in known_hosts"));
+                    omissions.push(format!("the host key for {location}: it is not in known_hosts"));
                 }
                 if accepted.is_empty() {
-                    left_out.push(format!(
+                    omissions.push(format!(
                         "an SSH login key for {location}: the kit requires a key file without a passphrase, not an agent \
                          or a password; specify one with ?identity=FILE, and run this again"
                     ));
@@ -83,9 +83,9 @@ pub(crate) fn collect(
     let sealed = match passphrase {
         _ if keys.is_empty() => None,
         Some(passphrase) => seal(&keys, passphrase)
-            .map_err(|failure| left_out.push(format!("the SSH keys: {}", failure.message())))
+            .map_err(|failure| omissions.push(format!("the SSH keys: {}", failure.message())))
             .ok(),
-        None => reuse_keys(&mut connections, before, left_out),
+        None => reuse_keys(&mut connections, previous_kit, omissions),
     };
     (connections, sealed)
 }
@@ -99,30 +99,31 @@ fn seal(keys: &SshPrivateKeys, passphrase: &SecretText) -> Result<Vec<u8>, Failu
 /// Returns the previous kit's encrypted keys, and drops all other keys from the connection details.
 fn reuse_keys(
     connections: &mut [StoreConnection],
-    before: Option<&KitArchive>,
-    left_out: &mut Vec<String>,
+    previous_kit: Option<&KitArchive>,
+    omissions: &mut Vec<String>,
 ) -> Option<Vec<u8>> {
-    let old_connections = before.iter().flat_map(|before| &before.manifest.ways);
-    let kept: Vec<&String> = old_connections.flat_map(|connection| &connection.login_keys).collect();
+    let old_connections = previous_kit.iter().flat_map(|before| &before.manifest.ways);
+    let previous_keys: Vec<&String> = old_connections.flat_map(|connection| &connection.login_keys).collect();
     for connection in connections
         .iter_mut()
-        .filter(|connection| !connection.login_keys.iter().all(|key| kept.contains(&key)))
+        .filter(|connection| !connection.login_keys.iter().all(|key| previous_keys.contains(&key)))
     {
-        connection.login_keys.retain(|key| kept.contains(&key));
-        left_out.push(format!(
+        connection.login_keys.retain(|key| previous_keys.contains(&key));
+        omissions.push(format!(
             "the current SSH key for {}; to add it, give the kit a new key with --new-passphrase or --shares",
             connection.url
         ));
     }
-    before?.ssh_keys.clone()
+    previous_kit?.ssh_keys.clone()
 }
 
 /// What is mounted at `directory`, unless it is on the root file system.
 fn describe_mount(directory: &Path) -> Option<String> {
     let mounts = MountTable::read().ok()?;
-    let mount =
-        mounts.containing(&directory.canonicalize().ok()?).filter(|mount| mount.point != Path::new("/"))?;
-    let mut text = format!("{} ({}", mount.source, mount.kind);
+    let mount = mounts
+        .containing(&directory.canonicalize().ok()?)
+        .filter(|mount| mount.mount_point != Path::new("/"))?;
+    let mut text = format!("{} ({}", mount.source, mount.fs_type);
     // A disk has another device name on another machine.
     let device = Path::new(&mount.source).canonicalize().ok();
     for (title, folder) in [("label", "/dev/disk/by-label"), ("UUID", "/dev/disk/by-uuid")] {
@@ -134,24 +135,27 @@ fn describe_mount(directory: &Path) -> Option<String> {
     if mount.root != Path::new("/") {
         text += &format!(", its directory {}", mount.root.display());
     }
-    Some(format!("{text}) on {}", mount.point.display()))
+    Some(format!("{text}) on {}", mount.mount_point.display()))
 }
 
-fn run(program: &str, words: impl IntoIterator<Item = impl Into<OsString>>) -> Option<CommandOutput> {
-    let quiet = Invocation::new(program, words)
-        .variable("SSH_ASKPASS_REQUIRE", "force")
-        .variable("SSH_ASKPASS", "false");
-    quiet.without_secrets().with_timeout(TIME_LIMIT).run(ChildInput::Nothing, None).ok()
+fn run(program: &str, args: impl IntoIterator<Item = impl Into<OsString>>) -> Option<CommandOutput> {
+    let invocation = Invocation::new(program, args)
+        .with_env("SSH_ASKPASS_REQUIRE", "force")
+        .with_env("SSH_ASKPASS", "false");
+    invocation.without_secrets().with_timeout(COMMAND_TIMEOUT).run(ChildInput::Nothing, None).ok()
 }
 
 /// The server of `address`, and the jump hosts before it.
-fn servers(address: &SshAddress, tuning: &SshOptions) -> Vec<SshServer> {
-    let saved =
-        tuning.logins.as_ref().map(|logins| saved_login(logins, address)).filter(|file| file.exists());
-    let ssh_config = saved.or_else(|| address.ssh_config.clone());
-    let (mut found, mut pending) = (Vec::new(), vec![address.clone()]);
+fn servers(address: &SshAddress, ssh_options: &SshOptions) -> Vec<SshServer> {
+    let saved_config = ssh_options
+        .logins_dir
+        .as_ref()
+        .map(|logins| saved_login_path(logins, address))
+        .filter(|file| file.exists());
+    let ssh_config = saved_config.or_else(|| address.ssh_config.clone());
+    let (mut chain, mut pending) = (Vec::new(), vec![address.clone()]);
     while let Some(server) =
-        pending.pop().filter(|_| found.len() < SERVERS_MAX).and_then(|next| resolve(&next, tuning))
+        pending.pop().filter(|_| chain.len() < SERVERS_MAX).and_then(|next| resolve(&next, ssh_options))
     {
         let jumps = server.proxy.as_deref().and_then(|proxy| proxy.strip_prefix("ProxyJump "));
         for jump in jumps.into_iter().flat_map(|jumps| jumps.split(',')) {
@@ -160,24 +164,24 @@ fn servers(address: &SshAddress, tuning: &SshOptions) -> Vec<SshServer> {
                 parsed.and_then(Result::ok).map(|it| SshAddress { ssh_config: ssh_config.clone(), ..it }),
             );
         }
-        found.push(server);
+        chain.push(server);
     }
-    found
+    chain
 }
 
-fn resolve(address: &SshAddress, tuning: &SshOptions) -> Option<SshServer> {
-    let mut words = command::login_options(address, tuning);
-    words.extend(["-G", "--", address.host.as_str()].map(OsString::from));
-    let text = run(PROGRAM, words)?.text();
+fn resolve(address: &SshAddress, ssh_options: &SshOptions) -> Option<SshServer> {
+    let mut args = command::login_options(address, ssh_options);
+    args.extend(["-G", "--", address.host.as_str()].map(OsString::from));
+    let text = run(PROGRAM, args)?.text();
     let value = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     let (host, port) = (value("hostname")?, value("port")?);
-    let own_name = if port == "22" { host.to_owned() } else { format!("[{host}]:{port}") };
+    let known_hosts_name = if port == "22" { host.to_owned() } else { format!("[{host}]:{port}") };
     let alias = value("hostkeyalias");
     let lists = [value("userknownhostsfile"), value("globalknownhostsfile")];
     // Spaces separate the files, but may also be part of a name.
     let files = lists.into_iter().flatten().flat_map(|list| list.split(' ').chain([list]));
-    let look_up = |file: &str| run("ssh-keygen", ["-F", alias.unwrap_or(&own_name), "-f", file]);
-    let names = alias.map_or(own_name.clone(), |alias| format!("{own_name},{alias}"));
+    let look_up = |file: &str| run("ssh-keygen", ["-F", alias.unwrap_or(&known_hosts_name), "-f", file]);
+    let names = alias.map_or(known_hosts_name.clone(), |alias| format!("{known_hosts_name},{alias}"));
     let mut host_keys: Vec<String> =
         files.filter_map(look_up).flat_map(|found| with_host_names(&found.text(), &names)).collect();
     if host_keys.is_empty() {
@@ -211,9 +215,10 @@ fn with_host_names(lines: &str, names: &str) -> Vec<String> {
 }
 
 /// The key files that the server accepts in a non-interactive login without an agent.
-fn accepted_keys(address: &SshAddress, tuning: &SshOptions) -> SshPrivateKeys {
-    let alone = ["-v", "-o", "ControlPath=none", "-o", "IdentityAgent=none"].map(OsString::from);
-    let login = run(PROGRAM, alone.into_iter().chain(command::arguments(address, tuning, false)));
+fn accepted_keys(address: &SshAddress, ssh_options: &SshOptions) -> SshPrivateKeys {
+    let no_agent_args = ["-v", "-o", "ControlPath=none", "-o", "IdentityAgent=none"].map(OsString::from);
+    let login =
+        run(PROGRAM, no_agent_args.into_iter().chain(command::arguments(address, ssh_options, false)));
     // Some servers send no exit status, so ssh exits with status 255 even after a successful login.
     let login = login.filter(|login| {
         matches!(login.exit, ExitReason::Exited(status) if status != 255)
@@ -243,14 +248,14 @@ pub(crate) fn install(
     context: &Context,
 ) -> Result<(), Failure> {
     let (Some(logins), Some(home)) =
-        (context.store_options(None).ssh.logins, context.environment.path("HOME"))
+        (context.store_options(None).ssh.logins_dir, context.environment.path("HOME"))
     else {
         return Ok(());
     };
-    let keys = unseal(&dir.join(SSH_KEYS), passphrase)?;
+    let keys = unseal(&dir.join(SSH_KEYS_FILE), passphrase)?;
     for connection in &manifest.ways {
         let Some(Ok(address)) = SshAddress::parse(&connection.url) else { continue };
-        let config = saved_login(&logins, &address);
+        let config = saved_login_path(&logins, &address);
         let folder = config.parent().unwrap_or(&logins);
         create_private_dir(folder)?;
         let mut identities = Vec::new();
@@ -263,17 +268,17 @@ pub(crate) fn install(
         let host_keys: Vec<&str> =
             connection.servers.iter().flat_map(|one| &one.host_keys).map(String::as_str).collect();
         atomic_write(&folder.join("known_hosts"), (host_keys.join("\n") + "\n").as_bytes())?;
-        let mut shared: String =
+        let mut common_options: String =
             identities.iter().map(|file| format!("    IdentityFile {}\n", quoted(file))).collect();
-        shared += &format!("    UserKnownHostsFile {}\n", quoted(&home.join(".ssh/known_hosts")));
-        shared += &format!(
+        common_options += &format!("    UserKnownHostsFile {}\n", quoted(&home.join(".ssh/known_hosts")));
+        common_options += &format!(
             "    GlobalKnownHostsFile \"{}/known_hosts\" /etc/ssh/ssh_known_hosts\n",
             folder.display()
         );
-        atomic_write(&config, configuration(connection, &address, &home, &shared).as_bytes())?;
+        atomic_write(&config, ssh_config_text(connection, &address, &home, &common_options).as_bytes())?;
         context.output.note(&format!(
             "wrote the login for {} to {}",
-            address.machine(),
+            address.authority(),
             escape::path(folder)
         ));
     }
@@ -281,16 +286,21 @@ pub(crate) fn install(
 }
 
 /// Generates an ssh configuration. ssh uses the first value of each setting, so the user's own file is included first.
-fn configuration(connection: &StoreConnection, address: &SshAddress, home: &Path, shared: &str) -> String {
-    let own = address.ssh_config.clone().unwrap_or_else(|| home.join(".ssh/config"));
+fn ssh_config_text(
+    connection: &StoreConnection,
+    address: &SshAddress,
+    home: &Path,
+    common_options: &str,
+) -> String {
+    let user_config = address.ssh_config.clone().unwrap_or_else(|| home.join(".ssh/config"));
     let mut text = format!(
         "# From a Lifeboat kit. Delete this directory once ssh gets there without it.\nInclude \"{}\"\n",
-        own.display()
+        user_config.display()
     );
     for SshServer { name, host, port, user, proxy, .. } in &connection.servers {
         let (host, proxy) = (host.replace('%', "%%"), proxy.as_deref().unwrap_or_default());
         text += &format!(
-            "Host {name}\n    HostName {host}\n    Port {port}\n    User {user}\n    {proxy}\n{shared}"
+            "Host {name}\n    HostName {host}\n    Port {port}\n    User {user}\n    {proxy}\n{common_options}"
         );
     }
     if address.ssh_config.is_none() {
@@ -303,9 +313,9 @@ fn unseal(file: &Path, passphrase: &SecretText) -> Result<SshPrivateKeys, Failur
     if !file.exists() {
         return Ok(SshPrivateKeys::new());
     }
-    let opened =
+    let plaintext =
         IdentitySet::passphrase(passphrase.clone()).open_slot(&read_bounded(file, FILE_MAX_BYTES)?)?;
-    opened.and_then(|text| serde_json::from_slice(&text).ok()).ok_or_else(|| {
+    plaintext.and_then(|text| serde_json::from_slice(&text).ok()).ok_or_else(|| {
         Failure::new(ErrorKind::Key, "this passphrase does not open the kit").hint(format!(
             "if it was changed after the kit was created, run `lifeboat kit open` with the old one first; then, or to \
              log in with a key of your own, remove {}",

@@ -25,17 +25,17 @@ use recovery::boot_image::overlay::InitrdOverlay;
 use recovery::boot_image::{self, BootImageError, INITRD, KERNEL, RESCUE_SYSTEM_DIR, RescueSystemBuilder};
 use serde::{Deserialize, Serialize};
 
-use crate::kit::connection::SSH_KEYS;
-use crate::kit::{CREDENTIALS, FOLDER, KitArchive, KitManifest, MANIFEST, SITE};
+use crate::kit::connection::SSH_KEYS_FILE;
+use crate::kit::{CREDENTIALS_FILE, KIT_DIR, KitArchive, KitManifest, MANIFEST_FILE, SITE_DIR};
 
-const GUIDE: [&str; 4] = [
+const GUIDE_SCRIPT_PARTS: [&str; 4] = [
     ". /site\n",
     include_str!("bootable/network.sh"),
     include_str!("bootable/store.sh"),
     include_str!("bootable/guide.sh"),
 ];
 /// The programs that only some layouts need.
-const TOOLS: [&str; 7] =
+const OPTIONAL_TOOLS: [&str; 7] =
     ["cryptsetup", "lvcreate", "mdadm", "mkfs.btrfs", "mkfs.ext4", "mkfs.vfat", "mkfs.xfs"];
 
 /// What an image was made from.
@@ -49,31 +49,32 @@ pub(crate) struct BootImageRecord {
 }
 
 impl BootImageRecord {
-    /// Why the image is out of date, if it is. `made` is the time of the newest kit.
+    /// Why the image is out of date, if it is. `kit_created` is the time of the newest kit.
     pub(crate) fn outdated_reason(
         &self,
-        made: Option<Timestamp>,
+        kit_created: Option<Timestamp>,
         interrupt: &Interrupt,
     ) -> Option<&'static str> {
-        let has_moved = || {
-            let now = fixed_addresses(interrupt);
-            !now.is_empty() && self.address.as_ref().is_none_or(|then| !now.contains(then))
+        let has_address_changed = || {
+            let current_addresses = fixed_addresses(interrupt);
+            !current_addresses.is_empty()
+                && self.address.as_ref().is_none_or(|then| !current_addresses.contains(then))
         };
-        if made != Some(self.made) {
+        if kit_created != Some(self.made) {
             Some("the bootable image is older than the kit")
-        } else if self.releases != releases() {
+        } else if self.releases != version_summary() {
             Some("the bootable image is from an earlier release of the system, its kernel or Lifeboat")
         } else if !needed_tools(interrupt).is_subset(&self.tools) {
             Some("the bootable image lacks a program that this machine's disks now need")
         } else {
-            has_moved().then_some("the bootable image does not have this machine's network address")
+            has_address_changed().then_some("the bootable image does not have this machine's network address")
         }
     }
 }
 
 /// The OS, kernel and Lifeboat versions. OS and kernel patch levels are ignored, because the image can still rebuild
 /// the machine.
-fn releases() -> String {
+fn version_summary() -> String {
     let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
     let kernel = Vec::from_iter(read("/proc/sys/kernel/osrelease").split('.').take(2)).join(".");
     let system = parse_os_release(&read("/etc/os-release"));
@@ -115,18 +116,18 @@ fn needed_tools(interrupt: &Interrupt) -> BTreeSet<String> {
             });
         }
     }
-    tools.retain(|tool| TOOLS.contains(&tool.as_str()));
+    tools.retain(|tool| OPTIONAL_TOOLS.contains(&tool.as_str()));
     tools
 }
 
-fn failure(error: BootImageError) -> Failure {
-    Failure::of(error.kind(), &error)
+fn to_failure(error: BootImageError) -> Failure {
+    Failure::from_error(error.kind(), &error)
 }
 
 /// An image that is about to be written.
 pub(crate) struct KitImage {
     pub path: PathBuf,
-    maker: RescueSystemBuilder,
+    builder: RescueSystemBuilder,
 }
 
 impl KitImage {
@@ -143,39 +144,45 @@ impl KitImage {
         let mut programs = Vec::from_iter(needed_tools(context.interrupt()?));
         programs.push("xorriso".into());
         programs.extend(Path::new("/sys/firmware/efi").exists().then(|| "mformat".into()));
-        Ok(Self { path, maker: RescueSystemBuilder::find(&programs).map_err(failure)? })
+        Ok(Self { path, builder: RescueSystemBuilder::find(&programs).map_err(to_failure)? })
     }
 
     pub(crate) fn write(&self, kit: &KitArchive, context: &Context) -> Result<BootImageRecord, Failure> {
         // The image needs a few hundred megabytes, and /tmp may be in memory.
-        let place = context
+        let scratch_path = context
             .environment
             .path("TMPDIR")
             .is_none()
             .then(|| format!("/var/tmp/lifeboat-medium-{}", std::process::id()).into());
-        let (scratch, interrupt) = (ScratchDir::create(place, "medium", context)?, context.interrupt()?);
-        context
-            .output
-            .note(&format!("building a rescue system with the kernel {}", escape::text(&self.maker.release)));
-        self.maker.build(&scratch.path, interrupt).map_err(failure)?;
-        let made = scratch.path.join("image");
-        for limit in boot_image::write_image(&scratch.path, &overlay(kit, interrupt), &made, interrupt)
-            .map_err(failure)?
+        let (scratch, interrupt) =
+            (ScratchDir::create(scratch_path, "medium", context)?, context.interrupt()?);
+        context.output.note(&format!(
+            "building a rescue system with the kernel {}",
+            escape::text(&self.builder.kernel_release)
+        ));
+        self.builder.build(&scratch.path, interrupt).map_err(to_failure)?;
+        let image_path = scratch.path.join("image");
+        for limitation in
+            boot_image::write_image(&scratch.path, &overlay(kit, interrupt), &image_path, interrupt)
+                .map_err(to_failure)?
         {
-            context.output.warning(&limit);
+            context.output.warning(&limitation);
         }
         create_private_dir(RESCUE_SYSTEM_DIR.as_ref())?;
-        let kept =
+        let boot_files =
             [KERNEL, INITRD].map(|name| (scratch.path.join(name), Path::new(RESCUE_SYSTEM_DIR).join(name)));
-        for (from, to) in [(made, self.path.clone())].into_iter().chain(kept) {
+        for (from, to) in [(image_path, self.path.clone())].into_iter().chain(boot_files) {
             atomic_write_with(&to, |file| std::io::copy(&mut File::open(from)?, file).map(drop))?;
         }
-        let tools =
-            TOOLS.into_iter().filter(|tool| find_program(tool).is_some()).map(str::to_owned).collect();
+        let tools = OPTIONAL_TOOLS
+            .into_iter()
+            .filter(|tool| find_program(tool).is_some())
+            .map(str::to_owned)
+            .collect();
         Ok(BootImageRecord {
             made: kit.manifest.made,
             tools,
-            releases: releases(),
+            releases: version_summary(),
             address: fixed_addresses(interrupt).into_iter().next(),
         })
     }
@@ -183,18 +190,18 @@ impl KitImage {
 
 fn overlay(kit: &KitArchive, interrupt: &Interrupt) -> InitrdOverlay {
     let mut overlay = InitrdOverlay::default();
-    overlay.file("task", include_str!("bootable/task.sh"));
-    overlay.file("guide", GUIDE.concat());
-    overlay.file("site", site_script(&kit.manifest, interrupt));
-    overlay.directory(&format!("root/{FOLDER}"));
+    overlay.add_file("task", include_str!("bootable/task.sh"));
+    overlay.add_file("guide", GUIDE_SCRIPT_PARTS.concat());
+    overlay.add_file("site", site_script(&kit.manifest, interrupt));
+    overlay.directory(&format!("root/{KIT_DIR}"));
     if kit.has_site {
-        overlay.directory(&format!("root/{FOLDER}/{SITE}"));
+        overlay.directory(&format!("root/{KIT_DIR}/{SITE_DIR}"));
     }
     let manifest = serde_json::to_vec(&kit.manifest).ok();
     for (name, contents) in
-        [(MANIFEST, &manifest), (CREDENTIALS, &kit.credentials), (SSH_KEYS, &kit.ssh_keys)]
+        [(MANIFEST_FILE, &manifest), (CREDENTIALS_FILE, &kit.credentials), (SSH_KEYS_FILE, &kit.ssh_keys)]
     {
-        contents.iter().for_each(|contents| overlay.file(&format!("root/{FOLDER}/{name}"), contents));
+        contents.iter().for_each(|contents| overlay.add_file(&format!("root/{KIT_DIR}/{name}"), contents));
     }
     overlay
 }
@@ -231,12 +238,12 @@ fn locate_call(url: &str) -> String {
     let (directory, mounts) =
         (directory.canonicalize().unwrap_or(directory), MountTable::read().unwrap_or_default());
     let Some(mount) = mounts.containing(&directory) else { return format!("on_disk '' {}", quoted(url)) };
-    let below = |top: &Path| {
-        quoted(&top.join(directory.strip_prefix(&mount.point).unwrap_or(&directory)).to_string_lossy())
+    let path_below = |top: &Path| {
+        quoted(&top.join(directory.strip_prefix(&mount.mount_point).unwrap_or(&directory)).to_string_lossy())
     };
-    match mount.kind.as_str() {
-        "nfs" | "nfs4" => format!("on_share nfs {} {}", quoted(&mount.source), below(&mount.root)),
-        "cifs" | "smb3" => format!("on_share cifs {} {}", quoted(&mount.source), below("/".as_ref())),
-        _ => format!("on_disk {} {}", quoted(&mount.source), below(&mount.root)),
+    match mount.fs_type.as_str() {
+        "nfs" | "nfs4" => format!("on_share nfs {} {}", quoted(&mount.source), path_below(&mount.root)),
+        "cifs" | "smb3" => format!("on_share cifs {} {}", quoted(&mount.source), path_below("/".as_ref())),
+        _ => format!("on_disk {} {}", quoted(&mount.source), path_below(&mount.root)),
     }
 }

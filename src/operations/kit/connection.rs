@@ -7,7 +7,7 @@ use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 /// The private keys that log in, as JSON sealed with the kit's passphrase.
-pub(crate) const SSH_KEYS: &str = "ssh-keys.age";
+pub(crate) const SSH_KEYS_FILE: &str = "ssh-keys.age";
 
 /// How to connect to the store at `url`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,24 +40,26 @@ pub struct SshServer {
 
 impl StoreConnection {
     /// Rows for the kit's page.
-    pub(crate) fn facts(&self) -> Vec<(String, String)> {
-        let mut facts: Vec<(&str, String)> =
+    pub(crate) fn page_rows(&self) -> Vec<(String, String)> {
+        let mut rows: Vec<(&str, String)> =
             self.mounted.iter().map(|what| ("Mounted", what.clone())).collect();
         for (number, server) in self.servers.iter().enumerate() {
             let SshServer { user, host, port, .. } = server;
             let proxy = server.proxy.as_ref().map(|proxy| format!(", {proxy}")).unwrap_or_default();
             let title = if number == 0 { "Server" } else { "Jump host" };
-            facts.push((title, format!("{host}, port {port}, account {user}{proxy}")));
-            facts.extend(server.host_keys.iter().filter_map(|line| Some(("Host key", fingerprint(line)?))));
+            rows.push((title, format!("{host}, port {port}, account {user}{proxy}")));
+            rows.extend(server.host_keys.iter().filter_map(|line| Some(("Host key", fingerprint(line)?))));
         }
         if !self.servers.is_empty() {
-            let own = "have your own key added to that account's authorized_keys";
-            facts.push(match self.login_keys.join(" and ") {
-                keys if keys.is_empty() => ("Login", format!("The archive has no key: {own}")),
-                keys => ("Login", format!("With {keys} from the archive; without the archive, {own}")),
+            let own_key_advice = "have your own key added to that account's authorized_keys";
+            rows.push(match self.login_keys.join(" and ") {
+                keys if keys.is_empty() => ("Login", format!("The archive has no key: {own_key_advice}")),
+                keys => {
+                    ("Login", format!("With {keys} from the archive; without the archive, {own_key_advice}"))
+                }
             });
         }
-        facts.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+        rows.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
     }
 }
 

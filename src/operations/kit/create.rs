@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use context::exit::Failure;
 use context::opening::{self, prompts};
-use context::published::{RUNBOOKS, SiteFiles};
+use context::published::{RUNBOOKS_DIR, SiteFiles};
 use context::rotation;
 use context::selection::own_host;
 use context::{Context, RepositoryChoice};
@@ -27,18 +27,18 @@ use recovery::drill::tool_less::RESTORE_SCRIPT;
 use tar::Header;
 
 use crate::kit::bootable::KitImage;
-use crate::kit::connection::SSH_KEYS;
+use crate::kit::connection::SSH_KEYS_FILE;
 use crate::kit::key::{KitKey, KitKeyArgs, repository_passphrase};
 use crate::kit::programs::{self, ForeignExecutables};
-use crate::kit::record::{AccessKeyRecord, access_ids};
+use crate::kit::record::{AccessKeyRecord, access_key_ids_hash};
 use crate::kit::test;
 use crate::kit::{
-    CREDENTIALS, FOLDER, KitArchive, KitManifest, KitRecord, MANIFEST, PASSPHRASE, PROGRAM, SCHEMA, SITE,
-    access, not_covered, page,
+    CREDENTIALS_FILE, KIT_DIR, KitArchive, KitManifest, KitRecord, MANIFEST_FILE, PASSPHRASE_FILE, PROGRAM,
+    SCHEMA, SITE_DIR, access, not_covered_warning, page,
 };
 
 /// This program, even if its file was replaced since it started.
-const OWN_PROGRAM: &str = "/proc/self/exe";
+const SELF_EXE: &str = "/proc/self/exe";
 
 /// The options of `lifeboat kit create`, whose help explains them.
 #[derive(Clone, Debug)]
@@ -57,7 +57,7 @@ pub struct CreatedKit {
     pub image: Option<PathBuf>,
     /// What somebody who finds the kit can do with it.
     pub risk: String,
-    pub left_out: Vec<String>,
+    pub omissions: Vec<String>,
     pub manifest: KitManifest,
 }
 
@@ -68,35 +68,35 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
     let mut previous = KitArchive::read(&path)?;
     let image = request.bootable.then(|| KitImage::prepare(&path, context)).transpose()?;
     let earlier_image =
-        previous.as_ref().and_then(|previous| KitRecord::of(&previous.manifest, context)?.image);
+        previous.as_ref().and_then(|previous| KitRecord::for_manifest(&previous.manifest, context)?.image);
     // A new passphrase gives the kit's key another slot.
     if let Some(previous) = &mut previous
-        && let Some(note) = KitRecord::of(&previous.manifest, context)
+        && let Some(note) = KitRecord::for_manifest(&previous.manifest, context)
     {
         previous.manifest.slot = note.slot;
     }
-    expect_free_page(request, &path.with_extension("html"))?;
+    ensure_page_replaceable(request, &path.with_extension("html"))?;
     let programs = programs::gather(&request.program, previous.as_ref().map(|_| path.as_path()))?;
     let typed = repository_passphrase(&mut choice)?;
     let repository = opening::open_choice(context, &choice, Role::Restorer)?;
     repository.keyring().require_role(Role::Restorer, "creating a kit")?;
     ensure_same_repository(&path, previous.as_ref(), &repository.config().fingerprint().to_string())?;
-    let mut left_out = Vec::new();
-    let site = publish_site_files(&repository, &choice, context, &mut left_out)?;
-    let key = KitKey::make(&request.key, previous.as_ref(), typed, &repository)?;
-    if request.bootable && key.is_inside {
+    let mut omissions = Vec::new();
+    let site = publish_site_files(&repository, &choice, context, &mut omissions)?;
+    let key = KitKey::choose(&request.key, previous.as_ref(), typed, &repository)?;
+    if request.bootable && key.is_in_archive {
         let failure = Failure::usage("a bootable kit cannot contain its own key")
             .hint("use --new-passphrase or --shares");
         return Err(key.roll_back(&repository, failure));
     }
-    expect_no_shares(request, &key, &path.with_extension("html"))?;
+    ensure_no_shares_overwritten(request, &key, &path.with_extension("html"))?;
     let (ways, ssh_keys) =
-        access::collect(&choice, key.passphrase.as_ref(), previous.as_ref(), &mut left_out);
+        access::collect(&choice, key.passphrase.as_ref(), previous.as_ref(), &mut omissions);
     let manifest = KitManifest {
         schema: SCHEMA.into(),
         made: context.clock.now(),
         host,
-        urls: choice.urls().map(absolute).collect(),
+        urls: choice.urls().map(absolute_url).collect(),
         fingerprint: repository.config().fingerprint().to_string(),
         slot: key.slot.clone(),
         sharing: key.sharing,
@@ -108,15 +108,18 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
             .collect(),
     };
     let access = match &key.passphrase {
-        Some(_) => access_ids(&choice, repository.client()).map(|ids| AccessKeyRecord {
+        Some(_) => access_key_ids_hash(&choice, repository.client()).map(|ids| AccessKeyRecord {
             ids,
             were_used: false,
             are_given_up: false,
         }),
-        None => previous.as_ref().and_then(|previous| KitRecord::of(&previous.manifest, context)?.access),
+        None => previous
+            .as_ref()
+            .and_then(|previous| KitRecord::for_manifest(&previous.manifest, context)?.access),
     };
-    let sealed = credentials(&choice, &key, previous, &repository, &mut left_out, context);
-    let written = sealed.and_then(|credentials| {
+    let sealed_credentials =
+        sealed_credentials(&choice, &key, previous, &repository, &mut omissions, context);
+    let written = sealed_credentials.and_then(|credentials| {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let contents = KitContents {
             manifest: &manifest,
@@ -127,10 +130,10 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
             programs,
         };
         let sheets = page::page(&manifest, &name, &key, context);
-        contents.write(&path, &page::without_shares(&manifest, &name, &key, context).html())?;
+        contents.write(&path, &page::page_without_shares(&manifest, &name, &key, context).html())?;
         // Regenerate an existing page, which is now stale, unless it holds the only copy of the shares.
-        let is_old = manifest.sharing.is_none() && page::is_kit_page(&path.with_extension("html"));
-        Ok((request.print || !key.shares.is_empty() || is_old).then_some(sheets))
+        let has_stale_page = manifest.sharing.is_none() && page::is_kit_page(&path.with_extension("html"));
+        Ok((request.print || !key.shares.is_empty() || has_stale_page).then_some(sheets))
     });
     let sheets = written.map_err(|failure| key.roll_back(&repository, failure))?;
     let page = match sheets {
@@ -142,7 +145,7 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
         None => None,
     };
     let title = choice.title();
-    let note = KitRecord {
+    let record = KitRecord {
         archive: path.clone(),
         digest: site.map(|site| site.digest(&title)),
         repository: title,
@@ -156,31 +159,33 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
         access,
         image: earlier_image,
     };
-    note.save(context)?;
-    warn(&manifest, key.is_new, &repository, context)?;
+    record.save(context)?;
+    warn_of_gaps_and_old_kits(&manifest, key.is_new, &repository, context)?;
     if key.is_new {
-        rotation::keys_changed(context, &repository);
+        rotation::on_keys_changed(context, &repository);
     }
     match &key.passphrase {
-        _ if !request.test || !left_out.is_empty() => {}
+        _ if !request.test || !omissions.is_empty() => {}
         Some(passphrase) => {
             if let Err(failure) = test::test_open(&path, passphrase, context) {
-                note.record_failure(context);
-                left_out.push(format!("something that only this machine provides; {}", failure.message()));
+                record.record_failure(context);
+                omissions.push(format!("something that only this machine provides; {}", failure.message()));
             }
         }
-        None => context.output.note("The renewed kit was not tested, because testing requires its passphrase."),
+        None => {
+            context.output.note("The renewed kit was not tested, because testing requires its passphrase.")
+        }
     }
     if let Some((image, kit)) = image.as_ref().zip(KitArchive::read(&path)?) {
         let image = Some(image.write(&kit, context)?);
-        KitRecord { image, ..KitRecord::of(&manifest, context).unwrap_or(note) }.save(context)?;
+        KitRecord { image, ..KitRecord::for_manifest(&manifest, context).unwrap_or(record) }.save(context)?;
     }
     Ok(CreatedKit {
         archive: path,
         page,
         image: image.map(|image| image.path),
-        risk: page::risk(&key),
-        left_out,
+        risk: page::describe_risk(&key),
+        omissions,
         manifest,
     })
 }
@@ -211,9 +216,10 @@ fn archive_path(
 /// one.
 fn default_name(host: &str, choice: &RepositoryChoice, context: &Context) -> Result<PathBuf, Failure> {
     let settings = context.settings()?;
-    let is_usual = settings.repository.len() < 2 || settings.defaults.repository == choice.name;
-    let name = choice.name.as_ref().filter(|_| !is_usual).map(|name| format!("-{}", name.replace('/', "_")));
-    Ok(format!("{FOLDER}-{host}{}.tar", name.unwrap_or_default()).into())
+    let is_default = settings.repository.len() < 2 || settings.defaults.repository == choice.name;
+    let name =
+        choice.name.as_ref().filter(|_| !is_default).map(|name| format!("-{}", name.replace('/', "_")));
+    Ok(format!("{KIT_DIR}-{host}{}.tar", name.unwrap_or_default()).into())
 }
 
 /// Refuses to overwrite the archive or the page of another repository's kit, which may be its only key.
@@ -228,28 +234,37 @@ fn ensure_same_repository(
         Some(path.with_extension("html")).filter(|page| page::is_for_other_repository(page, fingerprint));
     let files: Vec<PathBuf> = archive.into_iter().chain(page).collect();
     let Some(first) = files.first() else { return Ok(()) };
-    let word = |path: &Path| escape::shell(&path.to_string_lossy());
-    let dir = word(&path.with_file_name(format!("other-kit-{}", SystemClock.now().seconds)));
-    let words: Vec<String> = files.iter().map(|file| word(file)).collect();
-    let text =
-        format!("{} belongs to the kit of another repository, and will not be overwritten", escape::path(first));
+    let quote_path = |path: &Path| escape::shell(&path.to_string_lossy());
+    let dir = quote_path(&path.with_file_name(format!("other-kit-{}", SystemClock.now().seconds)));
+    let quoted_files: Vec<String> = files.iter().map(|file| quote_path(file)).collect();
+    let text = format!(
+        "{} belongs to the kit of another repository, and will not be overwritten",
+        escape::path(first)
+    );
     Err(Failure::usage(text).hint(format!(
         "give the new kit another name, or move the old one away: mkdir {dir} && mv {} {dir}",
-        words.join(" ")
+        quoted_files.join(" ")
     )))
 }
 
 /// Refuses to overwrite a file that is not a kit's printable page.
-fn expect_free_page(request: &KitCreateRequest, path: &Path) -> Result<(), Failure> {
+fn ensure_page_replaceable(request: &KitCreateRequest, path: &Path) -> Result<(), Failure> {
     if (request.print || request.key.shares.is_some()) && path.exists() && !page::is_kit_page(path) {
-        return Err(Failure::usage(format!("{} exists, and is not a kit's printable page", escape::path(path)))
-            .hint("move it away, or give the kit another name; nothing was changed"));
+        return Err(Failure::usage(format!(
+            "{} exists, and is not a kit's printable page",
+            escape::path(path)
+        ))
+        .hint("move it away, or give the kit another name; nothing was changed"));
     }
     Ok(())
 }
 
 /// Refuses to overwrite the page of a kit that keeps its shares, because they cannot be printed again.
-fn expect_no_shares(request: &KitCreateRequest, key: &KitKey, page: &Path) -> Result<(), Failure> {
+fn ensure_no_shares_overwritten(
+    request: &KitCreateRequest,
+    key: &KitKey,
+    page: &Path,
+) -> Result<(), Failure> {
     if request.print && key.sharing.is_some() && key.shares.is_empty() && page.exists() {
         return Err(Failure::usage(format!("{} may hold the only copy of the shares", escape::path(page)))
             .hint("print the page and delete the file, or omit --print; the kit was not changed"));
@@ -258,14 +273,14 @@ fn expect_no_shares(request: &KitCreateRequest, key: &KitKey, page: &Path) -> Re
 }
 
 /// Warns about jobs that this kit does not cover, and about earlier kits whose keys still work.
-fn warn(
+fn warn_of_gaps_and_old_kits(
     manifest: &KitManifest,
     has_new_key: bool,
     repository: &Repository,
     context: &Context,
 ) -> Result<(), Failure> {
     for (job, repository) in manifest.jobs_elsewhere(context.settings()?) {
-        context.output.warning(&not_covered(job, repository));
+        context.output.warning(&not_covered_warning(job, repository));
     }
     for slot in list_slots(repository.client())? {
         if has_new_key && slot.name != manifest.slot && slot.parts.is_some_and(|parts| parts.label == "kit") {
@@ -284,7 +299,7 @@ fn publish_site_files(
     repository: &Repository,
     choice: &RepositoryChoice,
     context: &Context,
-    left_out: &mut Vec<String>,
+    omissions: &mut Vec<String>,
 ) -> Result<Option<SiteFiles>, Failure> {
     let Some(path) = config::locate(context.global.config.as_deref(), &context.environment) else {
         return Ok(None);
@@ -292,12 +307,12 @@ fn publish_site_files(
     let files = SiteFiles::read(&path, context)?;
     files.publish(repository)?;
     files.record_published(&choice.title(), context)?;
-    left_out.extend(files.left_out.iter().cloned());
+    omissions.extend(files.skipped.iter().cloned());
     Ok(Some(files))
 }
 
 /// Makes a directory URL absolute, for use on other machines.
-fn absolute(url: &str) -> String {
+fn absolute_url(url: &str) -> String {
     let path = directory_of(url).and_then(|path| std::path::absolute(path).ok());
     path.map_or_else(|| url.to_owned(), |path| path.to_string_lossy().into_owned())
 }
@@ -305,26 +320,27 @@ fn absolute(url: &str) -> String {
 /// The buckets' access keys as an AWS credentials file, encrypted with the kit's passphrase. If an earlier
 /// kit's key is reused and its passphrase is unknown, that kit's credentials are copied unchanged, and
 /// reported unless they are known to be current.
-fn credentials(
+fn sealed_credentials(
     choice: &RepositoryChoice,
     key: &KitKey,
     previous: Option<KitArchive>,
     repository: &Repository,
-    left_out: &mut Vec<String>,
+    omissions: &mut Vec<String>,
     context: &Context,
 ) -> Result<Option<Vec<u8>>, Failure> {
-    let kept = previous.and_then(|previous| previous.credentials).filter(|_| key.passphrase.is_none());
+    let previous_credentials =
+        previous.and_then(|previous| previous.credentials).filter(|_| key.passphrase.is_none());
     let mut text = String::new();
     for url in choice.urls() {
-        let needed = location::parse(url)?.access_key(&choice.store_options, repository.client())?;
-        let Some(AccessKey { location, profile, lines }) = needed else { continue };
+        let access_key = location::parse(url)?.access_key(&choice.store_options, repository.client())?;
+        let Some(AccessKey { location, profile, credentials_text: lines }) = access_key else { continue };
         match lines {
             Some(_) if text.contains(&profile) => {}
             Some(key) => text.push_str(&format!("{profile}{}", key.expose())),
-            None if kept.is_some() => context.output.warning(&format!(
+            None if previous_credentials.is_some() => context.output.warning(&format!(
                 "the kit keeps its old access key for {location}; check it with `lifeboat kit test`"
             )),
-            None => left_out.push(format!(
+            None => omissions.push(format!(
                 "a key for {location}: this machine has only temporary credentials; set AWS_ACCESS_KEY_ID and \
                  AWS_SECRET_ACCESS_KEY, and run this again"
             )),
@@ -332,29 +348,32 @@ fn credentials(
     }
     let text = SecretText::new(text);
     if text.expose().is_empty() {
-        return Ok(kept);
+        return Ok(previous_credentials);
     }
-    let receipts = context.state_dir()?.join("kit-credentials");
+    let receipt_dir = context.state_dir()?.join("kit-credentials");
     let Some(passphrase) = &key.passphrase else {
-        if !kept.as_ref().is_some_and(|sealed| receipt(&receipts, sealed, &text).exists()) {
-            left_out.push(
+        if !previous_credentials
+            .as_ref()
+            .is_some_and(|sealed| receipt_path(&receipt_dir, sealed, &text).exists())
+        {
+            omissions.push(
                 "the current S3 access key, unless it is unchanged since the kit was created; to add it, give \
                  the kit a new key with --new-passphrase or --shares"
                     .into(),
             );
         }
-        return Ok(kept);
+        return Ok(previous_credentials);
     };
     let recipient = SlotRecipient::passphrase(passphrase.clone(), WORK_FACTOR_DEFAULT)?;
     let sealed = recipient.seal_slot(text.expose().as_bytes(), &prompts())?;
-    create_private_dir(&receipts)?;
-    atomic_write(&receipt(&receipts, &sealed, &text), b"")?;
+    create_private_dir(&receipt_dir)?;
+    atomic_write(&receipt_path(&receipt_dir, &sealed, &text), b"")?;
     Ok(Some(sealed))
 }
 
 /// The file whose existence records that `sealed` contains `text`. The hash stays on this machine, because anyone who
 /// finds the kit could use it to brute-force the access key.
-fn receipt(directory: &Path, sealed: &[u8], text: &SecretText) -> PathBuf {
+fn receipt_path(directory: &Path, sealed: &[u8], text: &SecretText) -> PathBuf {
     let hash = blake3::Hasher::new().update(sealed).update(text.expose().as_bytes()).finalize();
     directory.join(hash.to_hex().as_str())
 }
@@ -372,15 +391,15 @@ impl KitContents<'_> {
     fn write(&self, path: &Path, page: &str) -> Result<(), Failure> {
         Ok(atomic_write_with(path, |file| {
             let mut archive = tar::Builder::new(io::BufWriter::new(file));
-            self.fill(&mut archive, page)?;
+            self.append_entries(&mut archive, page)?;
             archive.into_inner()?.flush()
         })?)
     }
 
-    fn fill(&self, archive: &mut tar::Builder<impl Write>, page: &str) -> io::Result<()> {
-        let mut program = File::open(OWN_PROGRAM)?;
+    fn append_entries(&self, archive: &mut tar::Builder<impl Write>, page: &str) -> io::Result<()> {
+        let mut program = File::open(SELF_EXE)?;
         let mut header = self.header(0o755, program.metadata()?.len());
-        archive.append_data(&mut header, format!("{FOLDER}/{PROGRAM}"), &mut program)?;
+        archive.append_data(&mut header, format!("{KIT_DIR}/{PROGRAM}"), &mut program)?;
         for (processor, program) in &self.programs {
             archive.append_data(
                 &mut self.header(0o755, program.len() as u64),
@@ -390,27 +409,27 @@ impl KitContents<'_> {
         }
         let mut add = |name: &str, bytes: &[u8]| {
             let mut header = self.header(0o600, bytes.len() as u64);
-            archive.append_data(&mut header, format!("{FOLDER}/{name}"), bytes)
+            archive.append_data(&mut header, format!("{KIT_DIR}/{name}"), bytes)
         };
         // These types can always be serialised.
-        add(MANIFEST, &serde_json::to_vec_pretty(self.manifest).unwrap_or_default())?;
+        add(MANIFEST_FILE, &serde_json::to_vec_pretty(self.manifest).unwrap_or_default())?;
         add("READ-ME.html", page.as_bytes())?;
         add("restore.py", RESTORE_SCRIPT.as_bytes())?;
         if let Some(credentials) = &self.credentials {
-            add(CREDENTIALS, credentials)?;
+            add(CREDENTIALS_FILE, credentials)?;
         }
         if let Some(keys) = &self.ssh_keys {
-            add(SSH_KEYS, keys)?;
+            add(SSH_KEYS_FILE, keys)?;
         }
-        if let Some(passphrase) = self.key.passphrase.as_ref().filter(|_| self.key.is_inside) {
-            add(PASSPHRASE, passphrase.expose().as_bytes())?;
+        if let Some(passphrase) = self.key.passphrase.as_ref().filter(|_| self.key.is_in_archive) {
+            add(PASSPHRASE_FILE, passphrase.expose().as_bytes())?;
         }
         for (name, text) in self.site.iter().flat_map(|site| &site.texts) {
-            let place = match name.split_once('@') {
-                Some((file, _)) => format!("{SITE}/{file}"),
-                None => format!("{SITE}/{RUNBOOKS}/{name}.toml"),
+            let entry_path = match name.split_once('@') {
+                Some((file, _)) => format!("{SITE_DIR}/{file}"),
+                None => format!("{SITE_DIR}/{RUNBOOKS_DIR}/{name}.toml"),
             };
-            add(&place, text.as_bytes())?;
+            add(&entry_path, text.as_bytes())?;
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use config::external::{SecretPurpose, describe, external_dependencies};
 use config::model::Settings;
-use context::published::RUNBOOKS;
+use context::published::RUNBOOKS_DIR;
 use engine::repo::layout::host_for_key;
 use engine::text::escape;
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,7 @@ pub struct KitLimitation {
 
 /// The limitations of a kit that has this configuration.
 pub(crate) fn limitations(settings: &Settings) -> Vec<KitLimitation> {
-    let limit = |(source, purpose)| {
+    let to_limitation = |(source, purpose)| {
         let (kind, what) = match purpose {
             SecretPurpose::Channel(name) => ("notify", format!("notify through the channel {name}")),
             SecretPurpose::Database { name, job } => {
@@ -41,7 +41,7 @@ pub(crate) fn limitations(settings: &Settings) -> Vec<KitLimitation> {
         };
         Some(KitLimitation { kind: kind.into(), text: format!("{what}: it lacks {}", describe(&source)?) })
     };
-    external_dependencies(settings).into_iter().filter_map(limit).collect()
+    external_dependencies(settings).into_iter().filter_map(to_limitation).collect()
 }
 
 /// The jobs of `settings`, as (host, job), that use the kit's repository but have no backup there. `own` is the host
@@ -49,35 +49,36 @@ pub(crate) fn limitations(settings: &Settings) -> Vec<KitLimitation> {
 pub(crate) fn jobs_without_backup(
     kit: &KitManifest,
     (own, settings): (&str, &Settings),
-    saved: &[BackedUpJob],
+    backed_up: &[BackedUpJob],
 ) -> Vec<(String, String)> {
-    let mut unsaved = Vec::new();
+    let mut missing_jobs = Vec::new();
     for (name, job) in &settings.job {
         let repository = settings.repository_of(job).and_then(|name| settings.repository.get(name));
         let host = job.host.as_deref().unwrap_or(own);
         // Hosts may share a configuration and run only some of its jobs, but all run the scheduled ones.
         let may_be_shared = job.schedule.is_none() && job.host.is_none();
-        let is_its = |one: &BackedUpJob| {
+        let is_same_job = |one: &BackedUpJob| {
             one.job.as_ref() == Some(name) && (may_be_shared || host_for_key(&one.host) == host_for_key(host))
         };
         // A job without a configured repository gets it from an option or a variable, as this host's kit did.
         let is_in_kit =
             repository.map_or(host_for_key(own) == host_for_key(&kit.host), |one| kit.is_for(one));
-        if is_in_kit && !saved.iter().any(is_its) {
-            unsaved.push((host.to_owned(), name.clone()));
+        if is_in_kit && !backed_up.iter().any(is_same_job) {
+            missing_jobs.push((host.to_owned(), name.clone()));
         }
     }
-    unsaved
+    missing_jobs
 }
 
 /// A message for each file in the kit's `site` directory that opening the kit did not restore.
 pub(crate) fn unrestored_files(site: &Path, written: &[PathBuf]) -> Vec<String> {
     let names: BTreeSet<_> = written.iter().filter_map(|path| path.file_name()).collect();
-    let dirs = [site.to_owned(), site.join(RUNBOOKS)];
+    let dirs = [site.to_owned(), site.join(RUNBOOKS_DIR)];
     let files = dirs.iter().flat_map(|dir| fs::read_dir(dir).into_iter().flatten().flatten());
-    let lost = files.filter(|file| file.path().is_file() && !names.contains(file.file_name().as_os_str()));
-    let say = |file: fs::DirEntry| {
+    let unrestored =
+        files.filter(|file| file.path().is_file() && !names.contains(file.file_name().as_os_str()));
+    let describe = |file: fs::DirEntry| {
         format!("{} is not restored from the repository; renew the kit", escape::path(file.file_name()))
     };
-    lost.map(say).collect()
+    unrestored.map(describe).collect()
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use context::exit::Failure;
 use context::new_keys::NewPassphraseArgs;
 use context::opening::{prompts, read_passphrase};
-use context::secrets::{PassphraseSource, ask_new};
+use context::secrets::{PassphraseSource, prompt_new};
 use context::{Context, RepositoryChoice};
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
@@ -20,7 +20,7 @@ use engine::repo::open::Repository;
 use engine::sys::clock::SystemClock;
 use engine::sys::file::read_text;
 
-use crate::kit::{FILE_MAX_BYTES, KitArchive, PASSPHRASE, ShareThreshold};
+use crate::kit::{FILE_MAX_BYTES, KitArchive, PASSPHRASE_FILE, ShareThreshold};
 
 /// The number of letters and digits in a share.
 const SHARE_LEN: usize = 48;
@@ -33,7 +33,7 @@ pub(crate) struct KitKey {
     pub slot: String,
     pub is_new: bool,
     /// True if the archive contains the passphrase.
-    pub is_inside: bool,
+    pub is_in_archive: bool,
     pub sharing: Option<ShareThreshold>,
     /// The shares to print; empty if they were printed for an earlier kit.
     pub shares: Vec<SecretText>,
@@ -42,41 +42,41 @@ pub(crate) struct KitKey {
 impl KitKey {
     /// Picks the key, in order of preference: as requested by `args`, from the kit being updated, the `typed`
     /// passphrase, or a new passphrase.
-    pub(crate) fn make(
+    pub(crate) fn choose(
         args: &KitKeyArgs,
-        before: Option<&KitArchive>,
-        typed: Option<SecretText>,
+        previous_kit: Option<&KitArchive>,
+        repository_passphrase: Option<SecretText>,
         repository: &Repository,
     ) -> Result<Self, Failure> {
-        let new = |passphrase: SecretText| Self::add(passphrase, repository);
+        let new_key = |passphrase: SecretText| Self::add(passphrase, repository);
         if let Some(sharing) = args.shares {
             let (passphrase, shares) = generate_shares(sharing.needed, sharing.total);
-            return Ok(Self { sharing: Some(sharing), shares, ..new(passphrase)? });
+            return Ok(Self { sharing: Some(sharing), shares, ..new_key(passphrase)? });
         }
         if args.key_inside {
-            return Ok(Self { is_inside: true, ..new(generate_shares(2, 2).0)? });
+            return Ok(Self { is_in_archive: true, ..new_key(generate_shares(2, 2).0)? });
         }
         if let Some(passphrase) = args.passphrase.read()? {
-            return new(passphrase);
+            return new_key(passphrase);
         }
         let slots = list_slots(repository.client())?;
-        let is_there = |before: &&KitArchive| slots.iter().any(|slot| slot.name == before.manifest.slot);
-        let old = |slot: &str| Self { slot: slot.to_owned(), ..Self::default() };
-        match (before.filter(is_there), typed) {
+        let has_slot = |before: &&KitArchive| slots.iter().any(|slot| slot.name == before.manifest.slot);
+        let existing_key = |slot: &str| Self { slot: slot.to_owned(), ..Self::default() };
+        match (previous_kit.filter(has_slot), repository_passphrase) {
             (Some(before), typed) => Ok(Self {
                 passphrase: before
                     .passphrase
                     .as_deref()
                     .and_then(|bytes| text_decode::secret(bytes).ok())
                     .or(typed.filter(|_| repository.keyring().origin() == before.manifest.slot)),
-                is_inside: before.passphrase.is_some(),
+                is_in_archive: before.passphrase.is_some(),
                 sharing: before.manifest.sharing,
-                ..old(&before.manifest.slot)
+                ..existing_key(&before.manifest.slot)
             }),
             (None, Some(passphrase)) => {
-                Ok(Self { passphrase: Some(passphrase), ..old(repository.keyring().origin()) })
+                Ok(Self { passphrase: Some(passphrase), ..existing_key(repository.keyring().origin()) })
             }
-            (None, None) => new(ask_new("New passphrase for the kit: ").map_err(|failure| {
+            (None, None) => new_key(prompt_new("New passphrase for the kit: ").map_err(|failure| {
                 failure.hint("give the kit a key with --new-passphrase-file, --shares 2/3 or --key-inside")
             })?),
         }
@@ -84,14 +84,14 @@ impl KitKey {
 
     fn add(passphrase: SecretText, repository: &Repository) -> Result<Self, Failure> {
         let recipient = SlotRecipient::passphrase(passphrase.clone(), WORK_FACTOR_DEFAULT)?;
-        let new = NewSlot {
+        let new_slot = NewSlot {
             role: Role::Restorer,
             label: "kit",
             host: ANY_HOST,
             group: None,
             created: SystemClock.now(),
         };
-        let slot = create_slot(repository.client(), repository.keyring(), &recipient, &new, &prompts())?;
+        let slot = create_slot(repository.client(), repository.keyring(), &recipient, &new_slot, &prompts())?;
         Ok(Self { passphrase: Some(passphrase), slot: slot.to_string(), is_new: true, ..Self::default() })
     }
 
@@ -127,44 +127,46 @@ pub(crate) fn kit_passphrase(
 ) -> Result<SecretText, Failure> {
     if let Some(file) = shares_file {
         let text = SecretText::new(read_text(file, FILE_MAX_BYTES)?);
-        return combine(&shares_in(text.expose())?).map_err(refused);
+        return combine(&parse_shares(text.expose())?).map_err(share_failure);
     }
-    let inside = Some(dir.join(PASSPHRASE)).filter(|path| path.exists());
-    let source = PassphraseSource::of_flags(&context.global)
-        .or(inside.map(PassphraseSource::File))
-        .or_else(|| PassphraseSource::of_environment(&context.environment));
+    let passphrase_file = Some(dir.join(PASSPHRASE_FILE)).filter(|path| path.exists());
+    let source = PassphraseSource::from_flags(&context.global)
+        .or(passphrase_file.map(PassphraseSource::File))
+        .or_else(|| PassphraseSource::from_environment(&context.environment));
     match (source, sharing) {
         (Some(source), _) => source.read(""),
-        (None, Some(sharing)) => ask_shares(sharing.needed, Vec::new(), context),
+        (None, Some(sharing)) => prompt_shares(sharing.needed, Vec::new(), context),
         (None, None) => {
-            let typed = PassphraseSource::Terminal.read("Passphrase of the kit, or a share: ")?;
-            match KeyShare::parse(typed.expose()) {
-                Ok(share) => ask_shares(share.needed, vec![share], context),
-                Err(_) => Ok(typed),
+            let input = PassphraseSource::Terminal.read("Passphrase of the kit, or a share: ")?;
+            match KeyShare::parse(input.expose()) {
+                Ok(share) => prompt_shares(share.needed, vec![share], context),
+                Err(_) => Ok(input),
             }
         }
     }
 }
 
 /// Parses a file of shares. Each starts on a new line and may wrap onto the next, as on the printed page.
-fn shares_in(text: &str) -> Result<Vec<KeyShare>, Failure> {
+fn parse_shares(text: &str) -> Result<Vec<KeyShare>, Failure> {
     let mut lines = text_decode::entries(text).map(|(number, line)| (line, number));
     let mut shares = Vec::new();
     while let Some((line, number)) = lines.next() {
         let share = KeyShare::parse(line)
             .or_else(|error| KeyShare::parse(&[line, lines.next().ok_or(error)?.0].concat()));
-        shares.push(share.map_err(|error| refused(error).context(format!("the share from line {number}")))?);
+        shares.push(
+            share.map_err(|error| share_failure(error).context(format!("the share from line {number}")))?,
+        );
     }
     Ok(shares)
 }
 
-fn refused(error: ShareError) -> Failure {
+fn share_failure(error: ShareError) -> Failure {
     Failure::new(ErrorKind::Key, error.to_string())
 }
 
-/// Explains why `typed` was refused. The page prints a share on two lines, so one may have been left out.
-fn explain_share_error(typed: &str, error: &ShareError) -> String {
-    match typed.chars().filter(char::is_ascii_alphanumeric).count() {
+/// Explains why `input` was refused. The page prints a share on two lines, so one may have been left out.
+fn explain_share_error(input: &str, error: &ShareError) -> String {
+    match input.chars().filter(char::is_ascii_alphanumeric).count() {
         count @ ..SHARE_LEN => format!(
             "this share is incomplete: it has {count} of {SHARE_LEN} characters; type both lines as one"
         ),
@@ -173,20 +175,20 @@ fn explain_share_error(typed: &str, error: &ShareError) -> String {
 }
 
 /// Prompts for each share in turn, asking again after a typo.
-fn ask_shares(needed: u8, mut shares: Vec<KeyShare>, context: &Context) -> Result<SecretText, Failure> {
+fn prompt_shares(needed: u8, mut shares: Vec<KeyShare>, context: &Context) -> Result<SecretText, Failure> {
     while shares.len() < usize::from(needed) {
         let prompt = format!("Share {} of {needed}: ", shares.len() + 1);
-        let typed =
+        let input =
             context.output.prompt(&prompt, "specify a file with one share per line: --shares-file FILE")?;
-        match KeyShare::parse(&typed) {
+        match KeyShare::parse(&input) {
             Ok(share) if shares.iter().any(|other| other.is_same(&share)) => {
-                prompts().message("You have already entered this share.");
+                prompts().show_message("You have already entered this share.");
             }
             Ok(share) => shares.push(share),
-            Err(error) => prompts().message(&format!("{}.", explain_share_error(&typed, &error))),
+            Err(error) => prompts().show_message(&format!("{}.", explain_share_error(&input, &error))),
         }
     }
-    combine(&shares).map_err(refused)
+    combine(&shares).map_err(share_failure)
 }
 
 /// The key of a new kit.
@@ -206,13 +208,13 @@ pub struct KitKeyArgs {
 }
 
 fn parse_sharing(text: &str) -> Result<ShareThreshold, String> {
-    let wrong =
+    let invalid =
         || format!("expected M/N, such as 2/3: N shares (2 to {SHARES_MAX}), any M of which are enough");
-    let (needed, total) = text.split_once('/').ok_or_else(wrong)?;
-    let (needed, total) = (needed.parse().map_err(|_| wrong())?, total.parse().map_err(|_| wrong())?);
+    let (needed, total) = text.split_once('/').ok_or_else(invalid)?;
+    let (needed, total) = (needed.parse().map_err(|_| invalid())?, total.parse().map_err(|_| invalid())?);
     ((2..=total).contains(&needed) && total <= SHARES_MAX)
         .then_some(ShareThreshold { needed, total })
-        .ok_or_else(wrong)
+        .ok_or_else(invalid)
 }
 
 #[cfg(test)]

@@ -26,17 +26,17 @@ use engine::sys::error::SysError;
 use engine::text::escape;
 use serde::{Deserialize, Serialize};
 
-pub use self::record::{AffectedKit, after_passwd, after_removal, check_key_slots};
+pub use self::record::{AffectedKit, check_key_slots, record_passphrase_change, record_slot_removal};
 pub(crate) use self::record::{KitRecord, check_access_keys, problems};
-use crate::kit::connection::{SSH_KEYS, StoreConnection};
+use crate::kit::connection::{SSH_KEYS_FILE, StoreConnection};
 
-pub(crate) const FOLDER: &str = "lifeboat-kit";
+pub(crate) const KIT_DIR: &str = "lifeboat-kit";
 /// The files in the kit: the program, the manifest, a passphrase, access keys, and the configuration.
 pub(crate) const PROGRAM: &str = "lifeboat";
-pub(crate) const MANIFEST: &str = "kit.json";
-const PASSPHRASE: &str = "passphrase";
-const CREDENTIALS: &str = "aws-credentials.age";
-const SITE: &str = "site";
+pub(crate) const MANIFEST_FILE: &str = "kit.json";
+const PASSPHRASE_FILE: &str = "passphrase";
+const CREDENTIALS_FILE: &str = "aws-credentials.age";
+const SITE_DIR: &str = "site";
 
 const SCHEMA: &str = "lifeboat.kit/1";
 /// Maximum size of a kit file that is read into memory.
@@ -72,27 +72,28 @@ pub struct KitManifest {
 
 impl KitManifest {
     fn is_for(&self, repository: &RepositorySettings) -> bool {
-        let place =
+        let normalize =
             |url: &str| directory_of(url).unwrap_or_else(|| url.split('?').next().unwrap_or(url).into());
-        self.urls.iter().any(|url| place(url) == place(&repository.url))
+        self.urls.iter().any(|url| normalize(url) == normalize(&repository.url))
     }
 
     /// The jobs that use a different repository from the kit's, as (job, repository) pairs. Empty if the
     /// kit's repository is not configured here, which means that the kit belongs to another site.
     fn jobs_elsewhere<'a>(&self, settings: &'a Settings) -> Vec<(&'a str, &'a str)> {
-        let is_its = |one: &RepositorySettings| self.is_for(one);
-        if !settings.repository.values().any(is_its) {
+        let is_kit_repository = |one: &RepositorySettings| self.is_for(one);
+        if !settings.repository.values().any(is_kit_repository) {
             return Vec::new();
         }
         let jobs =
             settings.job.iter().filter_map(|(name, job)| Some((name.as_str(), settings.repository_of(job)?)));
-        jobs.filter(|(_, repository)| !settings.repository.get(*repository).is_some_and(is_its)).collect()
+        jobs.filter(|(_, repository)| !settings.repository.get(*repository).is_some_and(is_kit_repository))
+            .collect()
     }
 }
 
 /// The warning that a kit does not cover `job`, with the command to create one that does.
-fn not_covered(job: &str, repository: &str) -> String {
-    let (name, file) = (escape::shell(repository), escape::shell(&format!("{FOLDER}-{repository}.tar")));
+fn not_covered_warning(job: &str, repository: &str) -> String {
+    let (name, file) = (escape::shell(repository), escape::shell(&format!("{KIT_DIR}-{repository}.tar")));
     format!(
         "job {job} is in the repository {name}, which needs its own kit: `lifeboat kit create --repo {name} \
          --output {file}`; test each with `lifeboat kit test FILE --repo NAME`"
@@ -101,7 +102,7 @@ fn not_covered(job: &str, repository: &str) -> String {
 
 /// Whether `file` is, or was, a part of an unpacked kit.
 pub(crate) fn is_unpacked(file: &Path) -> bool {
-    file.parent().is_some_and(|dir| dir.ends_with(FOLDER) || dir.join(MANIFEST).exists())
+    file.parent().is_some_and(|dir| dir.ends_with(KIT_DIR) || dir.join(MANIFEST_FILE).exists())
 }
 
 /// Whether the repository's only available key is the passphrase file left by `kit open`.
@@ -117,7 +118,7 @@ pub(crate) struct KitArchive {
     pub credentials: Option<Vec<u8>>,
     pub ssh_keys: Option<Vec<u8>>,
     /// Whether it has any file that is sealed with its passphrase.
-    has_sealed: bool,
+    has_sealed_files: bool,
     has_site: bool,
 }
 
@@ -125,7 +126,7 @@ impl KitArchive {
     /// Whether the kit works only with its original passphrase: it contains the passphrase, its shares are printed,
     /// or it has secrets encrypted with the passphrase.
     fn is_passphrase_bound(&self) -> bool {
-        self.passphrase.is_some() || self.manifest.sharing.is_some() || self.has_sealed
+        self.passphrase.is_some() || self.manifest.sharing.is_some() || self.has_sealed_files
     }
 
     /// Reads the archive at `path`; `None` if there is no file.
@@ -134,27 +135,28 @@ impl KitArchive {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             file => file.map_err(|error| SysError::at("read", path, error))?,
         };
-        let no_kit = || Failure::usage(format!("{} is not a kit", escape::path(path)));
+        let not_a_kit = || Failure::usage(format!("{} is not a kit", escape::path(path)));
         let (mut manifest, mut passphrase, mut credentials, mut ssh_keys) = (None, None, None, None);
-        let (mut has_sealed, mut has_site) = (false, false);
-        for entry in tar::Archive::new(file).entries().map_err(|_| no_kit())? {
-            let mut entry = entry.map_err(|_| no_kit())?;
-            let name = entry.path().map_err(|_| no_kit())?.into_owned();
-            let name = name.strip_prefix(FOLDER).map_err(|_| no_kit())?.to_owned();
-            has_sealed |= name.extension().is_some_and(|extension| extension == "age");
-            has_site |= name.starts_with(SITE);
-            let place = match name.to_str() {
-                Some(MANIFEST) => &mut manifest,
-                Some(PASSPHRASE) => &mut passphrase,
-                Some(CREDENTIALS) => &mut credentials,
-                Some(SSH_KEYS) => &mut ssh_keys,
+        let (mut has_sealed_files, mut has_site) = (false, false);
+        for entry in tar::Archive::new(file).entries().map_err(|_| not_a_kit())? {
+            let mut entry = entry.map_err(|_| not_a_kit())?;
+            let name = entry.path().map_err(|_| not_a_kit())?.into_owned();
+            let name = name.strip_prefix(KIT_DIR).map_err(|_| not_a_kit())?.to_owned();
+            has_sealed_files |= name.extension().is_some_and(|extension| extension == "age");
+            has_site |= name.starts_with(SITE_DIR);
+            let buffer = match name.to_str() {
+                Some(MANIFEST_FILE) => &mut manifest,
+                Some(PASSPHRASE_FILE) => &mut passphrase,
+                Some(CREDENTIALS_FILE) => &mut credentials,
+                Some(SSH_KEYS_FILE) => &mut ssh_keys,
                 _ => continue,
             };
             let mut bytes = Vec::new();
-            entry.by_ref().take(FILE_MAX_BYTES).read_to_end(&mut bytes).map_err(|_| no_kit())?;
-            *place = Some(bytes);
+            entry.by_ref().take(FILE_MAX_BYTES).read_to_end(&mut bytes).map_err(|_| not_a_kit())?;
+            *buffer = Some(bytes);
         }
-        let manifest = manifest.and_then(|bytes| serde_json::from_slice(&bytes).ok()).ok_or_else(no_kit)?;
-        Ok(Some(Self { manifest, passphrase, credentials, ssh_keys, has_sealed, has_site }))
+        let manifest =
+            manifest.and_then(|bytes| serde_json::from_slice(&bytes).ok()).ok_or_else(not_a_kit)?;
+        Ok(Some(Self { manifest, passphrase, credentials, ssh_keys, has_sealed_files, has_site }))
     }
 }

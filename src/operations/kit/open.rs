@@ -19,7 +19,10 @@ use engine::text::escape;
 
 use crate::bootstrap;
 use crate::bootstrap::BootstrapReport;
-use crate::kit::{CREDENTIALS, FILE_MAX_BYTES, FOLDER, KitManifest, MANIFEST, PASSPHRASE, SITE, access, key};
+use crate::kit::{
+    CREDENTIALS_FILE, FILE_MAX_BYTES, KIT_DIR, KitManifest, MANIFEST_FILE, PASSPHRASE_FILE, SITE_DIR, access,
+    key,
+};
 
 /// The options of `lifeboat kit open`, whose help explains them.
 #[derive(Clone, Debug)]
@@ -42,22 +45,23 @@ pub fn open(
     recover: RecoverFn,
 ) -> CommandResult {
     let dir = request.dir.clone().unwrap_or_else(default_dir);
-    let manifest = manifest(&dir, context)?;
-    let kept = dir.join(PASSPHRASE);
-    let before = kept.exists().then(|| read_bounded(&kept, FILE_MAX_BYTES)).transpose()?;
+    let manifest = read_manifest(&dir, context)?;
+    let passphrase_file = dir.join(PASSPHRASE_FILE);
+    let previous_passphrase =
+        passphrase_file.exists().then(|| read_bounded(&passphrase_file, FILE_MAX_BYTES)).transpose()?;
     let passphrase = key::kit_passphrase(&dir, manifest.sharing, request.shares_file.as_deref(), context)?;
     create_private_dir(&dir)?;
     // The machine's next backup must not get the passphrase.
-    if dir.join(MANIFEST).exists() {
+    if dir.join(MANIFEST_FILE).exists() {
         atomic_write(&dir.join(".lifeboatignore"), b"*\n")?;
     }
-    atomic_write(&kept, passphrase.expose().as_bytes())?;
-    let has_site = dir.join(SITE).exists();
+    atomic_write(&passphrase_file, passphrase.expose().as_bytes())?;
+    let has_site = dir.join(SITE_DIR).exists();
     let opened = install_credentials(&dir, &passphrase, context).and_then(|()| {
         access::install(&dir, &manifest, &passphrase, context)?;
         install_certificates(&manifest, context)?;
         with_first_reachable(&manifest, &dir, context, |url, context| {
-            let (is_asked, is_bucket) =
+            let (should_recover, is_bucket) =
                 (request.recover, Scheme::of(url).is_bucket() && context.global.as_of.is_none());
             let request = bootstrap::BootstrapRequest {
                 url: Some(url.to_owned()),
@@ -65,10 +69,11 @@ pub fn open(
                 fingerprint: Some(manifest.fingerprint.clone()).filter(|text| !text.is_empty()),
                 force: request.force,
             };
-            let bring_back =
-                || show(&bootstrap::restore_configuration(&request, Some(&kept), context)?, context);
-            if !(is_asked && is_bucket) {
-                match bring_back() {
+            let restore_config = || {
+                show(&bootstrap::restore_configuration(&request, Some(&passphrase_file), context)?, context)
+            };
+            if !(should_recover && is_bucket) {
+                match restore_config() {
                     Err(failure)
                         if is_bucket && (failure.is_soft_deleted || failure.kind() == ErrorKind::Damage) =>
                     {
@@ -80,22 +85,22 @@ pub fn open(
             let choice =
                 RepositoryChoice { fingerprint: request.fingerprint.clone(), ..context.repository(None)? };
             // Restore the configuration even if the recovery was incomplete.
-            let (recovered, opened) = (recover(choice, context)?, bring_back()?);
+            let (recovered, opened) = (recover(choice, context)?, restore_config()?);
             Ok(if recovered == CommandOutcome::Done { opened } else { recovered })
         })
     });
     match &opened {
         Ok(_) => context.output.note(&format!(
             "\nThe passphrase is in {}. Delete it after `lifeboat setup`: commands need it until then.",
-            escape::path(&kept)
+            escape::path(&passphrase_file)
         )),
-        Err(failure) if failure.kind() == ErrorKind::Key => match before {
-            Some(before) => atomic_write(&kept, &before)?,
-            None => remove_if_present(&kept)?,
+        Err(failure) if failure.kind() == ErrorKind::Key => match previous_passphrase {
+            Some(before) => atomic_write(&passphrase_file, &before)?,
+            None => remove_if_present(&passphrase_file)?,
         },
         Err(_) if has_site => context.output.note(&format!(
             "configuration, contacts and runbooks can be read in {}",
-            escape::path(dir.join(SITE))
+            escape::path(dir.join(SITE_DIR))
         )),
         Err(_) => {}
     }
@@ -106,13 +111,14 @@ pub fn open(
 fn offer_recovery(failure: Failure, (url, dir): (&str, &Path), context: &Context) -> Result<(), Failure> {
     if context.output.console.is_interactive() && !context.output.json {
         context.output.warn(&escape::lines(failure.message()));
-        let typed =
-            context.output.prompt("Recover the repository from the bucket's versions now? [y/N] ", "add --recover")?;
-        if ["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()) {
+        let input = context
+            .output
+            .prompt("Recover the repository from the bucket's versions now? [y/N] ", "add --recover")?;
+        if ["y", "yes"].contains(&input.to_ascii_lowercase().as_str()) {
             return Ok(());
         }
     }
-    let (url, file) = (escape::shell(url), escape::shell(&dir.join(PASSPHRASE).to_string_lossy()));
+    let (url, file) = (escape::shell(url), escape::shell(&dir.join(PASSPHRASE_FILE).to_string_lossy()));
     Err(failure.hint(format!(
         "run this again with --recover, which recovers the repository from the bucket's versions\n\
          to preview: `lifeboat recover --repo {url} --passphrase-file {file}`"
@@ -121,7 +127,7 @@ fn offer_recovery(failure: Failure, (url, dir): (&str, &Path), context: &Context
 
 /// Saves the certificates of the kit's buckets where every later command finds them, for those buckets alone.
 fn install_certificates(manifest: &KitManifest, context: &Context) -> Result<(), Failure> {
-    let Some(dir) = context.store_options(None).certificates else { return Ok(()) };
+    let Some(dir) = context.store_options(None).certificates_dir else { return Ok(()) };
     for connection in manifest.ways.iter().filter(|connection| !connection.certificates.is_empty()) {
         if let Some(Ok(options)) = location::bucket(&connection.url) {
             create_private_dir(&dir)?;
@@ -134,13 +140,13 @@ fn install_certificates(manifest: &KitManifest, context: &Context) -> Result<(),
 /// The program's directory if it holds a kit, otherwise the default kit directory.
 fn default_dir() -> PathBuf {
     let program = environment::current_exe().ok();
-    let beside = program.and_then(|program| Some(program.parent()?.to_owned()));
-    beside.filter(|dir| dir.join(MANIFEST).exists()).unwrap_or_else(|| FOLDER.into())
+    let program_dir = program.and_then(|program| Some(program.parent()?.to_owned()));
+    program_dir.filter(|dir| dir.join(MANIFEST_FILE).exists()).unwrap_or_else(|| KIT_DIR.into())
 }
 
 /// The manifest of the kit in `dir`. With `--repo` it may be missing, so the printed page alone suffices.
-pub(crate) fn manifest(dir: &Path, context: &Context) -> Result<KitManifest, Failure> {
-    let path = dir.join(MANIFEST);
+pub(crate) fn read_manifest(dir: &Path, context: &Context) -> Result<KitManifest, Failure> {
+    let path = dir.join(MANIFEST_FILE);
     let urls = context.global.repo.clone().map(|url| vec![url]);
     if !path.exists() {
         let urls = urls.ok_or_else(|| {
@@ -161,12 +167,12 @@ pub(crate) fn with_first_reachable<T>(
     context: &Context,
     work: impl Fn(&str, &Context) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let mut last = Failure::usage("the kit lists no repository");
+    let mut last_failure = Failure::usage("the kit lists no repository");
     for url in &manifest.urls {
         let global = GlobalArgs {
             repo: Some(url.clone()),
             identity: Vec::new(),
-            passphrase_file: Some(dir.join(PASSPHRASE)),
+            passphrase_file: Some(dir.join(PASSPHRASE_FILE)),
             passphrase_command: None,
             passphrase_fd: None,
             ..context.global.clone()
@@ -174,41 +180,45 @@ pub(crate) fn with_first_reachable<T>(
         match work(url, &context.with_global_args(global)) {
             Err(failure) if matches!(failure.kind(), ErrorKind::Failed | ErrorKind::NoRepository) => {
                 if manifest.urls.len() > 1 {
-                    let vacant = format!("there is no repository at {url}");
+                    let no_repository_message = format!("there is no repository at {url}");
                     context.output.warn(&escape::lines(if failure.is_location_empty {
-                        &vacant
+                        &no_repository_message
                     } else {
                         failure.message()
                     }));
                 }
                 // Prefer the error of a bucket that can be recovered from its versions.
-                last = if last.is_soft_deleted { last } else { failure };
+                last_failure = if last_failure.is_soft_deleted { last_failure } else { failure };
             }
             result => return result,
         }
     }
     // Drop the usual advice to create a repository: it does not help someone who has lost a machine.
-    if last.is_location_empty {
-        last = Failure::new(last.kind(), format!("there is no repository at {}", manifest.urls.join(", ")));
+    if last_failure.is_location_empty {
+        last_failure = Failure::new(
+            last_failure.kind(),
+            format!("there is no repository at {}", manifest.urls.join(", ")),
+        );
     }
-    if last.kind() == ErrorKind::NoRepository && !last.is_soft_deleted {
+    if last_failure.kind() == ErrorKind::NoRepository && !last_failure.is_soft_deleted {
         if manifest.urls.iter().all(|url| Scheme::of(url).is_bucket()) && context.global.as_of.is_none() {
-            return Err(
-                last.hint("the bucket shows no earlier version of it either; specify a copy with --repo")
-            );
+            return Err(last_failure
+                .hint("the bucket shows no earlier version of it either; specify a copy with --repo"));
         }
         let mounted = manifest.ways.iter().find_map(|connection| connection.mounted.as_deref());
-        last =
-            last.hint(format!("mount {}, or specify the repository's new location with --repo", mounted.unwrap_or("its disk")));
+        last_failure = last_failure.hint(format!(
+            "mount {}, or specify the repository's new location with --repo",
+            mounted.unwrap_or("its disk")
+        ));
     }
-    Err(last)
+    Err(last_failure)
 }
 
 /// Decrypts the buckets' access keys into `~/.aws/credentials`, where AWS tools look for them.
 fn install_credentials(dir: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
-    let sealed = dir.join(CREDENTIALS);
+    let sealed = dir.join(CREDENTIALS_FILE);
     let Some(home) = context.environment.path("HOME").filter(|_| sealed.exists()) else { return Ok(()) };
-    let opened =
+    let plaintext =
         IdentitySet::passphrase(passphrase.clone()).open_slot(&read_bounded(&sealed, FILE_MAX_BYTES)?)?;
     let path = home.join(".aws/credentials");
     if path.exists() {
@@ -216,7 +226,7 @@ fn install_credentials(dir: &Path, passphrase: &SecretText, context: &Context) -
         return Ok(());
     }
     // After `key passwd`, the old passphrase opens the access key, and the new one opens the repository.
-    let Some(text) = opened else {
+    let Some(text) = plaintext else {
         let failure = Failure::new(ErrorKind::Key, "this passphrase does not open the kit").hint(
             "try again; if it was changed after the kit was created, run `lifeboat kit open` with the old one first, or set \
              AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",

@@ -14,19 +14,19 @@ use recovery::runbook::show::{checklist, plan_for_printing};
 use recovery::runbook::{library, read};
 
 use crate::kit::key::KitKey;
-use crate::kit::{FILE_MAX_BYTES, FOLDER, KitManifest, PROGRAM, programs};
+use crate::kit::{FILE_MAX_BYTES, KIT_DIR, KitManifest, PROGRAM, programs};
 use crate::notify::contacts::contact_list;
 
 /// A blank to fill in by hand.
 const BLANK: &str = "........................................";
 /// Minimum side length of a QR code, in pixels: about 5 cm on paper.
-const CODE_PIXELS: u32 = 200;
+const QR_CODE_PIXELS: u32 = 200;
 
 /// The damage that a stolen kit can do, and how to prevent it.
-pub(crate) fn risk(key: &KitKey) -> String {
-    let learns =
+pub(crate) fn describe_risk(key: &KitKey) -> String {
+    let exposure =
         "Whoever finds the kit learns where the backups are, and reads the configuration and contacts";
-    match (key.is_inside, key.sharing) {
+    match (key.is_in_archive, key.sharing) {
         (true, _) => {
             "Whoever finds the archive can read every backup: it contains the key, as you chose. Keep it \
                       in a safe."
@@ -34,18 +34,18 @@ pub(crate) fn risk(key: &KitKey) -> String {
         }
         (_, Some(sharing)) => {
             format!(
-                "{learns}. Any {} of the {} shares open all backups: give each to a different person.",
+                "{exposure}. Any {} of the {} shares open all backups: give each to a different person.",
                 sharing.needed, sharing.total
             )
         }
-        _ => format!("{learns}, but no backup without the passphrase: keep that elsewhere."),
+        _ => format!("{exposure}, but no backup without the passphrase: keep that elsewhere."),
     }
 }
 
 /// True if the file at `path` is the page of a kit.
 pub(crate) fn is_kit_page(path: &Path) -> bool {
     let text = read_bounded(path, FILE_MAX_BYTES).unwrap_or_default();
-    String::from_utf8_lossy(&text).contains(&format!("{FOLDER}/{PROGRAM} kit open"))
+    String::from_utf8_lossy(&text).contains(&format!("{KIT_DIR}/{PROGRAM} kit open"))
 }
 
 /// True if the file at `path` is the page of a kit, but not for the repository with this `fingerprint`.
@@ -56,22 +56,22 @@ pub(crate) fn is_for_other_repository(path: &Path, fingerprint: &str) -> bool {
 
 /// The page with a sheet for each share.
 pub(crate) fn page(manifest: &KitManifest, archive: &str, key: &KitKey, context: &Context) -> ReportDocument {
-    let mut report = without_shares(manifest, archive, key, context);
+    let mut report = page_without_shares(manifest, archive, key, context);
     for (index, share) in key.shares.iter().enumerate() {
         add_share(&mut report, manifest, (index + 1, share));
     }
     report
 }
 
-pub(crate) fn without_shares(
+pub(crate) fn page_without_shares(
     manifest: &KitManifest,
     archive: &str,
     key: &KitKey,
     context: &Context,
 ) -> ReportDocument {
     let mut report = ReportDocument::new(format!("When {} is lost", manifest.host));
-    let commands = format!("tar xf {}\n{FOLDER}/{PROGRAM} kit open", shell(archive));
-    let asks = match (key.is_inside, manifest.sharing) {
+    let commands = format!("tar xf {}\n{KIT_DIR}/{PROGRAM} kit open", shell(archive));
+    let requirement = match (key.is_in_archive, manifest.sharing) {
         (true, _) => "It needs nothing else".to_owned(),
         (_, Some(sharing)) => {
             format!("It asks for {} of the {} shares", sharing.needed, sharing.total)
@@ -83,7 +83,7 @@ pub(crate) fn without_shares(
         SectionBody::Drawing {
             html: format!("<pre class=\"big\">{}</pre>", html::escape(&commands)),
             text: format!(
-                "As root on any Linux machine ({}), in the directory of the archive. {asks}, restores the \
+                "As root on any Linux machine ({}), in the directory of the archive. {requirement}, restores the \
                  configuration, and shows the command that restores the data: type that next.",
                 std::env::consts::ARCH
             ),
@@ -94,7 +94,7 @@ pub(crate) fn without_shares(
             "If `uname -m` prints {other}, type this after unpacking:"
         )));
         report.continue_section(SectionBody::Lines(vec![format!(
-            "cp {} {FOLDER}/{PROGRAM}",
+            "cp {} {KIT_DIR}/{PROGRAM}",
             programs::path_of(other)
         )]));
     }
@@ -105,33 +105,33 @@ pub(crate) fn without_shares(
              instead. The first shows the serial number of the disk. Then reboot."
                 .into(),
         ));
-        let rescue = format!("{FOLDER}/{PROGRAM} rescue {} --to-disk SERIAL", shell(&manifest.host));
+        let rescue = format!("{KIT_DIR}/{PROGRAM} rescue {} --to-disk SERIAL", shell(&manifest.host));
         report.continue_section(SectionBody::Lines(vec!["lsblk -do NAME,SIZE,MODEL,SERIAL".into(), rescue]));
     }
-    let mut facts: Vec<(String, String)> = Vec::new();
+    let mut rows: Vec<(String, String)> = Vec::new();
     for url in &manifest.urls {
-        facts.push(("Repository".to_owned(), url.clone()));
-        facts.extend(
+        rows.push(("Repository".to_owned(), url.clone()));
+        rows.extend(
             manifest
                 .ways
                 .iter()
                 .filter(|connection| connection.url == *url)
-                .flat_map(|connection| connection.facts()),
+                .flat_map(|connection| connection.page_rows()),
         );
     }
-    let mut fact = |name: &str, value: &str| facts.push((name.to_owned(), value.to_owned()));
-    fact("Fingerprint", &manifest.fingerprint);
-    fact("Made", &format::utc(manifest.made));
-    fact("Key", &manifest.slot);
+    let mut add_row = |name: &str, value: &str| rows.push((name.to_owned(), value.to_owned()));
+    add_row("Fingerprint", &manifest.fingerprint);
+    add_row("Made", &format::utc(manifest.made));
+    add_row("Key", &manifest.slot);
     let version = env!("CARGO_PKG_VERSION");
-    fact(
+    add_row(
         "Program",
         &format!("Lifeboat {version}; the archive contains builds for {}", manifest.processors.join(" and ")),
     );
-    if manifest.sharing.is_none() && !key.is_inside {
-        fact("Passphrase is kept at", BLANK);
+    if manifest.sharing.is_none() && !key.is_in_archive {
+        add_row("Passphrase is kept at", BLANK);
     }
-    report.add("The backups", SectionBody::Pairs(facts));
+    report.add("The backups", SectionBody::Pairs(rows));
     if let Some(url) = manifest.urls.first() {
         let command = format!("lifeboat kit open --repo {} --host {}", shell(url), shell(&manifest.host));
         report.add("Without the archive, once Lifeboat is installed", SectionBody::Lines(vec![command]));
@@ -140,7 +140,7 @@ pub(crate) fn without_shares(
              one. Or build it from its source, with Rust and a C compiler: cargo install --locked --path ."
         )));
     }
-    report.add("If the kit is stolen", SectionBody::Text(risk(key)));
+    report.add("If the kit is stolen", SectionBody::Text(describe_risk(key)));
     let slot = shell(&manifest.slot);
     report.continue_section(SectionBody::Lines(vec![
         format!("lifeboat key remove {slot}"),
@@ -162,8 +162,8 @@ fn add_site(report: &mut ReportDocument, context: &Context) {
         let sources: Vec<String> = job.sources.iter().map(|path| path.to_string_lossy().into()).collect();
         let databases = job.database.iter().map(|database| format!("database {}", database.name));
         let project = job.compose.iter().map(|name| format!("project {name}"));
-        let what = sources.into_iter().chain(project).chain(databases).collect::<Vec<_>>().join(", ");
-        vec![name.clone(), what, job.schedule.clone().unwrap_or_default()]
+        let contents = sources.into_iter().chain(project).chain(databases).collect::<Vec<_>>().join(", ");
+        vec![name.clone(), contents, job.schedule.clone().unwrap_or_default()]
     };
     if !settings.job.is_empty() {
         let rows = settings.job.iter().map(row).collect();
@@ -184,20 +184,20 @@ fn add_share(report: &mut ReportDocument, manifest: &KitManifest, (number, share
     // Upper case gives a smaller QR code, and the share parser accepts it too.
     let code = QrCode::new(share.expose().to_ascii_uppercase());
     // Inside HTML, the XML declaration must be removed.
-    let drawing = code.map(|code| {
-        let image = code.render::<svg::Color<'_>>().min_dimensions(CODE_PIXELS, CODE_PIXELS).build();
+    let qr_svg = code.map(|code| {
+        let image = code.render::<svg::Color<'_>>().min_dimensions(QR_CODE_PIXELS, QR_CODE_PIXELS).build();
         image.find("<svg").map(|at| image[at..].to_owned()).unwrap_or_default()
     });
     let (prefix, letters) = share.expose().split_at(share.expose().find('1').map_or(0, |at| at + 1));
     let letters: Vec<char> = letters.chars().collect();
     let groups = letters.chunks(4).map(|group| group.iter().collect::<String>());
     let groups: Vec<String> = std::iter::once(prefix.to_owned()).chain(groups).collect();
-    let spelled: Vec<String> = groups.chunks(6).map(|line| line.join(" ")).collect();
+    let share_lines: Vec<String> = groups.chunks(6).map(|line| line.join(" ")).collect();
     report.add_on_new_page(
         format!("Share {number} of {total} of the key to the backups of {}", manifest.host),
         SectionBody::Drawing {
             // A share always fits in a QR code.
-            html: format!("{}<pre class=\"big\">{}</pre>", drawing.unwrap_or_default(), spelled.join("\n")),
+            html: format!("{}<pre class=\"big\">{}</pre>", qr_svg.unwrap_or_default(), share_lines.join("\n")),
             text: format!(
                 "Any {needed} of the {total} shares open all backups; one alone opens nothing. Keep this share apart \
                  from the others. The kit asks for it: lifeboat kit open. Made {}, key {}.",

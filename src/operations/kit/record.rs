@@ -23,9 +23,9 @@ use crate::kit::bootable::BootImageRecord;
 use crate::kit::{FILE_MAX_BYTES, KitArchive, KitManifest};
 
 /// State files: the record of the last kit, which earlier releases also read, and the list of earlier kits.
-const LAST: &str = "kit";
-const EARLIER: &str = "kits";
-const EARLIER_MAX: usize = 100;
+const LAST_KIT_FILE: &str = "kit";
+const EARLIER_KITS_FILE: &str = "kits";
+const EARLIER_KITS_MAX: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct KitRecord {
@@ -69,10 +69,10 @@ pub(crate) struct AccessKeyRecord {
 }
 
 /// A hash of the ids of the long-term access keys with which this process opens `choice`; `None` if there are none.
-pub(crate) fn access_ids(choice: &RepositoryChoice, client: &Client) -> Option<String> {
-    let keys = choice
-        .urls()
-        .filter_map(|url| location::parse(url).ok()?.access_key(&choice.store_options, client).ok()??.lines);
+pub(crate) fn access_key_ids_hash(choice: &RepositoryChoice, client: &Client) -> Option<String> {
+    let keys = choice.urls().filter_map(|url| {
+        location::parse(url).ok()?.access_key(&choice.store_options, client).ok()??.credentials_text
+    });
     let ids: String = keys.filter_map(|key| key.expose().lines().next().map(str::to_owned)).collect();
     (!ids.is_empty()).then(|| blake3::hash(ids.as_bytes()).to_hex().to_string())
 }
@@ -80,8 +80,10 @@ pub(crate) fn access_ids(choice: &RepositoryChoice, client: &Client) -> Option<S
 /// Records whether this machine still uses the access keys of its kits for `choice`.
 pub(crate) fn check_access_keys(context: &Context, choice: &RepositoryChoice, client: &Client) {
     let location = client.location();
-    if KitRecord::all(context).iter().any(|record| record.location == location && record.access.is_some())
-        && let Some(ids) = access_ids(choice, client)
+    if KitRecord::read_all(context)
+        .iter()
+        .any(|record| record.location == location && record.access.is_some())
+        && let Some(ids) = access_key_ids_hash(choice, client)
     {
         update(context, |record| {
             if let Some(access) = record.access.as_mut().filter(|_| record.location == location) {
@@ -101,16 +103,16 @@ fn store(records: &[KitRecord], context: &Context) -> Result<(), Failure> {
     let Some((last, earlier)) = records.split_last() else { return Ok(()) };
     let state = context.state_dir()?;
     // These types can always be serialised.
-    if !earlier.is_empty() || state.join(EARLIER).exists() {
-        let kept = &earlier[earlier.len().saturating_sub(EARLIER_MAX)..];
-        atomic_write(&state.join(EARLIER), &serde_json::to_vec(kept).unwrap_or_default())?;
+    if !earlier.is_empty() || state.join(EARLIER_KITS_FILE).exists() {
+        let kept = &earlier[earlier.len().saturating_sub(EARLIER_KITS_MAX)..];
+        atomic_write(&state.join(EARLIER_KITS_FILE), &serde_json::to_vec(kept).unwrap_or_default())?;
     }
-    Ok(atomic_write(&state.join(LAST), &serde_json::to_vec(last).unwrap_or_default())?)
+    Ok(atomic_write(&state.join(LAST_KIT_FILE), &serde_json::to_vec(last).unwrap_or_default())?)
 }
 
 /// Applies `change` to each record, and saves them if any changed.
 fn update(context: &Context, change: impl FnMut(&mut KitRecord)) {
-    let before = KitRecord::all(context);
+    let before = KitRecord::read_all(context);
     let mut records = before.clone();
     records.iter_mut().for_each(change);
     if records != before
@@ -123,12 +125,12 @@ fn update(context: &Context, change: impl FnMut(&mut KitRecord)) {
 impl KitRecord {
     /// The record of the last kit.
     pub(crate) fn read(context: &Context) -> Option<Self> {
-        load(LAST, context)
+        load(LAST_KIT_FILE, context)
     }
 
     /// The records of all kits, oldest first.
-    fn all(context: &Context) -> Vec<Self> {
-        let mut records: Vec<Self> = load(EARLIER, context).unwrap_or_default();
+    fn read_all(context: &Context) -> Vec<Self> {
+        let mut records: Vec<Self> = load(EARLIER_KITS_FILE, context).unwrap_or_default();
         if let Some(last) = Self::read(context) {
             records.retain(|one| one.archive != last.archive);
             records.push(last);
@@ -137,29 +139,29 @@ impl KitRecord {
     }
 
     /// The record of the kit with this manifest, if this machine has made it.
-    pub(crate) fn of(manifest: &KitManifest, context: &Context) -> Option<Self> {
-        let is_it = |one: &Self| match one.made {
+    pub(crate) fn for_manifest(manifest: &KitManifest, context: &Context) -> Option<Self> {
+        let matches_manifest = |one: &Self| match one.made {
             Some(made) => made == manifest.made,
             None => {
                 matches!(KitArchive::read(&one.archive), Ok(Some(kit)) if kit.manifest.made == manifest.made)
             }
         };
-        Self::all(context).into_iter().rfind(is_it)
+        Self::read_all(context).into_iter().rfind(matches_manifest)
     }
 
     /// Saves the record of a kit that was just made.
     pub(crate) fn save(&self, context: &Context) -> Result<(), Failure> {
-        let mut records = Self::all(context);
+        let mut records = Self::read_all(context);
         records.retain(|one| one.archive != self.archive);
         records.push(self.clone());
         store(&records, context)
     }
 
     /// Records that the kit has opened the repository, with `slot` if that is known.
-    pub(crate) fn record_success(&self, slot: Option<&str>, lacks_files: bool, context: &Context) {
+    pub(crate) fn record_success(&self, slot: Option<&str>, has_missing_files: bool, context: &Context) {
         self.amend(context, |record| {
             record.slot = slot.unwrap_or(&self.slot).to_owned();
-            (record.has_lost_key, record.has_failed, record.lacks_files) = (false, false, lacks_files);
+            (record.has_lost_key, record.has_failed, record.lacks_files) = (false, false, has_missing_files);
             record.access.take_if(|access| access.are_given_up);
         });
     }
@@ -213,7 +215,7 @@ impl KitRecord {
         command
     }
 
-    fn is_bound(&self) -> bool {
+    fn is_passphrase_bound(&self) -> bool {
         let read = || Some(KitArchive::read(&self.archive).ok()??.is_passphrase_bound());
         self.is_bound.or_else(read).unwrap_or(true)
     }
@@ -222,7 +224,7 @@ impl KitRecord {
 /// The newest kit of each repository.
 fn newest_per_repository(context: &Context) -> Vec<KitRecord> {
     let mut newest: Vec<KitRecord> = Vec::new();
-    for record in KitRecord::all(context).into_iter().rev() {
+    for record in KitRecord::read_all(context).into_iter().rev() {
         let is_configured =
             context.settings().is_ok_and(|all| all.repository.contains_key(&record.repository));
         let is_other =
@@ -237,9 +239,9 @@ fn newest_per_repository(context: &Context) -> Vec<KitRecord> {
 /// The problems that `status` shows for kits that are out of date.
 pub(crate) fn problems(context: &Context) -> Vec<HealthProblem> {
     let problem = |record: &KitRecord| {
-        let of_image = || record.image.as_ref()?.outdated_reason(record.made, context.interrupt_flag());
+        let image_reason = || record.image.as_ref()?.outdated_reason(record.made, context.interrupt_flag());
         // Unreadable files are not fixed by renewing the kit, so suggest another test for those.
-        let (text, command) = match record.outdated_reason(context).or_else(of_image) {
+        let (text, command) = match record.outdated_reason(context).or_else(image_reason) {
             Some(text) => (text, record.renewal_command(context)),
             None if record.lacks_files => (
                 "the kit could not read a file of each job in its last test",
@@ -255,7 +257,7 @@ pub(crate) fn problems(context: &Context) -> Vec<HealthProblem> {
 /// Records whether the repository still has the slots of its kits.
 pub fn check_key_slots(context: &Context, client: &Client) {
     let location = client.location();
-    if KitRecord::all(context).iter().any(|record| record.location == location)
+    if KitRecord::read_all(context).iter().any(|record| record.location == location)
         && let Ok(slots) = list_slots(client)
     {
         update(context, |record| {
@@ -277,8 +279,8 @@ pub struct AffectedKit {
 }
 
 /// The kits whose key slot was `slot`.
-fn opened_by(slot: &str, context: &Context) -> Vec<KitRecord> {
-    KitRecord::all(context).into_iter().filter(|record| record.slot == slot).collect()
+fn kits_with_slot(slot: &str, context: &Context) -> Vec<KitRecord> {
+    KitRecord::read_all(context).into_iter().filter(|record| record.slot == slot).collect()
 }
 
 fn invalidate(record: &KitRecord, why: &str, context: &Context) -> AffectedKit {
@@ -289,24 +291,25 @@ fn invalidate(record: &KitRecord, why: &str, context: &Context) -> AffectedKit {
 }
 
 /// The kit of another machine, if the slot was made for one.
-fn foreign_kit(slot: &str, what: &str) -> Option<AffectedKit> {
+fn foreign_kit(slot: &str, consequence: &str) -> Option<AffectedKit> {
     SlotName::parse(slot).filter(|name| name.label == "kit")?;
-    let text = format!("{} was the key of a kit created on another machine: {what}", escape::text(slot));
+    let text =
+        format!("{} was the key of a kit created on another machine: {consequence}", escape::text(slot));
     Some(AffectedKit { archive: None, is_spoiled: true, text })
 }
 
 /// Records that `slot` was removed, and returns the kits that it opened.
-pub fn after_removal(slot: &str, context: &Context) -> Vec<AffectedKit> {
-    match opened_by(slot, context).as_slice() {
+pub fn record_slot_removal(slot: &str, context: &Context) -> Vec<AffectedKit> {
+    match kits_with_slot(slot, context).as_slice() {
         [] => Vec::from_iter(foreign_kit(slot, "that kit no longer works")),
         records => records.iter().map(|record| invalidate(record, "", context)).collect(),
     }
 }
 
 /// Records that the slot `new` has replaced `old` with another passphrase, and returns the kits of `old`.
-pub fn after_passwd(old: &str, new: &str, context: &Context) -> Vec<AffectedKit> {
+pub fn record_passphrase_change(old: &str, new: &str, context: &Context) -> Vec<AffectedKit> {
     let affected = |record: &KitRecord| {
-        if record.is_bound() {
+        if record.is_passphrase_bound() {
             return invalidate(record, ", because it depends on the old passphrase", context);
         }
         record.amend(context, |record| (record.slot, record.has_lost_key) = (new.to_owned(), false));
@@ -314,7 +317,7 @@ pub fn after_passwd(old: &str, new: &str, context: &Context) -> Vec<AffectedKit>
             format!("the kit {} now opens with the new passphrase only", escape::path(&record.archive));
         AffectedKit { archive: Some(record.archive.clone()), is_spoiled: false, text }
     };
-    match opened_by(old, context).as_slice() {
+    match kits_with_slot(old, context).as_slice() {
         [] => Vec::from_iter(foreign_kit(old, "run `lifeboat kit test` there")),
         records => records.iter().map(affected).collect(),
     }

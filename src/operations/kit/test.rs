@@ -13,7 +13,7 @@ use config::environment;
 use context::Context;
 use context::browsing::BrowseSession;
 use context::exit::Failure;
-use context::published::CONFIGURATION;
+use context::published::CONFIG_NAME;
 use context::scratch::ScratchDir;
 use context::selection::{own_host, path_of};
 use engine::base::check::{CheckRecord, CheckResult};
@@ -37,8 +37,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::kit::gaps::{self, BackedUpJob, KitLimitation};
-use crate::kit::open::{manifest, with_first_reachable};
-use crate::kit::{FOLDER, KitArchive, KitManifest, KitRecord, PASSPHRASE, PROGRAM, SITE, key, not_covered};
+use crate::kit::open::{read_manifest, with_first_reachable};
+use crate::kit::{
+    KIT_DIR, KitArchive, KitManifest, KitRecord, PASSPHRASE_FILE, PROGRAM, SITE_DIR, key, not_covered_warning,
+};
 
 /// Maximum output captured from the program under test.
 const OUTPUT_MAX_BYTES: usize = 16 << 20;
@@ -85,18 +87,18 @@ pub fn test(
             .hint("create one with `lifeboat kit create`, or specify an archive")
     })?;
     if archive.is_dir() {
-        let manifest = manifest(&archive, context)?;
-        with_first_reachable(&manifest, &archive, context, |_, context| read_each(context))
+        let manifest = read_manifest(&archive, context)?;
+        with_first_reachable(&manifest, &archive, context, |_, context| read_sample_files(context))
     } else {
-        in_sandbox(&archive, shares_file, context)
+        test_in_sandbox(&archive, shares_file, context)
     }
 }
 
 /// Opens a kit that this program has just made, in an empty environment. The kit's copy of the program is not run,
 /// because hardened machines mount the temporary directory noexec.
 pub(crate) fn test_open(archive: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
-    let (scratch, own) = (ScratchDir::create(None, "kit", context)?, environment::current_exe()?);
-    let (dir, home) = (scratch.path.join(FOLDER), scratch.path.join("home"));
+    let (scratch, current_exe) = (ScratchDir::create(None, "kit", context)?, environment::current_exe()?);
+    let (dir, home) = (scratch.path.join(KIT_DIR), scratch.path.join("home"));
     let unpack = || {
         for entry in tar::Archive::new(File::open(archive)?).entries_with_seek()? {
             let mut entry = entry?;
@@ -104,16 +106,16 @@ pub(crate) fn test_open(archive: &Path, passphrase: &SecretText, context: &Conte
                 entry.unpack_in(&scratch.path)?;
             }
         }
-        fs::create_dir(&home).and_then(|()| std::os::unix::fs::symlink(&own, dir.join(PROGRAM)))
+        fs::create_dir(&home).and_then(|()| std::os::unix::fs::symlink(&current_exe, dir.join(PROGRAM)))
     };
     unpack().map_err(|error| SysError::at("unpack", archive, error))?;
-    atomic_write(&dir.join(PASSPHRASE), passphrase.expose().as_bytes())?;
+    atomic_write(&dir.join(PASSPHRASE_FILE), passphrase.expose().as_bytes())?;
     run_kit_program::<BootstrapOutput>(&["kit", "open"], &dir, &dir, &home, context)
         .map(drop)
         .map_err(|refusal| refusal.failure)
 }
 
-fn in_sandbox(
+fn test_in_sandbox(
     archive: &Path,
     shares_file: Option<&Path>,
     context: &Context,
@@ -121,28 +123,32 @@ fn in_sandbox(
     let scratch = ScratchDir::create(None, "kit", context)?;
     let file = File::open(archive).map_err(|error| SysError::at("read", archive, error))?;
     tar::Archive::new(file).unpack(&scratch.path).map_err(|error| SysError::at("unpack", archive, error))?;
-    let dir = scratch.path.join(FOLDER);
+    let dir = scratch.path.join(KIT_DIR);
     let kit = KitArchive::read(archive)?.map(|kit| kit.manifest).unwrap_or_default();
     let passphrase = key::kit_passphrase(&dir, kit.sharing, shares_file, context)?;
-    atomic_write(&dir.join(PASSPHRASE), passphrase.expose().as_bytes())?;
+    atomic_write(&dir.join(PASSPHRASE_FILE), passphrase.expose().as_bytes())?;
     let home = scratch.path.join("home");
     fs::create_dir(&home).map_err(|error| SysError::at("create", &home, error))?;
-    let note = KitRecord::of(&kit, context);
-    let tried = run_kit_test(&kit, &dir, &home, context);
+    let record = KitRecord::for_manifest(&kit, context);
+    let result = run_kit_test(&kit, &dir, &home, context);
     // A mistyped passphrase says nothing about the kit.
-    if let (Some(note), Err(KitRunError { is_key_error: false, .. })) = (&note, &tried)
+    if let (Some(record), Err(KitRunError { is_key_error: false, .. })) = (&record, &result)
         && !context.interrupt_flag().is_set()
     {
-        note.record_failure(context);
+        record.record_failure(context);
     }
-    let mut document = tried.map_err(|refusal| refusal.failure)?;
-    let lacks_files = document.series.as_ref().is_some_and(|saved| saved.len() > document.read.len());
+    let mut document = result.map_err(|refusal| refusal.failure)?;
+    let has_missing_files = document.series.as_ref().is_some_and(|saved| saved.len() > document.read.len());
     add_gaps(&mut document, &kit, &dir, context)?;
-    if let Some(note) = note {
-        note.record_success(document.slot.as_deref(), lacks_files && !document.problems.is_empty(), context);
-        if note.is_outdated(context) {
+    if let Some(record) = record {
+        record.record_success(
+            document.slot.as_deref(),
+            has_missing_files && !document.problems.is_empty(),
+            context,
+        );
+        if record.is_outdated(context) {
             let text =
-                format!("restore the latest configuration; renew it: {}", note.renewal_command(context));
+                format!("restore the latest configuration; renew it: {}", record.renewal_command(context));
             document.cannot.push(KitLimitation { kind: "configuration".into(), text });
         }
     }
@@ -186,10 +192,11 @@ fn run_kit_test(
     if opened.host.is_none() {
         document.problems.push("no configuration was published (`lifeboat config publish`)".into());
     }
-    document.problems.extend(gaps::unrestored_files(&dir.join(SITE), &opened.written));
+    document.problems.extend(gaps::unrestored_files(&dir.join(SITE_DIR), &opened.written));
     if let (None, Some(url)) = (&document.series, kit.urls.first()) {
-        let words = ["snapshots", "--repo", url, "--passphrase-file"];
-        let listed = run_kit_program::<SnapshotsOutput>(&words, &dir.join(PASSPHRASE), dir, home, context);
+        let args = ["snapshots", "--repo", url, "--passphrase-file"];
+        let listed =
+            run_kit_program::<SnapshotsOutput>(&args, &dir.join(PASSPHRASE_FILE), dir, home, context);
         document.series = listed.ok().map(|listed| listed.snapshots);
     }
     if document.series.is_none() {
@@ -207,13 +214,14 @@ fn add_gaps(
     dir: &Path,
     context: &Context,
 ) -> Result<(), Failure> {
-    let path = dir.join(SITE).join(CONFIGURATION);
+    let path = dir.join(SITE_DIR).join(CONFIG_NAME);
     // Resolve relative paths as in this machine's configuration.
-    let place = config::locate(context.global.config.as_deref(), &context.environment);
-    let parse = |text: String| config::parse(&text, place.as_ref().unwrap_or(&path), &context.environment);
-    let packed = config::read(&path).ok().and_then(|text| parse(text).ok());
-    document.cannot = packed.as_ref().map(gaps::limitations).unwrap_or_default();
-    if packed.is_none() && path.exists() {
+    let config_path = config::locate(context.global.config.as_deref(), &context.environment);
+    let parse =
+        |text: String| config::parse(&text, config_path.as_ref().unwrap_or(&path), &context.environment);
+    let kit_settings = config::read(&path).ok().and_then(|text| parse(text).ok());
+    document.cannot = kit_settings.as_ref().map(gaps::limitations).unwrap_or_default();
+    if kit_settings.is_none() && path.exists() {
         let result =
             CheckResult::not_checked("this program cannot read the kit's configuration; renew the kit");
         document.not_checked.push(CheckRecord::required("the jobs and secrets of the kit's machine", result));
@@ -223,78 +231,85 @@ fn add_gaps(
         document.not_checked.push(CheckRecord::optional("the jobs of this machine", result));
     }
     // The kit knows only the jobs that existed when it was made, and this machine may be another one.
-    let own = own_host(context)?;
-    let configurations = [(kit.host.as_str(), packed.as_ref()), (own.as_str(), context.settings().ok())];
-    let (mut unsaved, mut elsewhere) = (BTreeSet::new(), BTreeSet::new());
+    let local_host = own_host(context)?;
+    let configurations =
+        [(kit.host.as_str(), kit_settings.as_ref()), (local_host.as_str(), context.settings().ok())];
+    let (mut missing_jobs, mut uncovered_jobs) = (BTreeSet::new(), BTreeSet::new());
     for (host, settings) in configurations {
         let Some(settings) = settings else { continue };
-        unsaved.extend(
+        missing_jobs.extend(
             document.series.iter().flat_map(|saved| gaps::jobs_without_backup(kit, (host, settings), saved)),
         );
-        let only = context.global.repo.as_deref().filter(|name| settings.repository.contains_key(*name));
+        let selected_repository =
+            context.global.repo.as_deref().filter(|name| settings.repository.contains_key(*name));
         let jobs = kit.jobs_elsewhere(settings).into_iter();
-        elsewhere.extend(jobs.filter(|(_, repository)| only.is_none_or(|only| only == *repository)));
+        uncovered_jobs.extend(
+            jobs.filter(|(_, repository)| selected_repository.is_none_or(|only| only == *repository)),
+        );
     }
-    for (host, job) in unsaved {
+    for (host, job) in missing_jobs {
         let command = format!("lifeboat backup {}", escape::shell(&job));
         document.problems.push(format!("{host}/{job}: there is no backup yet; run `{command}`"));
     }
-    document.problems.extend(elsewhere.into_iter().map(|(job, repository)| not_covered(job, repository)));
+    document
+        .problems
+        .extend(uncovered_jobs.into_iter().map(|(job, repository)| not_covered_warning(job, repository)));
     Ok(())
 }
 
-/// Runs the kit's program with `words` and `path`, an empty home directory and no other variables.
+/// Runs the kit's program with `args` and `path`, an empty home directory and no other variables.
 fn run_kit_program<T: DeserializeOwned>(
-    words: &[&str],
+    args: &[&str],
     path: &Path,
     dir: &Path,
     home: &Path,
     context: &Context,
 ) -> Result<T, KitRunError> {
     let program: PathBuf = dir.join(PROGRAM);
-    let mut invocation = Invocation::new(&program, words.iter().map(Into::into).chain([path.to_owned()]))
-        .variable("HOME", home)
+    let mut invocation = Invocation::new(&program, args.iter().map(Into::into).chain([path.to_owned()]))
+        .with_env("HOME", home)
         // Do not use this machine's instance role, which a replacement machine would not have.
-        .variable("AWS_EC2_METADATA_DISABLED", "true")
-        .variable("PATH", "/usr/bin:/bin");
-    let own = home.join(CONFIGURATION);
+        .with_env("AWS_EC2_METADATA_DISABLED", "true")
+        .with_env("PATH", "/usr/bin:/bin");
+    let home_config = home.join(CONFIG_NAME);
     // Keep the program from reading this machine's system-wide configuration.
-    if Path::new(config::SYSTEM_FILE).exists() && (words == ["kit", "open"] || own.exists()) {
-        invocation = invocation.variable("LIFEBOAT_CONFIG", own);
+    if Path::new(config::SYSTEM_FILE).exists() && (args == ["kit", "open"] || home_config.exists()) {
+        invocation = invocation.with_env("LIFEBOAT_CONFIG", home_config);
     }
     invocation.arguments.push("--json".into());
     invocation.clean_environment = true;
     invocation.environment.directory = Some(home.to_owned());
     invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
-    let finished = invocation.run(ChildInput::Nothing, Some(context.interrupt()?)).map_err(Failure::from)?;
-    let document = serde_json::from_slice::<Value>(&finished.stdout).ok();
+    let output = invocation.run(ChildInput::Nothing, Some(context.interrupt()?)).map_err(Failure::from)?;
+    let document = serde_json::from_slice::<Value>(&output.stdout).ok();
     match document.filter(|document| document["schema"] != "lifeboat.error/1") {
         Some(document) => serde_json::from_value(document).map_err(|error| {
             Failure::new(ErrorKind::Failed, format!("the kit's program printed invalid output: {error}"))
                 .into()
         }),
         None => {
-            let command = format!("`lifeboat {}`", words.join(" "));
-            let text = format!("the kit is not enough: with nothing else, {command} {}", finished.describe());
-            let is_key_error = finished.exit == ExitReason::Exited(ErrorKind::Key.exit_status().into());
+            let command = format!("`lifeboat {}`", args.join(" "));
+            let text = format!("the kit is not enough: with nothing else, {command} {}", output.describe());
+            let is_key_error = output.exit == ExitReason::Exited(ErrorKind::Key.exit_status().into());
             Err(KitRunError { failure: Failure::new(ErrorKind::Failed, text), is_key_error })
         }
     }
 }
 
 /// Reads one file from the newest snapshot of each job.
-fn read_each(context: &Context) -> Result<KitTestReport, Failure> {
-    let opened = BrowseSession::new(context, Role::Restorer, "reading files")?;
+fn read_sample_files(context: &Context) -> Result<KitTestReport, Failure> {
+    let session = BrowseSession::new(context, Role::Restorer, "reading files")?;
     let mut document = KitTestReport { schema: "lifeboat.kit-test/1".into(), ..KitTestReport::default() };
-    let newest = opened.newest_of_each()?;
-    document.slot = Some(opened.browse_context()?.repository.repository().keyring().origin().to_owned());
-    let of = |snapshot: &Snapshot| BackedUpJob { host: snapshot.host.clone(), job: snapshot.job.clone() };
-    document.series = Some(newest.iter().map(of).collect());
+    let newest = session.newest_of_each()?;
+    document.slot = Some(session.browse_context()?.repository.repository().keyring().origin().to_owned());
+    let backed_up_job =
+        |snapshot: &Snapshot| BackedUpJob { host: snapshot.host.clone(), job: snapshot.job.clone() };
+    document.series = Some(newest.iter().map(backed_up_job).collect());
     for snapshot in newest {
         let job = series(&snapshot);
-        match read_one(&opened, &snapshot) {
+        match read_sample_file(&session, &snapshot) {
             Ok(Some((file, bytes))) => {
-                if is_state(&file) && !snapshot.sources.is_empty() {
+                if is_system_state_path(&file) && !snapshot.sources.is_empty() {
                     let result = CheckResult::not_checked("its newest snapshot has only the system's state");
                     document.not_checked.push(CheckRecord::optional(format!("the files of {job}"), result));
                 }
@@ -304,38 +319,41 @@ fn read_each(context: &Context) -> Result<KitTestReport, Failure> {
             Err(failure) => document.problems.push(format!("{job}: {}", failure.message())),
         }
     }
-    opened.finish();
+    session.finish();
     if document.read.is_empty() && document.problems.is_empty() {
         document.problems.push("there is no backup yet".into());
     }
     Ok(document)
 }
 
-fn is_state(path: &str) -> bool {
+fn is_system_state_path(path: &str) -> bool {
     Path::new(path).starts_with(model::DIRECTORY)
 }
 
 /// Reads the first non-empty file, and returns its path and size. Uses a file of the system state only if there is no
 /// other.
-fn read_one(opened: &BrowseSession<'_>, snapshot: &Snapshot) -> Result<Option<(String, u64)>, Failure> {
-    let (reading, root) = (opened.browse_context()?, path_of(None)?);
+fn read_sample_file(
+    session: &BrowseSession<'_>,
+    snapshot: &Snapshot,
+) -> Result<Option<(String, u64)>, Failure> {
+    let (browse_context, root) = (session.browse_context()?, path_of(None)?);
     let mut found: Option<EntryRow> = None;
-    let mut see = |row: EntryRow| {
+    let mut visit = |row: EntryRow| {
         let is_readable = row.kind == EntryKind::File && row.size > 0 && row.fault.is_none();
         if !is_readable || row.path_base64.is_some() {
             return Ok(());
         }
-        if is_state(&found.insert(row).path) {
+        if is_system_state_path(&found.insert(row).path) {
             return Ok(());
         }
         // Abort the listing: one file is enough.
         Err(BrowseError::Output(io::ErrorKind::Other.into()))
     };
-    match ls::list(&reading, snapshot, &root, true, &mut see) {
+    match ls::list(&browse_context, snapshot, &root, true, &mut visit) {
         Err(error) if found.is_none() => return Err(error.into()),
         _ => {}
     }
     let Some(row) = found else { return Ok(None) };
-    cat::cat(&reading, snapshot, &path_of(Some(Path::new(&row.path)))?, &mut io::sink())?;
+    cat::cat(&browse_context, snapshot, &path_of(Some(Path::new(&row.path)))?, &mut io::sink())?;
     Ok(Some((row.path, row.size)))
 }

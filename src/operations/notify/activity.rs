@@ -21,20 +21,20 @@ pub struct Activity {
     pub job: Option<String>,
     /// The repository, if it has a name in the configuration.
     pub repository: Option<String>,
-    pub began: Timestamp,
+    pub started_at: Timestamp,
     /// The id that links a run's start and end events.
-    pub run: String,
+    pub run_id: String,
     pub metrics: RunMetrics,
     /// The process's CPU time when the activity began, in seconds.
-    pub began_cpu_seconds: f64,
+    pub cpu_seconds_at_start: f64,
     /// For how long the machine had been suspended by then.
-    pub began_asleep_seconds: i64,
+    pub asleep_seconds_at_start: i64,
     pub details: BTreeMap<String, String>,
     pub is_drill: bool,
     /// Overrides `name` in the problem key, so that a quick check cannot resolve a thorough check's alert.
     pub key_subject: Option<String>,
     /// Overrides `name` in records.
-    pub recorded_as: Option<String>,
+    pub record_name_override: Option<String>,
     /// True if the problem is not tied to one host, so any host can resolve it.
     pub is_host_independent: bool,
     /// Overrides the title generated from the other fields.
@@ -52,10 +52,10 @@ impl Activity {
         Self {
             kind,
             name: name.to_owned(),
-            began: SystemClock.now(),
-            run: monitoring::notify::channel::ping::run_id(),
-            began_cpu_seconds: process::cpu_seconds(),
-            began_asleep_seconds: awake_and_asleep_seconds().1,
+            started_at: SystemClock.now(),
+            run_id: monitoring::notify::channel::ping::run_id(),
+            cpu_seconds_at_start: process::cpu_seconds(),
+            asleep_seconds_at_start: awake_and_asleep_seconds().1,
             ..Self::default()
         }
     }
@@ -76,16 +76,16 @@ impl Activity {
 
     /// The name used in records. Ad hoc backups get a trailing slash, so they cannot collide with a job name.
     pub(super) fn record_name(&self) -> String {
-        let is_of_paths = self.kind == "backup" && self.job.is_none();
-        if is_of_paths { format!("{}/", self.name) } else { self.name.clone() }
+        let is_ad_hoc_backup = self.kind == "backup" && self.job.is_none();
+        if is_ad_hoc_backup { format!("{}/", self.name) } else { self.name.clone() }
     }
 
-    pub(crate) fn record(&self, context: &Context) -> Option<TaskHistory> {
+    pub(crate) fn load_history(&self, context: &Context) -> Option<TaskHistory> {
         TaskHistoryStore::open(&context.state_dir().ok()?).load(self.kind, &self.record_key())
     }
 
     pub(super) fn record_key(&self) -> String {
-        self.recorded_as.clone().unwrap_or_else(|| self.record_name())
+        self.record_name_override.clone().unwrap_or_else(|| self.record_name())
     }
 
     pub fn add_detail(&mut self, name: &str, value: impl std::fmt::Display) {
@@ -95,10 +95,8 @@ impl Activity {
 
 pub(super) fn event(host: &str, activity: &Activity, outcome: EventOutcome, text: &str) -> NotifyEvent {
     let (kind, name) = (activity.kind, &activity.name);
-    let how = match outcome {
-        EventOutcome::Missed if kind == "lock-audit" => {
-            "found objects whose lock is missing or expires soon"
-        }
+    let outcome_text = match outcome {
+        EventOutcome::Missed if kind == "lock-audit" => "found objects whose lock is missing or expires soon",
         EventOutcome::Missed if kind == "lock-extend" => "could not lock everything",
         EventOutcome::Started => "started",
         EventOutcome::Ok => "succeeded",
@@ -109,22 +107,22 @@ pub(super) fn event(host: &str, activity: &Activity, outcome: EventOutcome, text
         EventOutcome::Damage => "found damage",
         EventOutcome::Notice => "has a notice",
     };
-    let how = activity.outcome_text.as_deref().unwrap_or(how);
-    let what = match kind {
+    let outcome_text = activity.outcome_text.as_deref().unwrap_or(outcome_text);
+    let subject = match kind {
         "runbook" => format!("runbook {name}"),
         "runbook-step" => format!("runbook step {name}"),
         _ => format!("{kind} of {name}"),
     };
-    let title = activity.title.clone().unwrap_or_else(|| format!("{host}: {what} {how}"));
+    let title = activity.title.clone().unwrap_or_else(|| format!("{host}: {subject} {outcome_text}"));
     let mut event = NotifyEvent::new(SystemClock.now(), host, kind, outcome, name, title).with_text(text);
     event.job = activity.job.clone();
     event.details = activity.details.clone();
-    event.details.insert("run".into(), activity.run.clone());
+    event.details.insert("run".into(), activity.run_id.clone());
     // By convention, a caller passes its trace context in this variable.
     let parent = environment::named("TRACEPARENT").and_then(|text| text.into_string().ok());
     let parent = parent.filter(|text| traces::parse_traceparent(text).is_some());
     event.details.extend(parent.map(|parent| ("traceparent".to_owned(), parent)));
-    event.began = Some(activity.began);
+    event.began = Some(activity.started_at);
     event.is_drill = activity.is_drill;
     event.severity = activity.severity.unwrap_or(event.severity);
     event.key = activity.key(host);

@@ -21,14 +21,14 @@ const SECRET_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Reads the secrets that channels refer to.
 pub struct CliSecrets {
-    credentials: Option<PathBuf>,
+    credentials_dir: Option<PathBuf>,
     pub home: HomeDir,
 }
 
 impl CliSecrets {
-    pub fn of(context: &Context) -> Self {
+    pub fn new(context: &Context) -> Self {
         Self {
-            credentials: context.environment.path("CREDENTIALS_DIRECTORY"),
+            credentials_dir: context.environment.path("CREDENTIALS_DIRECTORY"),
             home: context.environment.home(),
         }
     }
@@ -42,31 +42,30 @@ impl SecretResolver for CliSecrets {
             SecretSource::Plain(text) => Ok(SecretText::new(text.clone())),
             SecretSource::File(path) => file(&self.home.resolve_argument(path)),
             SecretSource::Variable(name) => secrets::read_variable(name).map_err(message_of),
-            SecretSource::Credential(name) => match &self.credentials {
+            SecretSource::Credential(name) => match &self.credentials_dir {
                 Some(dir) => file(&dir.join(name)),
                 None => Err(format!("there is no credential {name}: CREDENTIALS_DIRECTORY is not set")),
             },
-            SecretSource::Command(script) => secret_of(Invocation::shell(script)),
+            SecretSource::Command(script) => read_command_secret(Invocation::shell(script)),
             SecretSource::Program(words) => {
-                let (program, arguments) =
-                    words.split_first().ok_or("the command for a secret is empty")?;
-                secret_of(Invocation::new(program, arguments))
+                let (program, arguments) = words.split_first().ok_or("the command for a secret is empty")?;
+                read_command_secret(Invocation::new(program, arguments))
             }
         }
     }
 }
 
-fn secret_of(invocation: Invocation) -> Result<SecretText, String> {
-    let finished = invocation
+fn read_command_secret(invocation: Invocation) -> Result<SecretText, String> {
+    let output = invocation
         .with_timeout(SECRET_TIMEOUT)
         .run(ChildInput::Nothing, None)
         .map_err(|error| format!("cannot run the command for a secret: {}", error.source))?;
-    if finished.is_success() {
-        secrets::first_line(&finished.stdout[..], "the output of the command for a secret")
+    if output.is_success() {
+        secrets::first_line(&output.stdout[..], "the output of the command for a secret")
             .map_err(|failure| failure.message().to_owned())
     } else {
         // Report only the exit status, because the output may contain the secret.
-        Err(format!("the command for a secret {}", finished.exit))
+        Err(format!("the command for a secret {}", output.exit))
     }
 }
 
@@ -75,7 +74,7 @@ pub struct Notifications {
     /// Contacts, groups and channels.
     pub config: NotifyConfig,
     secrets: CliSecrets,
-    pub(super) state: PathBuf,
+    pub(super) state_dir: PathBuf,
     origin: String,
 }
 
@@ -91,14 +90,14 @@ impl Notifications {
         let config = settings::notify_config(context.settings()?);
         Ok(Self {
             config,
-            secrets: CliSecrets::of(context),
-            state: context.state_dir()?,
+            secrets: CliSecrets::new(context),
+            state_dir: context.state_dir()?,
             origin: config_id(context),
         })
     }
 
     pub fn notifier(&self) -> Result<Notifier<'_>, Failure> {
-        let mut notifier = Notifier::open(&self.state, &self.config, &SystemClock, &self.secrets)?;
+        let mut notifier = Notifier::open(&self.state_dir, &self.config, &SystemClock, &self.secrets)?;
         notifier.origin.clone_from(&self.origin);
         Ok(notifier)
     }
@@ -111,9 +110,9 @@ pub(crate) fn rules(
     job: Option<&String>,
     repository: Option<&String>,
 ) -> Result<Vec<NotifyRule>, Failure> {
-    let all = context.settings()?;
-    let of_job = job.and_then(|name| all.job.get(name)).map(|job| &job.notify);
-    let of_repository = repository.and_then(|name| all.repository.get(name)).map(|one| &one.notify);
-    let own = of_job.into_iter().chain(of_repository).flatten().map(settings::rule);
-    Ok(own.chain(notifications.config.rules.iter().cloned()).collect())
+    let settings = context.settings()?;
+    let job_rules = job.and_then(|name| settings.job.get(name)).map(|job| &job.notify);
+    let repository_rules = repository.and_then(|name| settings.repository.get(name)).map(|one| &one.notify);
+    let specific_rules = job_rules.into_iter().chain(repository_rules).flatten().map(settings::rule);
+    Ok(specific_rules.chain(notifications.config.rules.iter().cloned()).collect())
 }

@@ -9,8 +9,8 @@ use crate::notify::Notifications;
 pub fn contact_list(context: &Context) -> Vec<ContactLine> {
     let Ok(notifications) = Notifications::open(context) else { return Vec::new() };
     let groups = notifications.config.groups.iter().map(|(name, group)| {
-        let how = if group.on_call { ", one after the other" } else { "" };
-        ContactLine { name: name.clone(), details: format!("{}{how}", group.members.join(", ")) }
+        let order_note = if group.is_on_call { ", one after the other" } else { "" };
+        ContactLine { name: name.clone(), details: format!("{}{order_note}", group.members.join(", ")) }
     });
     let contacts = notifications.config.contacts.iter().map(|(name, contact)| {
         let phone = contact.phone.as_ref().map(|phone| format!("telephone {phone}"));

@@ -58,15 +58,15 @@ impl EventSender {
     }
 
     /// True if the activity has a problem that was reported and is not yet resolved.
-    fn is_open(&self, activity: &Activity) -> Result<bool, Failure> {
+    fn has_open_problem(&self, activity: &Activity) -> Result<bool, Failure> {
         let key = activity.key(&self.host);
         Ok(self.open_keys()?.contains(&key))
     }
 
     /// The keys of all unresolved problems.
     fn open_keys(&self) -> Result<Vec<String>, Failure> {
-        let found = self.notifications.notifier()?.outbox.list()?;
-        Ok(found.entries.into_iter().filter(OutboxEntry::is_open).map(|entry| entry.event.key).collect())
+        let listing = self.notifications.notifier()?.outbox.list()?;
+        Ok(listing.entries.into_iter().filter(OutboxEntry::is_open).map(|entry| entry.event.key).collect())
     }
 
     fn raise(&self, activity: &Activity, outcome: EventOutcome, text: &str) -> Result<RaiseResult, Failure> {
@@ -104,7 +104,7 @@ pub fn report_start(context: &Context, activity: &Activity) {
     });
     match raised {
         Ok(RaiseResult::Queued(..)) => {
-            report(context, deliver(context, START_TIMEOUT, ErrorKind::Interrupted.exit_status()))
+            report_delivery(context, deliver(context, START_TIMEOUT, ErrorKind::Interrupted.exit_status()))
         }
         Ok(_) => {}
         Err(failure) => report_failure(context, &failure),
@@ -125,14 +125,14 @@ pub fn run_and_report(
 /// Records and reports a result, unless the command is waiting, was already running, or has failed in an interactive
 /// session.
 pub fn report_result(context: &Context, activity: &Activity, result: &CommandResult) {
-    let found = &activity.findings;
+    let findings = &activity.findings;
     let (outcome, text) = match result {
-        Ok(CommandOutcome::Done) => (EventOutcome::Ok, found.trim_end().to_owned()),
+        Ok(CommandOutcome::Done) => (EventOutcome::Ok, findings.trim_end().to_owned()),
         Ok(CommandOutcome::Reported(kind)) if is_benign(*kind) => return,
-        Ok(CommandOutcome::Reported(kind)) if found.is_empty() => {
-            (outcome_of(*kind), kind.meaning().to_owned())
+        Ok(CommandOutcome::Reported(kind)) if findings.is_empty() => {
+            (outcome_of(*kind), kind.description().to_owned())
         }
-        Ok(CommandOutcome::Reported(kind)) => (outcome_of(*kind), found.trim_end().to_owned()),
+        Ok(CommandOutcome::Reported(kind)) => (outcome_of(*kind), findings.trim_end().to_owned()),
         Err(failure) if is_benign(failure.kind()) => return,
         Err(failure) => (outcome_of(failure.kind()), failure.message().to_owned()),
     };
@@ -145,15 +145,16 @@ pub fn report_result(context: &Context, activity: &Activity, result: &CommandRes
     {
         return;
     }
-    let is_cut_off = has_failed && triage::was_interrupted(context, activity);
+    let was_interrupted = has_failed && triage::was_interrupted(context, activity);
     let exit_status = result.as_ref().map_or_else(Failure::exit_status, |ending| ending.exit_status());
     let remedy = result.as_ref().err().and_then(Failure::remedy);
-    let step = remedy.cloned().map(RemedyCommand::from).or_else(|| activity.metrics.remedy.clone());
-    let figures = RunMetrics { remedy: step, is_cut_off, ..activity.metrics.clone() };
-    record_result(context, &Activity { metrics: figures, ..activity.clone() }, outcome, exit_status, &text);
+    let remedy_command = remedy.cloned().map(RemedyCommand::from).or_else(|| activity.metrics.remedy.clone());
+    let metrics =
+        RunMetrics { remedy: remedy_command, is_cut_off: was_interrupted, ..activity.metrics.clone() };
+    record_result(context, &Activity { metrics, ..activity.clone() }, outcome, exit_status, &text);
     match (activity.kind, outcome, remedy) {
         // `watch` resumes the run, and raises the alarm if that fails.
-        _ if is_cut_off => {}
+        _ if was_interrupted => {}
         ("backup", EventOutcome::Failed, _) => report_failed_backup(context, activity, &text),
         (.., Some(remedy)) => {
             let repo =
@@ -183,15 +184,23 @@ fn report_failed_backup(context: &Context, activity: &Activity, text: &str) {
     let job =
         context.settings().ok().and_then(|all| activity.job.as_ref().and_then(|name| all.job.get(name)));
     let host = job.and_then(|job| job.host.clone()).unwrap_or_else(|| event_host(context));
-    let limit = context.settings().ok().and_then(|settings| {
+    let overdue_after = context.settings().ok().and_then(|settings| {
         job.map_or_else(|| settings.objectives.clone(), |job| job.objectives.or(&settings.objectives)).rpo
     });
-    let last = activity.record(context).and_then(|record| record.done_at());
-    let lapse = OverdueTask { host: &host, name: &activity.name, noun: "backup", last, limit };
-    let title = Some(lapse.failure_title(context.clock.now()));
-    let tried =
-        format!("The backup of {} failed: {text}", format::weekday(activity.began, context.clock.now()));
-    let text = alarm_body(&tried, &backup_command(&activity.record_name()));
+    let last_success = activity.load_history(context).and_then(|record| record.done_at());
+    let overdue = OverdueTask {
+        host: &host,
+        name: &activity.name,
+        noun: "backup",
+        last_success,
+        max_age: overdue_after,
+    };
+    let title = Some(overdue.failure_title(context.clock.now()));
+    let summary = format!(
+        "The backup of {} failed: {text}",
+        format::weekday_or_date(activity.started_at, context.clock.now())
+    );
+    let text = alarm_body(&summary, &backup_command(&activity.record_name()));
     notify(context, &Activity { title, ..activity.clone() }, EventOutcome::Failed, &text);
 }
 
@@ -203,26 +212,26 @@ pub(crate) fn record_result(
     exit_status: u8,
     text: &str,
 ) {
-    let figures = RunMetrics {
-        cpu_seconds: Some(process::cpu_seconds() - activity.began_cpu_seconds),
+    let metrics = RunMetrics {
+        cpu_seconds: Some(process::cpu_seconds() - activity.cpu_seconds_at_start),
         peak_memory_bytes: memory::peak_bytes(),
         ..activity.metrics.clone()
     };
     let attempt = TaskRun {
         host: event_host(context),
-        began: activity.began,
+        began: activity.started_at,
         ended: context.clock.now(),
         outcome,
         exit_status,
         message: text.to_owned(),
-        figures,
+        figures: metrics,
     };
     let recorded = context.state_dir().and_then(|state| {
         let recorded = TaskHistoryStore::open(&state).append(activity.kind, &activity.record_key(), attempt);
         recorded.map_err(Failure::from)
     });
     if let Err(failure) = recorded {
-        context.listener.unusable(LocalDir::State, failure.message());
+        context.listener.report_unusable_dir(LocalDir::State, failure.message());
     }
 }
 
@@ -239,14 +248,14 @@ pub(crate) fn notify(context: &Context, activity: &Activity, outcome: EventOutco
 
 fn update_failures(context: &Context, activity: &Activity, outcome: EventOutcome, text: &str) {
     if let Err(failure) = triage::update_failures(context, activity, outcome, text) {
-        context.listener.unusable(LocalDir::State, failure.message());
+        context.listener.report_unusable_dir(LocalDir::State, failure.message());
     }
 }
 
 /// Makes this command deliver what it has `raised` before it ends.
 pub fn await_delivery(context: &Context, raised: Result<RaiseResult, Failure>) {
     match raised {
-        Ok(RaiseResult::Queued(..) | RaiseResult::Repeated(_)) => IS_REPORTED.set(true),
+        Ok(RaiseResult::Queued(..) | RaiseResult::Repeated(_)) => HAS_RAISED_EVENT.set(true),
         Ok(RaiseResult::NoRecipients) => {}
         Err(failure) => report_failure(context, &failure),
     }
@@ -256,7 +265,7 @@ pub fn await_delivery(context: &Context, raised: Result<RaiseResult, Failure>) {
 pub fn resolve(context: &Context, activity: &Activity, notice: Option<&str>) {
     update_failures(context, activity, EventOutcome::Ok, "");
     let raised = EventSender::open(context, activity).and_then(|sender| match (sender, notice) {
-        (Some(sender), _) if sender.is_open(activity)? => {
+        (Some(sender), _) if sender.has_open_problem(activity)? => {
             sender.raise(activity, EventOutcome::Ok, notice.unwrap_or_default())
         }
         (Some(sender), Some(notice)) => sender.raise(activity, EventOutcome::Notice, notice),
@@ -267,8 +276,8 @@ pub fn resolve(context: &Context, activity: &Activity, notice: Option<&str>) {
 
 fn is_benign(kind: ErrorKind) -> bool {
     // A user at a terminal knows about the interrupt; an unattended one, such as a timeout, is a failure.
-    let by_hand = kind == ErrorKind::Interrupted && terminal::stderr_is_terminal();
-    by_hand || matches!(kind, ErrorKind::Busy | ErrorKind::Waiting | ErrorKind::Deferred)
+    let is_user_interrupt = kind == ErrorKind::Interrupted && terminal::stderr_is_terminal();
+    is_user_interrupt || matches!(kind, ErrorKind::Busy | ErrorKind::Waiting | ErrorKind::Deferred)
 }
 
 fn outcome_of(kind: ErrorKind) -> EventOutcome {
@@ -283,7 +292,7 @@ fn outcome_of(kind: ErrorKind) -> EventOutcome {
 
 thread_local! {
     /// True if this command raised an event, and so must wait for delivery before exiting.
-    static IS_REPORTED: Cell<bool> = const { Cell::new(false) };
+    static HAS_RAISED_EVENT: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Called at the end of a command with `status`: delivers all pending events, within time limits.
@@ -291,18 +300,23 @@ pub fn finish(context: &Context, status: u8) {
     if !context.has_settings() {
         return;
     }
-    let raised = IS_REPORTED.replace(false);
+    let has_raised = HAS_RAISED_EVENT.replace(false);
     let Ok(notifications) = Notifications::open(context) else { return };
-    let has_outbox = notifications.state.join("notify").join("outbox").is_dir();
-    if notifications.config.channels.is_empty() || !(raised || has_outbox && has_due(&notifications)) {
+    let has_outbox = notifications.state_dir.join("notify").join("outbox").is_dir();
+    if notifications.config.channels.is_empty()
+        || !(has_raised || has_outbox && has_due_deliveries(&notifications))
+    {
         return;
     }
-    let limit =
-        if raised { notifications.config.wait } else { notifications.config.wait.min(BACKLOG_TIMEOUT) };
-    report(context, deliver(context, limit, status));
+    let timeout = if has_raised {
+        notifications.config.delivery_timeout
+    } else {
+        notifications.config.delivery_timeout.min(BACKLOG_TIMEOUT)
+    };
+    report_delivery(context, deliver(context, timeout, status));
 }
 
-fn has_due(notifications: &Notifications) -> bool {
+fn has_due_deliveries(notifications: &Notifications) -> bool {
     let Ok(notifier) = notifications.notifier() else { return false };
     let now = notifier.now().seconds;
     let entries = notifier.outbox.list().map(|found| found.entries).unwrap_or_default();
@@ -314,28 +328,30 @@ fn has_due(notifications: &Notifications) -> bool {
 }
 
 /// Delivers pending events. An interrupt abandons a hung server, leaving them in the outbox for later.
-fn deliver(context: &Context, limit: Duration, status: u8) -> Result<DeliveryStats, Failure> {
+fn deliver(context: &Context, timeout: Duration, status: u8) -> Result<DeliveryStats, Failure> {
     let interrupt = context.interrupt_flag();
     // An interrupted command has already used up most of its grace period.
-    let grace = if interrupt.is_set() { ExitDeadline::SHORT / 3 } else { ExitDeadline::SHORT };
+    let grace = if interrupt.is_set() { ExitDeadline::SHORT_GRACE / 3 } else { ExitDeadline::SHORT_GRACE };
     let _deadline = ExitDeadline::start(interrupt, grace, status);
     let notifications = Notifications::open(context)?;
-    notifications.notifier()?.run(limit).map_err(Failure::from)
+    notifications.notifier()?.run(timeout).map_err(Failure::from)
 }
 
-fn report(context: &Context, result: Result<DeliveryStats, Failure>) {
+fn report_delivery(context: &Context, result: Result<DeliveryStats, Failure>) {
     match result {
-        Ok(delivered) => warn(context, &delivered),
+        Ok(delivered) => warn_of_delivery_errors(context, &delivered),
         Err(failure) => report_failure(context, &failure),
     }
 }
 
-pub fn warn(context: &Context, delivered: &DeliveryStats) {
-    for what in &delivered.errors {
-        context.output.warning(what);
+pub fn warn_of_delivery_errors(context: &Context, delivered: &DeliveryStats) {
+    for error in &delivered.errors {
+        context.output.warning(error);
     }
     if delivered.pending > 0 && !delivered.errors.is_empty() {
-        context.output.note("the message stays in the outbox and will be retried; see `lifeboat notify outbox`");
+        context
+            .output
+            .note("the message stays in the outbox and will be retried; see `lifeboat notify outbox`");
     }
 }
 

@@ -36,9 +36,9 @@ pub fn activity(context: &Context, state: &RunState) -> Activity {
 /// Re-raises the alert of a run that halted on another host, under the same key, so that the end of the run
 /// resolves both.
 pub fn raise_again(context: &Context, activity: &Activity, state: &RunState) {
-    let Some((step, why)) = &state.halted else { return };
+    let Some((step, why)) = &state.halted_at_step else { return };
     let is_reported = EventSender::open(context, activity)
-        .and_then(|sender| sender.map_or(Ok(true), |sender| sender.is_open(activity)));
+        .and_then(|sender| sender.map_or(Ok(true), |sender| sender.has_open_problem(activity)));
     match is_reported {
         Ok(true) => {}
         Ok(false) => {
@@ -54,8 +54,8 @@ pub fn raise_again(context: &Context, activity: &Activity, state: &RunState) {
 /// Resolves the alerts of all steps when the run ends, whatever its result.
 fn resolve_step_alerts(context: &Context, activity: &Activity, state: &RunState) -> Result<(), Failure> {
     let Some(sender) = EventSender::open(context, activity)? else { return Ok(()) };
-    let open = sender.open_keys()?;
-    for name in state.order.iter().map(|path| format!("{}/{path}", state.header.run)) {
+    let open_keys = sender.open_keys()?;
+    for name in state.step_order.iter().map(|path| format!("{}/{path}", state.header.run)) {
         let activity = Activity {
             name,
             kind: STEP_KIND,
@@ -64,7 +64,7 @@ fn resolve_step_alerts(context: &Context, activity: &Activity, state: &RunState)
             severity: None,
             ..activity.clone()
         };
-        if open.contains(&activity.key("")) {
+        if open_keys.contains(&activity.key("")) {
             sender.raise(&activity, EventOutcome::Ok, "")?;
         }
     }
@@ -90,15 +90,15 @@ pub fn report_stop(
             report_unsuccessful_end(context, activity, state, end);
         }
         StopReason::Halt => {
-            let (step, why) = state.halted.clone().unwrap_or_default();
+            let (step, why) = state.halted_at_step.clone().unwrap_or_default();
             let is_approval = state.steps.get(&step).is_some_and(|known| known.kind == "approval");
-            let then = if is_approval {
+            let next_step = if is_approval {
                 format!("It was not approved. To end the run: lifeboat runbook abort {run}\nTo ask again")
             } else {
                 "Once the cause is fixed".to_owned()
             };
             let findings =
-                format!("It has halted at {step}: {why}\n\n{then}, type: lifeboat runbook resume {run}");
+                format!("It has halted at {step}: {why}\n\n{next_step}, type: lifeboat runbook resume {run}");
             let outcome_text =
                 Some(format!("has halted at {step}: {}", why.lines().next().unwrap_or_default()));
             let activity = Activity { outcome_text, findings, ..activity.clone() };
@@ -112,7 +112,7 @@ pub fn report_stop(
 
 /// Reports that a run ended unsuccessfully, and resolves its open alerts.
 pub fn report_unsuccessful_end(context: &Context, activity: &Activity, state: &RunState, end: RunEnd) {
-    let failed = state.order.iter().filter(|path| state.ended(path) == Some(StepEnd::Failed));
+    let failed = state.step_order.iter().filter(|path| state.step_end(path) == Some(StepEnd::Failed));
     let failed: Vec<&str> = failed.map(String::as_str).collect();
     let mut text = String::new();
     if let Some(why) = state.end.as_ref().and_then(|(_, _, why)| why.as_ref()) {
@@ -143,8 +143,8 @@ pub fn report_unsuccessful_end(context: &Context, activity: &Activity, state: &R
 pub struct StepNotifier {
     sender: EventSender,
     activity: Activity,
-    failed: BTreeSet<String>,
-    in_doubt: BTreeSet<String>,
+    failed_steps: BTreeSet<String>,
+    steps_in_doubt: BTreeSet<String>,
 }
 
 impl StepNotifier {
@@ -152,21 +152,26 @@ impl StepNotifier {
     pub fn begin(context: &Context, activity: &Activity, state: &RunState) -> Result<Option<Self>, Failure> {
         let Some(sender) = EventSender::open(context, activity)? else { return Ok(None) };
         let activity = Activity { kind: STEP_KIND, key_subject: None, ..activity.clone() };
-        let of = |wanted: fn(&RunState, &String) -> bool| {
-            state.order.iter().filter(|path| wanted(state, path)).cloned().collect()
+        let steps_where = |wanted: fn(&RunState, &String) -> bool| {
+            state.step_order.iter().filter(|path| wanted(state, path)).cloned().collect()
         };
-        Ok(Some(Self { sender, activity, failed: of(has_failed), in_doubt: of(is_in_doubt) }))
+        Ok(Some(Self {
+            sender,
+            activity,
+            failed_steps: steps_where(has_failed),
+            steps_in_doubt: steps_where(is_in_doubt),
+        }))
     }
 
     /// Reports the step changes since the previous call.
     pub fn report_changes(&mut self, state: &RunState) -> Result<(), Failure> {
-        for path in &state.order {
+        for path in &state.step_order {
             let (outcome, severity, outcome_text) =
-                if has_failed(state, path) && self.failed.insert(path.clone()) {
+                if has_failed(state, path) && self.failed_steps.insert(path.clone()) {
                     (EventOutcome::Notice, Some(EventSeverity::Warning), "failed, and the run continues")
-                } else if is_in_doubt(state, path) && self.in_doubt.insert(path.clone()) {
+                } else if is_in_doubt(state, path) && self.steps_in_doubt.insert(path.clone()) {
                     (EventOutcome::Failed, None, "is in doubt")
-                } else if state.ended(path).is_some() && self.in_doubt.remove(path) {
+                } else if state.step_end(path).is_some() && self.steps_in_doubt.remove(path) {
                     (EventOutcome::Ok, None, "is no longer in doubt")
                 } else {
                     continue;
@@ -193,8 +198,8 @@ impl StepNotifier {
 
 /// True if a step has failed permanently without halting the run.
 fn has_failed(state: &RunState, path: &String) -> bool {
-    let is_halt = state.halted.as_ref().is_some_and(|(halted, _)| halted == path);
-    state.ended(path) == Some(StepEnd::Failed) && !is_halt
+    let is_halt = state.halted_at_step.as_ref().is_some_and(|(halted, _)| halted == path);
+    state.step_end(path) == Some(StepEnd::Failed) && !is_halt
 }
 
 /// True if a step is in doubt and checking it was inconclusive, as shown by a recorded error.

@@ -21,7 +21,7 @@ use monitoring::notify::event::EventOutcome;
 use crate::notify::activity::event;
 use crate::notify::{Activity, config_id};
 
-const FILE: &str = "routines.json";
+const ROUTINES_FILE: &str = "routines.json";
 const FILE_MAX_BYTES: u64 = 1 << 20;
 const ROUTINES_MAX: usize = 200;
 /// A command line that is repeated exactly after this time is not a typo.
@@ -53,23 +53,26 @@ pub(super) fn is_likely_typo(context: &Context, activity: &Activity, kind: Optio
             activity.kind == "copy" || kind == ErrorKind::NoRepository && activity.repository.is_none()
         }
     };
-    let Some(file) = context.state_dir().ok().filter(|_| may_be_typo).map(|state| state.join(FILE)) else {
+    let Some(file) = context.state_dir().ok().filter(|_| may_be_typo).map(|state| state.join(ROUTINES_FILE))
+    else {
         return false;
     };
-    let (line, now) =
+    let (command_hash, now) =
         (blake3::hash(command_line().as_bytes()).to_hex()[..16].to_owned(), context.clock.now());
     // Each command line with the time from which it counts as routine, the last used first.
-    let mut all: Vec<(String, Timestamp)> = read_json(&file, FILE_MAX_BYTES).unwrap_or_default();
-    let known = all.extract_if(.., |(other, _)| *other == line).next().map(|(_, from)| from);
-    let from = if kind.is_none() { Timestamp::default() } else { known.unwrap_or(now.plus(REPEATED_AFTER)) };
-    all.insert(0, (line, from));
-    all.truncate(ROUTINES_MAX);
-    write_json(&file, &all).is_ok() && now < from
+    let mut routines: Vec<(String, Timestamp)> = read_json(&file, FILE_MAX_BYTES).unwrap_or_default();
+    let recorded_from =
+        routines.extract_if(.., |(other, _)| *other == command_hash).next().map(|(_, from)| from);
+    let routine_from =
+        if kind.is_none() { Timestamp::default() } else { recorded_from.unwrap_or(now.plus(REPEATED_AFTER)) };
+    routines.insert(0, (command_hash, routine_from));
+    routines.truncate(ROUTINES_MAX);
+    write_json(&file, &routines).is_ok() && now < routine_from
 }
 
 /// Whether a scheduled run has failed because it was stopped, or because the machine was suspended during the run.
 pub(super) fn was_interrupted(context: &Context, activity: &Activity) -> bool {
-    let has_slept = awake_and_asleep_seconds().1 > activity.began_asleep_seconds + ASLEEP_MIN_SECONDS;
+    let has_slept = awake_and_asleep_seconds().1 > activity.asleep_seconds_at_start + ASLEEP_MIN_SECONDS;
     is_scheduled(context) && (context.interrupt_flag().is_set() || has_slept)
 }
 

@@ -45,14 +45,15 @@ const READ_MAX_BYTES: u64 = 64 << 20;
 const NOT_RESTORED_DIR: &str = "/var/tmp/not-restored";
 
 /// Adds commands for starting missing servers to the record of `job`.
-pub(crate) fn annotate(job: &mut JobRecovery, snapshot_list: &SnapshotList) {
-    let own: Vec<&Snapshot> = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).collect();
-    for dump in own.into_iter().flat_map(|one| &one.attachments) {
+pub(crate) fn add_start_hints(job: &mut JobRecovery, snapshot_list: &SnapshotList) {
+    let job_snapshots: Vec<&Snapshot> =
+        snapshot_list.snapshots.iter().filter(|one| job.uses_snapshot(one.id)).collect();
+    for dump in job_snapshots.into_iter().flat_map(|one| &one.attachments) {
         for finding in job.findings.iter_mut().filter(|finding| finding.is_about(&dump.name)) {
-            if let Some(how) =
+            if let Some(hint) =
                 start_hint(dump.engine(), &finding.why, finding.problem == FindingCause::NotInstalled)
             {
-                finding.why = format!("{}; {how}", finding.why.trim_end());
+                finding.why = format!("{}; {hint}", finding.why.trim_end());
             }
         }
     }
@@ -67,28 +68,30 @@ pub(crate) fn print_next_steps(
     indexed: &IndexedRepository,
 ) -> Result<(), Failure> {
     // The user wants to discard everything after `--before`.
-    let at = format!(" --at {}", shell(&before.map_or("latest".into(), format_exact)));
+    let at_option = format!(" --at {}", shell(&before.map_or("latest".into(), format_exact)));
     let interrupt = context.interrupt()?;
-    let reading = BrowseContext { repository: indexed, monitor: &NullMonitor, interrupt, threads: 1 };
+    let browse_context = BrowseContext { repository: indexed, monitor: &NullMonitor, interrupt, threads: 1 };
     let mut files: BTreeMap<(String, &str), BTreeSet<String>> = BTreeMap::new();
     let (mut servers, mut databases) = (BTreeSet::new(), BTreeSet::new());
     for job in &record.jobs {
         for finding in job.findings.iter().filter(|finding| finding.verdict >= RecoveryVerdict::Partial) {
-            let holder_of = |path: &Path| {
-                newest_snapshot_with(snapshot_list, job, |one| has_intact_copy(&reading, one, path))
+            let snapshot_with_copy = |path: &Path| {
+                newest_snapshot_with(snapshot_list, job, |one| has_intact_copy(&browse_context, one, path))
             };
             match (&finding.subject, &finding.problem) {
                 // A database exists at the destination, so nothing is missing.
                 (FindingSubject::Other, _)
                 | (_, FindingCause::Tablespaces | FindingCause::ExistingFile(_)) => {}
                 (FindingSubject::Dump(name), problem) => {
-                    databases.extend(load_command(job, name, problem, &at, snapshot_list))
+                    databases.extend(load_command(job, name, problem, &at_option, snapshot_list))
                 }
                 (FindingSubject::Path(path), FindingCause::ServerFiles) => {
-                    let (what, place) = (shell_path(path), shell_path(&target_path(&job.target, path)));
-                    let command =
-                        |id| format!("lifeboat restore {id}:{what} --target {place} --delete --verify");
-                    servers.extend(holder_of(path).map(command));
+                    let (source, destination) =
+                        (shell_path(path), shell_path(&target_path(&job.target, path)));
+                    let command = |id| {
+                        format!("lifeboat restore {id}:{source} --target {destination} --delete --verify")
+                    };
+                    servers.extend(snapshot_with_copy(path).map(command));
                 }
                 (FindingSubject::Path(path), _) if path.is_relative() => {}
                 (FindingSubject::Path(path), _) => {
@@ -98,39 +101,39 @@ pub(crate) fn print_next_steps(
                             .is_some()
                             && job.snapshots.iter().skip(1).any(|used| used.id.short() == *id)
                     };
-                    if let Some(id) = holder_of(path).filter(|id| !is_used(id)) {
+                    if let Some(id) = snapshot_with_copy(path).filter(|id| !is_used(id)) {
                         files.entry((id, &job.target)).or_default().insert(include_option(path));
                     }
                 }
             }
         }
     }
-    let (mut commands, mut repeats) = (Vec::new(), Vec::new());
+    let (mut commands, mut remarks) = (Vec::new(), Vec::new());
     for ((id, target), patterns) in files {
         let (count, patterns) = (patterns.len(), String::from_iter(patterns));
         if count <= PATTERNS_MAX {
             commands.push(format!("lifeboat restore {id} --target {} --verify{patterns}", shell(target)));
         } else {
-            repeats.push(format!(
+            remarks.push(format!(
                 "run the same command again: it restores the {count} files that {target} lacks"
             ));
         }
     }
     commands.extend(servers.into_iter().chain(databases));
-    print_advice((commands, repeats), record, (&at, before), snapshot_list, &reading, context);
+    print_advice((commands, remarks), record, (&at_option, before), snapshot_list, &browse_context, context);
     Ok(())
 }
 
 /// Says what to do once a rebuilt machine has booted.
-pub(crate) fn after_rebuild(
+pub(crate) fn print_steps_after_rebuild(
     record: &RecoveryRecord,
     before: Option<Timestamp>,
     snapshot_list: &SnapshotList,
     context: &Context,
 ) {
     let has_project = |id: SnapshotId| {
-        let mut own = snapshot_list.snapshots.iter().filter(|one| one.id == id && !is_full_system(one));
-        own.any(|one| one.attachments.iter().any(|one| one.kind == KIND_PROJECT))
+        let mut snapshots = snapshot_list.snapshots.iter().filter(|one| one.id == id && !is_full_system(one));
+        snapshots.any(|one| one.attachments.iter().any(|one| one.kind == KIND_PROJECT))
     };
     let mut text = "boot the machine from its new disks. There, `lifeboat setup` gives it a key, and resumes its backups".to_owned();
     for job in &record.jobs {
@@ -165,25 +168,30 @@ fn load_command(
     job: &JobRecovery,
     name: &str,
     problem: &FindingCause,
-    at: &str,
+    at_option: &str,
     snapshot_list: &SnapshotList,
 ) -> Option<String> {
-    if let FindingCause::Absent { snapshot, databases }
+    if let FindingCause::DatabasesMissing { snapshot, databases }
     | FindingCause::DatabaseExists { snapshot, absent: databases } = problem
         && !databases.is_empty()
     {
-        let only: String = databases.iter().map(|database| format!(" --only {}", shell(database))).collect();
-        return Some(format!("lifeboat database restore {} {}{only}", snapshot.short(), shell(name)));
+        let only_options: String =
+            databases.iter().map(|database| format!(" --only {}", shell(database))).collect();
+        return Some(format!("lifeboat database restore {} {}{only_options}", snapshot.short(), shell(name)));
     }
-    let has_log = |one: &&Snapshot| one.attachments.iter().any(|dump| dump.name == name && has_window(dump));
-    if let Some(one) = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).find(has_log) {
+    let has_wal = |one: &&Snapshot| one.attachments.iter().any(|dump| dump.name == name && has_window(dump));
+    if let Some(one) = snapshot_list.snapshots.iter().filter(|one| job.uses_snapshot(one.id)).find(has_wal) {
         // After an earlier recovery, the newest base backup may be on a timeline that was abandoned.
         let latest = shell(&format!("latest@{}", name_of(one)));
-        return Some(format!("lifeboat database restore {latest} {}{at} --to DIR", shell(name)));
+        return Some(format!("lifeboat database restore {latest} {}{at_option} --to DIR", shell(name)));
     }
     let id = newest_snapshot_with(snapshot_list, job, |one| has_dump(one, name))?;
-    let own = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).flat_map(|one| &one.attachments);
-    let engine = own.filter(|dump| dump.name == name).find_map(Attachment::engine);
+    let attachments = snapshot_list
+        .snapshots
+        .iter()
+        .filter(|one| job.uses_snapshot(one.id))
+        .flat_map(|one| &one.attachments);
+    let engine = attachments.filter(|dump| dump.name == name).find_map(Attachment::engine);
     let to = match (engine, problem) {
         (Some(engine), _) if engine.is_base_backup() => " --to DIR",
         (Some(DatabaseEngine::Command), _) => " --replace",
@@ -215,19 +223,19 @@ fn print_advice(
     record: &RecoveryRecord,
     (at, before): (&str, Option<Timestamp>),
     snapshot_list: &SnapshotList,
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     context: &Context,
 ) {
     let options = opening_options(None, &context.global);
-    let print = |what: &str, commands: Vec<String>, remarks: Vec<String>| {
+    let print = |heading: &str, commands: Vec<String>, remarks: Vec<String>| {
         let lines: Vec<String> = commands.into_iter().map(|line| line + &options).chain(remarks).collect();
         if !lines.is_empty() {
-            context.output.note(&format!("{what}:\n  {}", lines.join("\n  ")));
+            context.output.note(&format!("{heading}:\n  {}", lines.join("\n  ")));
         }
     };
     print("to restore what is missing", missing, remarks);
     let commands =
-        record.jobs.iter().flat_map(|job| replace_commands(job, at, snapshot_list, reading)).collect();
+        record.jobs.iter().flat_map(|job| replace_commands(job, at, snapshot_list, browse_context)).collect();
     print("to replace a database with its backup, and LOSE its current data", commands, Vec::new());
     let is_refused =
         |job: &&JobRecovery| job.findings.iter().any(|one| one.problem == FindingCause::ProjectExists);
@@ -246,14 +254,14 @@ fn print_advice(
 
 /// Whether a host's files or databases were restored to the running system, whose services may not have picked them up.
 pub(crate) fn needs_restart(record: &RecoveryRecord, names: &[String]) -> bool {
-    let is_whole =
+    let covers_whole_host =
         |job: &JobRecovery| names.is_empty() || job.snapshots.iter().any(|one| names.contains(&one.host));
     let has_restored = |job: &JobRecovery| job.compared.files + job.compared.databases > 0;
     let is_project = |job: &JobRecovery| job.checks.iter().any(|check| check.starts_with("project"));
     record
         .jobs
         .iter()
-        .any(|job| job.target == "/" && has_restored(job) && (is_whole(job) || !is_project(job)))
+        .any(|job| job.target == "/" && has_restored(job) && (covers_whole_host(job) || !is_project(job)))
 }
 
 /// The command that restores the skipped system paths into another directory.
@@ -270,16 +278,20 @@ fn restore_elsewhere_command(job: &JobRecovery) -> Option<String> {
 /// Commands that replace the existing databases that blocked `job`.
 fn replace_commands(
     job: &JobRecovery,
-    at: &str,
+    at_option: &str,
     snapshot_list: &SnapshotList,
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
 ) -> Vec<String> {
     let replace = |name: &str, to: String| {
         let id = newest_snapshot_with(snapshot_list, job, |one| has_dump(one, name))?;
-        let mut own =
-            snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).flat_map(|one| &one.attachments);
-        let at = if own.any(|dump| dump.name == name && has_window(dump)) { at } else { "" };
-        Some(format!("lifeboat database restore {id} {}{to}{at} --replace", shell(name)))
+        let mut attachments = snapshot_list
+            .snapshots
+            .iter()
+            .filter(|one| job.uses_snapshot(one.id))
+            .flat_map(|one| &one.attachments);
+        let at_option =
+            if attachments.any(|dump| dump.name == name && has_window(dump)) { at_option } else { "" };
+        Some(format!("lifeboat database restore {id} {}{to}{at_option} --replace", shell(name)))
     };
     let command = |finding: &RecoveryFinding| match (&finding.subject, &finding.problem) {
         (FindingSubject::Dump(name), FindingCause::DatabaseExists { .. }) => replace(name, String::new()),
@@ -287,7 +299,8 @@ fn replace_commands(
             replace(name, format!(" --to {}", shell_path(file)))
         }
         (FindingSubject::Path(path), FindingCause::ExistingFile(_)) => {
-            let id = newest_snapshot_with(snapshot_list, job, |one| has_intact_copy(reading, one, path))?;
+            let id =
+                newest_snapshot_with(snapshot_list, job, |one| has_intact_copy(browse_context, one, path))?;
             Some(format!(
                 "lifeboat restore {id} --target {} --verify{}",
                 shell(&job.target),
@@ -303,31 +316,31 @@ fn has_dump(snapshot: &Snapshot, name: &str) -> bool {
     snapshot.attachments.iter().any(|dump| dump.name == name && dump.fault.is_none())
 }
 
-/// The newest snapshot of `job` for which `has` is true.
+/// The newest snapshot of `job` for which `predicate` is true.
 fn newest_snapshot_with(
     snapshot_list: &SnapshotList,
     job: &JobRecovery,
-    has: impl Fn(&Snapshot) -> bool,
+    predicate: impl Fn(&Snapshot) -> bool,
 ) -> Option<String> {
     let newest =
         snapshot_list.snapshots.iter().find(|one| Some(one.id) == job.snapshots.first().map(|own| own.id))?;
-    let own = snapshot_list.snapshots.iter().rev().filter(|other| series(other) == series(newest));
-    own.take(SEARCHED_MAX).find(|one| has(one)).map(|one| one.id.short())
+    let job_snapshots = snapshot_list.snapshots.iter().rev().filter(|other| series(other) == series(newest));
+    job_snapshots.take(SEARCHED_MAX).find(|one| predicate(one)).map(|one| one.id.short())
 }
 
 /// Whether the snapshot has an intact copy of `path`.
-fn has_intact_copy(reading: &BrowseContext<'_>, snapshot: &Snapshot, path: &Path) -> bool {
+fn has_intact_copy(browse_context: &BrowseContext<'_>, snapshot: &Snapshot, path: &Path) -> bool {
     let Ok((root, path)) = root_of(snapshot).and_then(|root| Ok((root, SnapPath::parse(bytes_of(path))?)))
     else {
         return false;
     };
-    let Ok(entry) = look_up(reading, &root, &path) else { return false };
+    let Ok(entry) = look_up(browse_context, &root, &path) else { return false };
     // Test-read the entry, to avoid suggesting a command that would hit the same damage.
     entry.is_none_or(|entry| match entry.kind {
         _ if entry.fault.is_some() => false,
-        EntryKind::Dir => reading.tree(b"", &entry.chunks).is_ok(),
+        EntryKind::Dir => browse_context.read_tree(b"", &entry.chunks).is_ok(),
         EntryKind::File if entry.size <= READ_MAX_BYTES => {
-            cat(reading, snapshot, &path, &mut io::sink()).is_ok()
+            cat(browse_context, snapshot, &path, &mut io::sink()).is_ok()
         }
         _ => true,
     })

@@ -7,10 +7,10 @@ use engine::repo::layout::host_for_key;
 use engine::repo::read::IndexedRepository;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::describe;
-use recovery::plan::files::reading;
+use recovery::plan::files::new_browse_context;
 use recovery::rescue::components::empty_result;
 use recovery::rescue::host::HostRescue;
-use recovery::rescue::record::{FILES, JobRecovery, RecoveryVerdict};
+use recovery::rescue::record::{FILES_CHECK, JobRecovery, RecoveryVerdict};
 
 use crate::rescue::scope::RescueScope;
 
@@ -23,12 +23,13 @@ pub(crate) fn remove_unrestorable(
     context: &Context,
     indexed: &IndexedRepository,
 ) -> Result<Vec<UnrestorableSnapshot>, Failure> {
-    let reading = reading(indexed, context.interrupt()?);
+    let browse_context = new_browse_context(indexed, context.interrupt()?);
     let mut snapshot_list = std::mem::take(&mut scope.snapshot_list);
-    let damaged = drop_unreadable(&reading, &mut snapshot_list, context.clock.now(), |one| scope.wants(one))?;
+    let damaged =
+        drop_unreadable(&browse_context, &mut snapshot_list, context.clock.now(), |one| scope.wants(one))?;
     scope.snapshot_list = snapshot_list;
-    for (one, why) in &damaged {
-        context.report_damage(&format!("skipped {}, which cannot be restored: {why}", describe(one)));
+    for (snapshot, why) in &damaged {
+        context.report_damage(&format!("skipped {}, which cannot be restored: {why}", describe(snapshot)));
     }
     Ok(damaged)
 }
@@ -39,52 +40,57 @@ pub(crate) fn add_findings(
     damaged: &[UnrestorableSnapshot],
     scope: &RescueScope,
 ) {
-    for (one, why) in damaged {
-        let nothing = empty_result(one);
-        let what = format!("snapshot {}", describe(one));
+    for (snapshot, why) in damaged {
+        let placeholder = empty_result(snapshot);
+        let what = format!("snapshot {}", describe(snapshot));
         let why = format!("it is damaged, so its changes were not restored: {why}");
-        result_for_job(hosts, &one.host, nothing).report(RecoveryVerdict::Damage, FILES, what, why);
+        result_for_job(hosts, &snapshot.host, placeholder).report(
+            RecoveryVerdict::Damage,
+            FILES_CHECK,
+            what,
+            why,
+        );
     }
-    for one in &scope.snapshot_list.unreadable {
-        let what = format!("snapshot {}", one.id.short());
-        let (verdict, state) = if one.lacks_key {
+    for unreadable in &scope.snapshot_list.unreadable {
+        let what = format!("snapshot {}", unreadable.id.short());
+        let (verdict, state) = if unreadable.is_key_too_old {
             (RecoveryVerdict::Partial, "cannot be checked, so newer data may exist")
         } else {
             (RecoveryVerdict::Damage, "is damaged, so newer data may be lost")
         };
-        let why = format!("its record {state}: {}", one.why);
-        let is_same_host = |host: &&mut HostRescue| host_for_key(&host.name) == one.host;
+        let why = format!("its record {state}: {}", unreadable.reason);
+        let is_same_host = |host: &&mut HostRescue| host_for_key(&host.name) == unreadable.host;
         match hosts.iter_mut().find(is_same_host) {
             // The snapshot's job is unknown, so flag every job of the host.
             Some(host) => {
-                host.jobs.iter_mut().for_each(|job| job.report(verdict, FILES, &what, &why));
+                host.jobs.iter_mut().for_each(|job| job.report(verdict, FILES_CHECK, &what, &why));
             }
-            None if scope.names.is_empty() || scope.names.contains(&one.host) => {
-                let nothing = JobRecovery { name: one.host.clone(), ..JobRecovery::default() };
-                result_for_job(hosts, &one.host, nothing).report(verdict, FILES, what, why);
+            None if scope.names.is_empty() || scope.names.contains(&unreadable.host) => {
+                let placeholder = JobRecovery { name: unreadable.host.clone(), ..JobRecovery::default() };
+                result_for_job(hosts, &unreadable.host, placeholder).report(verdict, FILES_CHECK, what, why);
             }
             None => {}
         }
     }
 }
 
-/// Finds the result on host `name` for the same job as the placeholder `nothing`. If there is none, because
+/// Finds the result on host `name` for the same job as the placeholder `placeholder`. If there is none, because
 /// no snapshot of the job is readable, inserts the placeholder.
 fn result_for_job<'a>(
     hosts: &'a mut Vec<HostRescue>,
     name: &str,
-    mut nothing: JobRecovery,
+    mut placeholder: JobRecovery,
 ) -> &'a mut JobRecovery {
-    let host = hosts.iter().position(|host| host.name == name).unwrap_or_else(|| {
+    let host_index = hosts.iter().position(|host| host.name == name).unwrap_or_else(|| {
         hosts.push(HostRescue::without_plan(name, Vec::new()));
         hosts.len() - 1
     });
-    let jobs = &mut hosts[host].jobs;
-    let job = jobs.iter().position(|job| job.name == nothing.name).unwrap_or_else(|| {
-        nothing.snapshots.clear();
-        nothing.not_compared.push("a job with no readable snapshot".into());
-        jobs.push(nothing);
+    let jobs = &mut hosts[host_index].jobs;
+    let job_index = jobs.iter().position(|job| job.name == placeholder.name).unwrap_or_else(|| {
+        placeholder.snapshots.clear();
+        placeholder.not_compared.push("a job with no readable snapshot".into());
+        jobs.push(placeholder);
         jobs.len() - 1
     });
-    &mut jobs[job]
+    &mut jobs[job_index]
 }

@@ -39,44 +39,45 @@ pub(crate) fn rebuild(
     indexed: &IndexedRepository,
 ) -> Result<Option<Vec<HostRescue>>, Failure> {
     let (state_dir, damaged) = (context.state_dir()?, damaged::remove_unrestorable(scope, context, indexed)?);
-    let Some((name, jobs)) = plan::by_host(scope, context, indexed)?.pop_first() else {
+    let Some((name, jobs)) = plan::jobs_by_host(scope, context, indexed)?.pop_first() else {
         return Err(Failure::new(ErrorKind::Damage, "no snapshot of that host can be read"));
     };
     let (original, host) = with_rescue_context(context, indexed, &[], |preparing| {
         let original = OriginalHost::find(preparing, &name, &jobs)?;
         let host = match unfinished_plan(rescue, &state_dir) {
-            Some(plan) => original.host(preparing, &rescue.disks.join(", "), Some(plan)),
+            Some(plan) => original.initial_rescue(preparing, &rescue.disks.join(", "), Some(plan)),
             None => {
-                let (state, here) = (&original.state, hardware::network_interfaces(preparing.interrupt));
-                let mut cards = request
+                let (state, local_interfaces) =
+                    (&original.state, hardware::network_interfaces(preparing.interrupt));
+                let mut interfaces = request
                     .interface
                     .iter()
-                    .map(|typed| mapping::parse_interface(state, typed, &here))
+                    .map(|typed| mapping::parse_interface(state, typed, &local_interfaces))
                     .collect::<Result<Vec<_>, _>>()?;
                 let disks = if rescue.disks == [mapping::ASK] {
-                    pick::interfaces(state, &here, &mut cards, context)?;
-                    pick::disks(state, context)?
+                    pick::prompt_interfaces(state, &local_interfaces, &mut interfaces, context)?;
+                    pick::prompt_disks(state, context)?
                 } else {
                     mapping::map_disks(state, &rescue.disks, request.size, request.wipe)?
                 };
                 original
-                    .prepare(preparing, (&disks, &cards, &rescue.target), request.then.as_deref())
+                    .prepare(preparing, (&disks, &interfaces, &rescue.target), request.then.as_deref())
                     .map_err(with_hint)?
             }
         };
         Ok((original, host))
     })?;
-    let mut all = vec![host];
-    all[0]
+    let mut hosts = vec![host];
+    hosts[0]
         .jobs
         .iter_mut()
         .take(1)
         .for_each(|job| job.not_backed_up = plan::not_backed_up(&jobs, &rescue.target));
-    all[0].jobs.extend(scope.missing.iter().map(|(_, job)| job.clone()));
-    damaged::add_findings(&mut all, &damaged, scope);
-    let Some(plan) = &all[0].plan else { return Err(Failure::usage("there is nothing to restore")) };
-    show::plan(&targets(plan), &all, &[plan], context)?;
-    show::hardware(&plan.forecast.hardware, context)?;
+    hosts[0].jobs.extend(scope.missing_jobs.iter().map(|(_, job)| job.clone()));
+    damaged::add_findings(&mut hosts, &damaged, scope);
+    let Some(plan) = &hosts[0].plan else { return Err(Failure::usage("there is nothing to restore")) };
+    show::print_plan(&describe_targets(plan), &hosts, &[plan], context)?;
+    show::print_hardware(&plan.forecast.hardware, context)?;
     plan.forecast.warnings.iter().for_each(|warning| context.output.warning(&escape::text(warning)));
     plan::ensure_space(&[plan])
         .map_err(|failure| failure.hint("use a larger disk or, for an image, another directory"))?;
@@ -85,37 +86,38 @@ pub(crate) fn rebuild(
         return Ok(None);
     }
     // An image that does not exist yet overwrites nothing, and one that this rescue has begun may be reused.
-    let is_own = |path: &str| !Path::new(path).exists() || rescue.plans.contains(&plan.id) && !request.wipe;
+    let is_new_or_resumed =
+        |path: &str| !Path::new(path).exists() || rescue.plans.contains(&plan.id) && !request.wipe;
     let mut confirmed = request.confirm.clone();
     confirmed.extend(plan.content.target.disks.iter().filter_map(|disk| match &disk.disk.place {
-        DiskLocation::Image { path } if is_own(path) => Some(path.clone()),
+        DiskLocation::Image { path } if is_new_or_resumed(path) => Some(path.clone()),
         _ => None,
     }));
     rescue.plans = vec![plan.id.clone()];
     rescue.save(&state_dir)?;
     let run = |running: &rescue::context::RescueContext<'_>| {
-        execute(running, &original, &mut all[0], &confirmed).map_err(with_hint)
+        execute(running, &original, &mut hosts[0], &confirmed).map_err(with_hint)
     };
-    let again = "run the same command again to continue";
+    let retry_hint = "run the same command again to continue";
     match with_rescue_context(context, indexed, &request.secret, run)? {
         RebuildOutcome::Built => {}
-        RebuildOutcome::Failed(why) => return Err(Failure::new(ErrorKind::Failed, why).hint(again)),
-        RebuildOutcome::Waiting(why) => return Err(Failure::new(ErrorKind::Waiting, why).hint(again)),
+        RebuildOutcome::Failed(why) => return Err(Failure::new(ErrorKind::Failed, why).hint(retry_hint)),
+        RebuildOutcome::Waiting(why) => return Err(Failure::new(ErrorKind::Waiting, why).hint(retry_hint)),
     }
-    let survived = BTreeSet::from_iter(all[0].jobs.iter().flat_map(|job| job.survived.clone()));
-    if let Some(own) =
-        original.system_job(&mut all[0].jobs).filter(|_| rescue.before.is_some() && !survived.is_empty())
+    let survived = BTreeSet::from_iter(hosts[0].jobs.iter().flat_map(|job| job.survived.clone()));
+    if let Some(system_job) =
+        original.system_job(&mut hosts[0].jobs).filter(|_| rescue.before.is_some() && !survived.is_empty())
     {
         let why = "it survived, and was not rolled back to the --before time; to roll it back, rebuild on its disk too, with --wipe";
-        own.report(RecoveryVerdict::Partial, "disks", Vec::from_iter(survived).join(", "), why);
+        system_job.report(RecoveryVerdict::Partial, "disks", Vec::from_iter(survived).join(", "), why);
     }
-    let all_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
-    all[0].jobs.iter_mut().for_each(|job| job.rto_seconds = job.rto_seconds.max(all_seconds));
-    Ok(Some(all))
+    let total_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
+    hosts[0].jobs.iter_mut().for_each(|job| job.rto_seconds = job.rto_seconds.max(total_seconds));
+    Ok(Some(hosts))
 }
 
 /// Each new disk, with the one that it replaces.
-fn targets(plan: &BuiltPlan) -> String {
+fn describe_targets(plan: &BuiltPlan) -> String {
     let disks = plan.content.target.disks.iter().map(|disk| {
         format!("{} ({}), for {}", disk.disk.place, format::size(disk.disk.size_bytes), disk.takes_place_of)
     });

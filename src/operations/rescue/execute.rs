@@ -25,22 +25,22 @@ pub(crate) fn execute(
 ) -> Result<(), Failure> {
     let state_dir = context.state_dir()?;
     rescue.save(&state_dir)?;
-    let mut is_begun = !is_new;
+    let mut has_started = !is_new;
     for host in hosts {
         let marks = modified::begin(&host.jobs, &state_dir)?;
         let result = with_rescue_context(context, indexed, &[], |rescue_context| {
-            let mut begins = |loading: BTreeSet<DumpKey>| {
+            let mut on_start = |loading: BTreeSet<DumpKey>| {
                 rescue.loading.extend(loading);
                 rescue.save(&state_dir)
             };
-            Ok(rescue::run::execute(rescue_context, host, confirmed, &mut begins)?)
+            Ok(rescue::run::execute(rescue_context, host, confirmed, &mut on_start)?)
         });
         if matches!(&result, Ok(None)) || matches!(&result, Err(one) if one.kind() == ErrorKind::Waiting) {
             modified::write(&marks, &state_dir)?;
         }
         let loads = result.inspect_err(|failure| {
             // An unconfirmed rescue never started, so discard it and let the next one use newer snapshots.
-            if !is_begun && failure.kind() == ErrorKind::Waiting {
+            if !has_started && failure.kind() == ErrorKind::Waiting {
                 warnings::record(rescue.remove(&state_dir), "the next rescue will use the same snapshots");
             }
         })?;
@@ -49,18 +49,18 @@ pub(crate) fn execute(
         }
         rescue.record_loaded(&loads.unwrap_or_default(), &state_dir)?;
         modified::end(&host.jobs, context.clock.now(), &state_dir)?;
-        is_begun = true;
+        has_started = true;
         if !is_new {
-            let all_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
-            host.jobs.iter_mut().for_each(|job| job.rto_seconds = job.rto_seconds.max(all_seconds));
+            let total_seconds = context.clock.now().seconds.saturating_sub(rescue.began.seconds) as f64;
+            host.jobs.iter_mut().for_each(|job| job.rto_seconds = job.rto_seconds.max(total_seconds));
         }
     }
     Ok(())
 }
 
 fn waiting_failure(plan: &BuiltPlan) -> Failure {
-    let what = format!("a step of the plan {} needs manual action", plan.content.name);
-    Failure::new(ErrorKind::Waiting, what).hint(format!(
+    let message = format!("a step of the plan {} needs manual action", plan.content.name);
+    Failure::new(ErrorKind::Waiting, message).hint(format!(
         "`lifeboat plan apply {}` shows the step and the reason; then repeat this command",
         plan.short_id()
     ))

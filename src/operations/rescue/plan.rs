@@ -14,11 +14,11 @@ use engine::repo::snapshot::choose::host_of;
 use engine::sys::process;
 use engine::text::escape;
 use machine::action::task::{FailureCause, LoadTask};
-use machine::capture::contribute::NOT_COVERED;
+use machine::capture::contribute::NOT_COVERED_KEY;
 use recovery::drill::error::DrillError;
 use recovery::plan::artefact::{BuiltPlan, StepWork};
 use recovery::plan::command_env::InheritedEnvironment;
-use recovery::plan::files::reading;
+use recovery::plan::files::new_browse_context;
 use recovery::plan::load::DumpLoader;
 use recovery::plan::saved;
 use recovery::rescue;
@@ -31,14 +31,15 @@ use crate::rescue::scope::RescueScope;
 use crate::rescue::{damaged, database_space, show, with_rescue_context};
 
 /// The jobs that were asked for. Machines that share a host name are kept apart, because their paths may collide.
-pub(crate) fn by_host<'a>(
+pub(crate) fn jobs_by_host<'a>(
     scope: &'a RescueScope,
     context: &Context,
     indexed: &IndexedRepository,
 ) -> Result<BTreeMap<String, Vec<JobToRestore<'a>>>, Failure> {
     let mut by_host: BTreeMap<String, Vec<JobToRestore<'_>>> = BTreeMap::new();
-    let reading = reading(indexed, context.interrupt()?);
-    for job in jobs(&scope.snapshot_list, &reading, context.clock.now(), |newest| scope.wants(newest)) {
+    let browse_context = new_browse_context(indexed, context.interrupt()?);
+    for job in jobs(&scope.snapshot_list, &browse_context, context.clock.now(), |newest| scope.wants(newest))
+    {
         by_host.entry(host_of(job.newest)).or_default().push(job);
     }
     Ok(by_host)
@@ -52,12 +53,13 @@ pub(crate) fn prepare(
     indexed: &IndexedRepository,
 ) -> Result<Vec<HostRescue>, Failure> {
     let damaged = damaged::remove_unrestorable(scope, context, indexed)?;
-    let mut by_host = by_host(scope, context, indexed)?;
+    let mut by_host = jobs_by_host(scope, context, indexed)?;
     skip_conflicting_dumps(by_host.values_mut().flatten());
-    let is_alone = by_host.len() == 1;
+    let is_single_host = by_host.len() == 1;
     let mut hosts = with_rescue_context(context, indexed, &[], |preparing| {
         let prepare = |(name, mut jobs): (String, Vec<JobToRestore<'_>>)| {
-            let root = if is_alone { scope.target.clone() } else { scope.target.join(host_for_key(&name)) };
+            let root =
+                if is_single_host { scope.target.clone() } else { scope.target.join(host_for_key(&name)) };
             if rescue::plan_file::has_system(&root) {
                 jobs.iter_mut().for_each(JobToRestore::preserve_system_paths);
             }
@@ -68,8 +70,8 @@ pub(crate) fn prepare(
                 }
                 prepared => {
                     let mut host = prepared?;
-                    let is_whole = scope.names.is_empty() || scope.names.contains(&name);
-                    if let Some(job) = host.jobs.first_mut().filter(|_| is_whole) {
+                    let covers_whole_host = scope.names.is_empty() || scope.names.contains(&name);
+                    if let Some(job) = host.jobs.first_mut().filter(|_| covers_whole_host) {
                         job.not_backed_up = not_backed_up(&jobs, &root);
                     }
                     Ok(host)
@@ -78,7 +80,7 @@ pub(crate) fn prepare(
         };
         by_host.into_iter().map(prepare).collect::<Result<Vec<HostRescue>, Failure>>()
     })?;
-    for (host, job) in &scope.missing {
+    for (host, job) in &scope.missing_jobs {
         match hosts.iter_mut().find(|known| known.name == *host) {
             Some(own) => own.jobs.push(job.clone()),
             None => hosts.push(HostRescue::without_plan(host, vec![job.clone()])),
@@ -86,7 +88,7 @@ pub(crate) fn prepare(
     }
     damaged::add_findings(&mut hosts, &damaged, scope);
     let plans: Vec<&BuiltPlan> = hosts.iter().filter_map(|host| host.plan.as_ref()).collect();
-    show::plan(&escape::path(&rescue.target), &hosts, &plans, context)?;
+    show::print_plan(&escape::path(&rescue.target), &hosts, &plans, context)?;
     if rescue.target != Path::new("/") {
         plans.iter().try_for_each(|plan| warn_of_stopped_servers(plan, scope, context, indexed))?;
     }
@@ -103,7 +105,7 @@ pub(crate) fn not_backed_up(jobs: &[JobToRestore<'_>], root: &Path) -> Vec<Strin
     let states = jobs.iter().flat_map(|job| &job.newest.attachments).filter(|one| one.kind == KIND_SYSTEM);
     match states.max_by_key(|state| state.time) {
         Some(state) => {
-            state.details.get(NOT_COVERED).iter().flat_map(|all| all.lines()).map(str::to_owned).collect()
+            state.details.get(NOT_COVERED_KEY).iter().flat_map(|all| all.lines()).map(str::to_owned).collect()
         }
         None if root == Path::new("/") && process::is_root() => {
             vec!["accounts, packages and services".into()]
@@ -120,7 +122,7 @@ fn warn_of_stopped_servers(
     context: &Context,
     indexed: &IndexedRepository,
 ) -> Result<(), Failure> {
-    let reading = reading(indexed, context.interrupt()?);
+    let browse_context = new_browse_context(indexed, context.interrupt()?);
     let safeguards = safeguards(&context.repository(None)?, context)?;
     for step in plan.content.steps.iter().filter(|step| step.performs(&LoadTask::Preflight)) {
         let snapshot = scope.snapshot_list.snapshots.iter().find(|one| one.id == step.snapshot);
@@ -128,13 +130,14 @@ fn warn_of_stopped_servers(
         let name = step.dump().map_or("", |dump| dump.name.as_str());
         let dump = snapshot.attachments.iter().find(|dump| dump.name == name);
         let engine = dump.and_then(|dump| dump.engine());
-        let looked =
-            DumpLoader::new(reading, snapshot, &safeguards).execute(action, &InheritedEnvironment::default());
-        if let Some(hint) = looked
-            .err()
-            .and_then(|error| start_hint(engine, &error.why, error.cause == Some(FailureCause::NotInstalled)))
-        {
-            context.output.warn(&format!("no server is running for the database {}: {hint}", escape::text(name)));
+        let preflight_result = DumpLoader::new(browse_context, snapshot, &safeguards)
+            .execute(action, &InheritedEnvironment::default());
+        if let Some(hint) = preflight_result.err().and_then(|error| {
+            start_hint(engine, &error.message, error.cause == Some(FailureCause::NotInstalled))
+        }) {
+            context
+                .output
+                .warn(&format!("no server is running for the database {}: {hint}", escape::text(name)));
         }
     }
     Ok(())
@@ -142,10 +145,10 @@ fn warn_of_stopped_servers(
 
 /// Fails if any destination lacks the space that the plans need in total.
 pub(crate) fn ensure_space(plans: &[&BuiltPlan]) -> Result<(), Failure> {
-    for space in show::space(plans) {
+    for space in show::total_space(plans) {
         if !space.fits {
             let error = DrillError::NoSpace { name: "the rescue".to_owned(), space };
-            return Err(Failure::of(error.kind(), &error)
+            return Err(Failure::from_error(error.kind(), &error)
                 .hint("free up space, specify another --target, or restore fewer hosts or jobs at a time"));
         }
     }

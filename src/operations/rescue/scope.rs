@@ -40,7 +40,7 @@ use crate::status::health;
 pub(crate) struct RescueScope {
     pub snapshot_list: SnapshotList,
     /// Jobs without a backup.
-    pub missing: Vec<MissingJob>,
+    pub missing_jobs: Vec<MissingJob>,
     /// The requested hosts and jobs; empty means all.
     pub names: Vec<String>,
     pub target: PathBuf,
@@ -56,32 +56,36 @@ impl RescueScope {
     }
 }
 
-/// Prompts for anything missing from `request`. A resumed rescue (`begun`) keeps its answers and snapshots.
+/// Prompts for anything missing from `request`. A resumed rescue (`resumed`) keeps its answers and snapshots.
 pub(crate) fn resolve_scope(
     request: &RescueRequest,
-    begun: Option<&RescueState>,
+    resumed: Option<&RescueState>,
     context: &Context,
     repository: &Repository,
 ) -> Result<RescueScope, Failure> {
     let now = context.clock.now();
-    let named = begun.map_or(&request.names, |rescue| &rescue.names);
-    let mut snapshot_list = read_named(repository, named)?;
-    if let Some(damage) = snapshot_list.damage(|_| true) {
+    let requested_names = resumed.map_or(&request.names, |rescue| &rescue.names);
+    let mut snapshot_list = read_named(repository, requested_names)?;
+    if let Some(damage) = snapshot_list.damage_warning(|_| true) {
         context.report_skipped(&damage);
     }
 
-    follow_renames(context, repository, &mut snapshot_list, named);
-    let typed = request.before.as_ref().map(|text| time_of(text, named, &snapshot_list, now)).transpose()?;
-    let before = typed.or(begun.and_then(|rescue| rescue.before));
+    follow_renames(context, repository, &mut snapshot_list, requested_names);
+    let requested_time = request
+        .before
+        .as_ref()
+        .map(|text| resolve_before_time(text, requested_names, &snapshot_list, now))
+        .transpose()?;
+    let before = requested_time.or(resumed.and_then(|rescue| rescue.before));
     let mut suspects = Vec::new();
     // If `--before` leaves nothing, report that, rather than claiming that the repository or host has no snapshots.
     let too_new = before.map(|time| jobs_starting_after(&snapshot_list, time)).unwrap_or_default();
-    let option = before.map(|time| format!("--before {}", format::rfc3339(time))).unwrap_or_default();
-    let none_that_old = |name: Option<&String>| {
+    let before_option = before.map(|time| format!("--before {}", format::rfc3339(time))).unwrap_or_default();
+    let no_older_snapshot_error = |name: Option<&String>| {
         let oldest = too_new.iter().find(|one| name.is_none_or(|name| is_selected(name, one)))?;
-        let whose = name.map(|name| format!(" of {name}")).unwrap_or_default();
+        let name_suffix = name.map(|name| format!(" of {name}")).unwrap_or_default();
         Some(
-            Failure::usage(format!("no snapshot{whose} matches {option}"))
+            Failure::usage(format!("no snapshot{name_suffix} matches {before_option}"))
                 .hint(format!("the oldest is {}", describe(oldest))),
         )
     };
@@ -90,9 +94,10 @@ pub(crate) fn resolve_scope(
         suspects = drop_later_snapshots(&mut snapshot_list, time);
     }
     let warn_about = |names: &[String], snapshot_list: &SnapshotList| {
-        let is_asked = |one: &Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
+        let is_requested =
+            |one: &Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
         for SuspectSnapshot { text, has_earlier, .. } in
-            suspects.iter().filter(|suspect| is_asked(&suspect.snapshot))
+            suspects.iter().filter(|suspect| is_requested(&suspect.snapshot))
         {
             if *has_earlier {
                 context.output.warning(text);
@@ -101,7 +106,7 @@ pub(crate) fn resolve_scope(
             }
         }
         let mut newest = snapshot_list.newest_of_each(now);
-        newest.retain(|one| is_asked(one));
+        newest.retain(|one| is_requested(one));
         newest.iter().for_each(|one| warn_of_mass_change(context, snapshot_list, one, now));
         if before.is_none() {
             let bases = BackupSpan::all(newest).into_iter().filter(|base| base.window.is_some());
@@ -109,17 +114,17 @@ pub(crate) fn resolve_scope(
         }
     };
     snapshot_list.date_warnings(now).iter().for_each(|warning| context.output.warn(warning));
-    if let Some(rescue) = begun {
+    if let Some(rescue) = resumed {
         snapshot_list.snapshots.retain(|snapshot| snapshot.time <= rescue.until);
         // Disambiguate the hosts again, so that they get the same names as when the rescue began.
         machines::label_clones(snapshot_list.snapshots.iter_mut());
         let (names, target) = (rescue.names.clone(), rescue.target.clone());
         drop_retired_projects(&names, rescue.before.is_none(), context, repository, &mut snapshot_list);
         warn_about(&names, &snapshot_list);
-        let missing = missing_of(&names, context, repository, &snapshot_list)?;
+        let missing = selected_missing_jobs(&names, context, repository, &snapshot_list)?;
         return Ok(RescueScope {
             snapshot_list,
-            missing,
+            missing_jobs: missing,
             names,
             target,
             disks: rescue.disks.clone(),
@@ -127,24 +132,27 @@ pub(crate) fn resolve_scope(
         });
     }
     let newest = snapshot_list.newest_of_each(now);
-    let there: BTreeSet<String> = newest.iter().map(|one| host_of(one)).collect();
-    if there.is_empty() {
-        let which = if snapshot_list.unreadable.is_empty() { "snapshots" } else { "readable snapshots" };
-        return Err(none_that_old(named.first()).or_else(|| none_that_old(None)).unwrap_or_else(|| {
-            Failure::usage(format!("the repository has no {which}, so there is nothing to restore"))
-                .hint("if they were deleted, see `lifeboat recover`")
-        }));
+    let available_hosts: BTreeSet<String> = newest.iter().map(|one| host_of(one)).collect();
+    if available_hosts.is_empty() {
+        let noun = if snapshot_list.unreadable.is_empty() { "snapshots" } else { "readable snapshots" };
+        return Err(no_older_snapshot_error(requested_names.first())
+            .or_else(|| no_older_snapshot_error(None))
+            .unwrap_or_else(|| {
+                Failure::usage(format!("the repository has no {noun}, so there is nothing to restore"))
+                    .hint("if they were deleted, see `lifeboat recover`")
+            }));
     }
     let mut names = request.names.clone();
-    if names.is_empty() && there.len() > 1 && request.target.is_none() && request.to_disk.is_empty() {
-        names = prompt_hosts(&there, context);
+    if names.is_empty() && available_hosts.len() > 1 && request.target.is_none() && request.to_disk.is_empty()
+    {
+        names = prompt_hosts(&available_hosts, context);
     }
     let unknown = names.iter().find(|name| !newest.iter().any(|one| is_selected(name, one)));
     if let Some(name) = unknown {
-        let there: Vec<String> = newest.iter().map(|one| name_of(one)).collect();
-        return Err(none_that_old(Some(name)).unwrap_or_else(|| {
+        let available: Vec<String> = newest.iter().map(|one| name_of(one)).collect();
+        return Err(no_older_snapshot_error(Some(name)).unwrap_or_else(|| {
             Failure::usage(format!("no job or host is called {}", escape::text(name)))
-                .hint(format!("there are snapshots of {}", there.join(", ")))
+                .hint(format!("there are snapshots of {}", available.join(", ")))
         }));
     }
     let target = match &request.target {
@@ -156,24 +164,23 @@ pub(crate) fn resolve_scope(
     if target.components().any(|name| name == Component::ParentDir) {
         return Err(RescueError::Target { path: target, why: "its path contains `..`" }.into());
     }
-    if target == Path::new("/") && names.is_empty() && there.len() > 1 {
+    if target == Path::new("/") && names.is_empty() && available_hosts.len() > 1 {
         // This machine can replace only one host; assume the host with the same name.
         names.push(own_host(context)?);
     }
-    let is_asked = |one: &&&Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
-    let hosts: BTreeSet<String> = newest.iter().filter(is_asked).map(|one| host_of(one)).collect();
+    let is_requested = |one: &&&Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
+    let hosts: BTreeSet<String> = newest.iter().filter(is_requested).map(|one| host_of(one)).collect();
     if target == Path::new("/") && hosts.len() != 1 {
-        let hosts = if hosts.is_empty() { there } else { hosts };
+        let hosts = if hosts.is_empty() { available_hosts } else { hosts };
         let hosts = hosts.into_iter().collect::<Vec<_>>().join(", ");
-        return Err(
-            Failure::usage("a running system can replace one host only").hint(format!("specify one of {hosts}"))
-        );
+        return Err(Failure::usage("a running system can replace one host only")
+            .hint(format!("specify one of {hosts}")));
     }
     if !request.to_disk.is_empty() && hosts.len() != 1 {
         let hosts = hosts.into_iter().collect::<Vec<_>>().join(", ");
         return Err(Failure::usage("--to-disk rebuilds one host").hint(format!("specify one of {hosts}")));
     }
-    let clones = newest.iter().filter(is_asked).filter(|one| one.twin.is_some()).map(|one| host_of(one));
+    let clones = newest.iter().filter(is_requested).filter(|one| one.twin.is_some()).map(|one| host_of(one));
     let clones: BTreeSet<String> = clones.collect();
     if clones.len() > 1 {
         let clones = clones.into_iter().collect::<Vec<_>>().join(" and ");
@@ -182,9 +189,10 @@ pub(crate) fn resolve_scope(
              restored unless you specify one"
         ));
     }
-    let is_passed = |one: &Snapshot| !newest.iter().any(|new| new.host == one.host && new.imported.is_some());
+    let is_import_superseded =
+        |one: &Snapshot| !newest.iter().any(|new| new.host == one.host && new.imported.is_some());
     let mut imported = snapshot_list.snapshots.iter().filter(|one| one.imported.is_some());
-    if imported.any(|one| hosts.contains(&host_of(one)) && is_passed(one)) {
+    if imported.any(|one| hosts.contains(&host_of(one)) && is_import_superseded(one)) {
         context.output.note(
             "imported snapshots are skipped for hosts with Lifeboat snapshots; `lifeboat restore` can read them",
         );
@@ -192,18 +200,27 @@ pub(crate) fn resolve_scope(
     drop_retired_projects(&names, request.before.is_none(), context, repository, &mut snapshot_list);
     warn_about(&names, &snapshot_list);
     let is_named = |one: &Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
-    let left: BTreeSet<String> = snapshot_list.snapshots.iter().map(name_of).collect();
-    let later = BTreeSet::from_iter(too_new.iter().filter(|one| is_named(one)).map(name_of));
-    for name in later.difference(&left) {
-        context.output.warning(&format!("no snapshot of {name} matches {option}, so it is not restored"));
+    let remaining_jobs: BTreeSet<String> = snapshot_list.snapshots.iter().map(name_of).collect();
+    let later_jobs = BTreeSet::from_iter(too_new.iter().filter(|one| is_named(one)).map(name_of));
+    for name in later_jobs.difference(&remaining_jobs) {
+        context
+            .output
+            .warning(&format!("no snapshot of {name} matches {before_option}, so it is not restored"));
     }
     if before.is_none() && target == Path::new("/") {
         let mut newest = snapshot_list.newest_of_each(now);
         newest.retain(|one| is_named(one));
         unhealthy::offer_healthy(&newest, &snapshot_list, request.replace, context)?;
     }
-    let missing = missing_of(&names, context, repository, &snapshot_list)?;
-    Ok(RescueScope { snapshot_list, missing, names, target, disks: request.to_disk.clone(), before })
+    let missing = selected_missing_jobs(&names, context, repository, &snapshot_list)?;
+    Ok(RescueScope {
+        snapshot_list,
+        missing_jobs: missing,
+        names,
+        target,
+        disks: request.to_disk.clone(),
+        before,
+    })
 }
 
 /// The first snapshot of each job that has none until `time`, oldest first.
@@ -220,9 +237,9 @@ fn last_mass_change<'a>(
     now: Timestamp,
 ) -> Option<(&'a Snapshot, Timestamp)> {
     let job = series(newest);
-    let own: Vec<&Snapshot> = list.snapshots.iter().filter(|one| series(one) == job).collect();
-    let [intact, marked] = mass_change::last(&own, now)?;
-    let next = own.iter().find(|one| one.time > intact.time).unwrap_or(&marked);
+    let job_snapshots: Vec<&Snapshot> = list.snapshots.iter().filter(|one| series(one) == job).collect();
+    let [intact, marked] = mass_change::last(&job_snapshots, now)?;
+    let next = job_snapshots.iter().find(|one| one.time > intact.time).unwrap_or(&marked);
     let latest = intact.finished.max(Timestamp { seconds: next.time.seconds - 1, nanos: 0 });
     // The store's clock may be a little ahead. But the WAL of a database must not be replayed into the attack.
     Some((marked, latest.min(intact.finished.plus(Duration::from_secs(300)))))
@@ -240,7 +257,7 @@ fn warn_of_mass_change(context: &Context, snapshot_list: &SnapshotList, newest: 
 }
 
 /// The time that `--before` means by `text`, for the hosts and jobs `names`.
-fn time_of(
+fn resolve_before_time(
     text: &str,
     names: &[String],
     snapshot_list: &SnapshotList,
@@ -257,7 +274,8 @@ fn time_of(
         Some((!mass_change::is_unacknowledged(&[one], marked), time))
     });
     times.min().map(|(_, time)| time).ok_or_else(|| {
-        Failure::usage("no recent snapshot shows a mass change").hint("specify a time before the attack instead")
+        Failure::usage("no recent snapshot shows a mass change")
+            .hint("specify a time before the attack instead")
     })
 }
 
@@ -284,7 +302,7 @@ fn drop_later_snapshots(snapshot_list: &mut SnapshotList, time: Timestamp) -> Ve
         text: misdated_warning(one, dates.earliest_completion(one), hosts.contains(&one.host)),
         has_earlier: jobs.contains(&job),
     };
-    let rewritten = |one: &&Snapshot| {
+    let rewritten_suspect = |one: &&Snapshot| {
         let at = dates.rewrite_time(one).filter(|at| *at > time && is_proven(one))?;
         let (what, at) = (describe(one), format::timestamp(at));
         let text = format!(
@@ -292,7 +310,7 @@ fn drop_later_snapshots(snapshot_list: &mut SnapshotList, time: Timestamp) -> Ve
         );
         Some(SuspectSnapshot { snapshot: (*one).clone(), text, has_earlier: true })
     };
-    let mut suspects: Vec<SuspectSnapshot> = newest.values().filter_map(rewritten).collect();
+    let mut suspects: Vec<SuspectSnapshot> = newest.values().filter_map(rewritten_suspect).collect();
     suspects.extend(newest.into_iter().filter(|(_, one)| !is_proven(one)).map(suspect));
     snapshots.retain(|one| is_proven(one) || !hosts.contains(&one.host));
     machines::label_clones(snapshots.iter_mut());
@@ -300,7 +318,7 @@ fn drop_later_snapshots(snapshot_list: &mut SnapshotList, time: Timestamp) -> Ve
 }
 
 /// Jobs selected by `names` that have no backup.
-fn missing_of(
+fn selected_missing_jobs(
     names: &[String],
     context: &Context,
     repository: &Repository,
@@ -323,46 +341,48 @@ fn drop_retired_projects(
     list: &mut SnapshotList,
 ) {
     let has_project = |one: &Snapshot| one.attachments.iter().any(|own| own.kind == KIND_PROJECT);
-    let is_by_host = |one: &Snapshot| {
+    let is_selected_by_host = |one: &Snapshot| {
         let is_job = |name: &String| one.job.as_ref() == Some(name) || *name == name_of(one);
         (names.is_empty() || names.iter().any(|name| is_selected(name, one))) && !names.iter().any(is_job)
     };
     let newest = list.newest_of_each(context.clock.now());
     let projects: Vec<&Snapshot> =
-        newest.into_iter().filter(|one| is_now && has_project(one) && is_by_host(one)).collect();
+        newest.into_iter().filter(|one| is_now && has_project(one) && is_selected_by_host(one)).collect();
     if projects.is_empty() {
         return;
     }
     // If the host list cannot be read, everything is restored.
-    let seen = health::quick_view(repository, "", list).ok().zip(health::collect_inputs(context, false).ok());
-    let host_list = seen.map(|(seen, knowledge)| knowledge.host_list(&seen)).unwrap_or_default();
+    let view_and_inputs =
+        health::quick_view(repository, "", list).ok().zip(health::collect_inputs(context, false).ok());
+    let host_list = view_and_inputs.map(|(seen, knowledge)| knowledge.host_list(&seen)).unwrap_or_default();
     let has_ended = |entry: &ExpectedJob| {
         entry.mute.as_ref().is_some_and(|rest| [MuteKind::Dropped, MuteKind::Retired].contains(&rest.state))
     };
     let is_retired = |one: &&Snapshot| {
-        let own = || host_list.iter().filter(|entry| entry.host == host_of(one));
-        !own().all(has_ended) && own().any(|entry| one.job.as_ref() == Some(&entry.job) && has_ended(entry))
+        let host_entries = || host_list.iter().filter(|entry| entry.host == host_of(one));
+        !host_entries().all(has_ended)
+            && host_entries().any(|entry| one.job.as_ref() == Some(&entry.job) && has_ended(entry))
     };
-    let left: Vec<String> = projects.into_iter().filter(is_retired).map(name_of).collect();
-    for name in left.iter().map(|name| escape::text(name)) {
+    let retired: Vec<String> = projects.into_iter().filter(is_retired).map(name_of).collect();
+    for name in retired.iter().map(|name| escape::text(name)) {
         context.output.note(&format!(
             "{name} is not restored, because its job has ended; `lifeboat rescue {name}` restores it"
         ));
     }
-    list.snapshots.retain(|one| !left.contains(&name_of(one)));
+    list.snapshots.retain(|one| !retired.contains(&name_of(one)));
 }
 
 /// Asks which hosts are lost; all if the answer is empty.
-fn prompt_hosts(there: &BTreeSet<String>, context: &Context) -> Vec<String> {
-    let hosts = there.iter().map(|host| escape::text(host)).collect::<Vec<_>>().join(", ");
+fn prompt_hosts(available_hosts: &BTreeSet<String>, context: &Context) -> Vec<String> {
+    let hosts = available_hosts.iter().map(|host| escape::text(host)).collect::<Vec<_>>().join(", ");
     let prompt = format!("There are backups of {hosts}.\nWhich hosts are lost (Enter: all of them)? ");
-    let typed = context.output.console.ask(&prompt).unwrap_or_default();
-    typed.split([' ', ',']).filter(|word| !word.is_empty()).map(str::to_owned).collect()
+    let input = context.output.console.prompt(&prompt).unwrap_or_default();
+    input.split([' ', ',']).filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
 fn prompt_target(context: &Context) -> Result<PathBuf, Failure> {
     let prompt = "Restore where? A directory, or / to turn this running system into the lost one: ";
-    match context.output.console.ask(prompt) {
+    match context.output.console.prompt(prompt) {
         Ok(typed) if !typed.trim().is_empty() => Ok(absolute(Path::new(typed.trim()))),
         _ => Err(Failure::usage("specify where to restore with --target").hint(
             "--target DIR takes an empty directory or a mounted disk; --target / is this running system; \

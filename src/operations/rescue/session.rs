@@ -18,7 +18,7 @@ use engine::sys::process::find_by_environment;
 use engine::text::{escape, format};
 use recovery::plan::apply::commands::PLAN_VARIABLE;
 use recovery::plan::apply::interrupted;
-use recovery::rescue::state::{RescueState, unfinished};
+use recovery::rescue::state::{RescueState, unfinished_rescues};
 
 use crate::rescue::scope::RescueScope;
 use crate::rescue::{RescueRequest, disks};
@@ -30,7 +30,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) fn lock(state_dir: &Path) -> Result<FileLock, Failure> {
     create_private_dir(state_dir)?;
     FileLock::acquire(&state_dir.join("rescue.lock")).map_err(|error| {
-        let failure = Failure::of(error.kind(), &error);
+        let failure = Failure::from_error(error.kind(), &error);
         match error {
             FileLockError::Busy { .. } => failure.hint("another rescue is running on this machine"),
             FileLockError::Sys(_) => failure,
@@ -47,21 +47,21 @@ pub(crate) fn find_unfinished(
         (request.names.is_empty() || request.names == names)
             && request.target.as_ref().is_none_or(|wanted| absolute(wanted) == *target)
     };
-    let mut open = unfinished(state_dir);
-    open.retain(|rescue| is_selected(&rescue.names, &rescue.target) && rescue.disks == request.to_disk);
+    let mut rescues = unfinished_rescues(state_dir);
+    rescues.retain(|rescue| is_selected(&rescue.names, &rescue.target) && rescue.disks == request.to_disk);
     // A rebuild that was refused before its first step has nothing to continue.
-    for idle in
-        open.extract_if(.., |one| !one.disks.is_empty() && disks::unfinished_plan(one, state_dir).is_none())
+    for idle in rescues
+        .extract_if(.., |one| !one.disks.is_empty() && disks::unfinished_plan(one, state_dir).is_none())
     {
         idle.remove(state_dir)?;
     }
     if request.restart && !request.dry_run {
-        open.drain(..).try_for_each(|rescue| {
+        rescues.drain(..).try_for_each(|rescue| {
             end_session(&rescue, state_dir)?;
             Ok::<_, Failure>(rescue.remove(state_dir)?)
         })?;
     }
-    Ok(open.pop().filter(|_| !request.restart))
+    Ok(rescues.pop().filter(|_| !request.restart))
 }
 
 pub(crate) fn begin(scope: &RescueScope) -> RescueState {
@@ -104,20 +104,21 @@ pub(crate) fn note_continuation(rescue: &RescueState, context: &Context) {
 
 /// Waits for an interrupted session's processes to exit, then abandons its plans, which are rebuilt.
 pub(crate) fn end_session(rescue: &RescueState, state_dir: &Path) -> Result<(), Failure> {
-    let begun = Instant::now();
+    let started = Instant::now();
     for plan in &rescue.plans {
-        let mark = [format!("{PLAN_VARIABLE}={plan}")];
+        let plan_variable = [format!("{PLAN_VARIABLE}={plan}")];
         loop {
-            let alive: Vec<String> = find_by_environment(&mark).iter().map(u32::to_string).collect();
-            if alive.is_empty() {
+            let running_pids: Vec<String> =
+                find_by_environment(&plan_variable).iter().map(u32::to_string).collect();
+            if running_pids.is_empty() {
                 break;
             }
-            if begun.elapsed() > EXIT_TIMEOUT {
-                let what = format!(
+            if started.elapsed() > EXIT_TIMEOUT {
+                let message = format!(
                     "programs of the interrupted rescue are still running: process {}",
-                    alive.join(", ")
+                    running_pids.join(", ")
                 );
-                return Err(Failure::new(ErrorKind::Waiting, what)
+                return Err(Failure::new(ErrorKind::Waiting, message)
                     .hint("wait for them, or stop them, and run the same command again"));
             }
             thread::sleep(Duration::from_millis(100));

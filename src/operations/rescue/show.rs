@@ -12,23 +12,23 @@ use engine::text::format;
 use engine::text::table::TextTable;
 use machine::rebuild::hardware::HardwareComparison;
 use recovery::plan::artefact::{BuiltPlan, StepWork};
-use recovery::plan::changes::{deletions, overwritten};
-use recovery::plan::explain::estimate;
+use recovery::plan::changes::{deletions, describe_overwritten};
+use recovery::plan::explain::format_estimate;
 use recovery::plan::forecast::SpaceRequirement;
 use recovery::rescue::host::HostRescue;
 use recovery::rescue::record::{FindingCause, JobRecovery, RecoveryVerdict, RestoredSnapshot};
 
 /// The space needed by all plans combined, and the space available, per destination.
-pub(crate) fn space(plans: &[&BuiltPlan]) -> Vec<SpaceRequirement> {
-    let mut places: BTreeMap<&str, SpaceRequirement> = BTreeMap::new();
+pub(crate) fn total_space(plans: &[&BuiltPlan]) -> Vec<SpaceRequirement> {
+    let mut by_destination: BTreeMap<&str, SpaceRequirement> = BTreeMap::new();
     for space in plans.iter().flat_map(|plan| &plan.forecast.space) {
-        places.entry(&space.place).and_modify(|all| all.add(space)).or_insert_with(|| space.clone());
+        by_destination.entry(&space.place).and_modify(|all| all.add(space)).or_insert_with(|| space.clone());
     }
-    places.into_values().collect()
+    by_destination.into_values().collect()
 }
 
 /// Prints the jobs with their age and size, what they overwrite or delete, and the free space.
-pub(crate) fn plan(
+pub(crate) fn print_plan(
     target: &str,
     hosts: &[HostRescue],
     plans: &[&BuiltPlan],
@@ -37,7 +37,7 @@ pub(crate) fn plan(
     let output = &context.output;
     let overwrites: String = plans
         .iter()
-        .filter_map(|plan| overwritten(plan))
+        .filter_map(|plan| describe_overwritten(plan))
         .map(|files| format!("OVERWRITES {}\n", escape::text(&files)))
         .chain(plans.iter().flat_map(|plan| deletions(plan)).map(|line| format!("{}\n", escape::text(&line))))
         .collect();
@@ -51,18 +51,18 @@ pub(crate) fn plan(
         TextTable::from_header("JOB  SNAPSHOT  DATA OF  #AGE  #FILES  #SIZE  #DUMPS  #OVERWRITES");
     for host in hosts {
         for job in &host.jobs {
-            job.snapshots.iter().for_each(|own| table.row(row(job, own, host.plan.as_ref())));
+            job.snapshots.iter().for_each(|own| table.add_row(row(job, own, host.plan.as_ref())));
         }
     }
     let mut text = table.render(output.width, output.style);
     text.push_str(&format!("\ntarget    {}\n", escape::text(target)));
-    for space in space(plans) {
+    for space in total_space(plans) {
         let (needed, free) = (format::size(space.needed_bytes), format::size(space.free_bytes));
         text.push_str(&format!("space     {needed} needed in {}, {free} free\n", escape::text(&space.place)));
     }
     for plan in plans {
         let name = escape::text(&plan.content.name);
-        let time = estimate(&plan.forecast.total);
+        let time = format_estimate(&plan.forecast.total);
         text.push_str(&format!(
             "expected  {time} (`lifeboat plan show {}` lists every step of {name})\n",
             plan.short_id()
@@ -84,12 +84,12 @@ pub(crate) fn plan(
 
 /// Prints the old and new hardware side by side. No cell is shortened: a rescue's console is narrow, and every digit
 /// counts.
-pub(crate) fn hardware(comparison: &HardwareComparison, context: &Context) -> Result<(), Failure> {
+pub(crate) fn print_hardware(comparison: &HardwareComparison, context: &Context) -> Result<(), Failure> {
     let mut table = TextTable::from_header("PART  OLD  NEW");
     comparison
         .rows
         .iter()
-        .for_each(|row| table.row([&row.part, &row.old, &row.new].map(|cell| escape::text(cell))));
+        .for_each(|row| table.add_row([&row.part, &row.old, &row.new].map(|cell| escape::text(cell))));
     let text = table.render(None, context.output.style);
     if context.output.json {
         context.output.note(text.trim_end());
@@ -99,11 +99,11 @@ pub(crate) fn hardware(comparison: &HardwareComparison, context: &Context) -> Re
 }
 
 /// The row of `job` for one of its snapshots.
-fn row(job: &JobRecovery, own: &RestoredSnapshot, plan: Option<&BuiltPlan>) -> [String; 8] {
+fn row(job: &JobRecovery, snapshot: &RestoredSnapshot, plan: Option<&BuiltPlan>) -> [String; 8] {
     let steps = plan.iter().flat_map(|plan| &plan.content.steps);
     let (mut files, mut bytes, mut replaced) = (0, 0, 0);
     let mut databases = BTreeSet::new();
-    for step in steps.filter(|step| own.id == step.snapshot) {
+    for step in steps.filter(|step| snapshot.id == step.snapshot) {
         replaced += step.amount().replaced;
         match &step.work {
             StepWork::Files(work) => {
@@ -113,11 +113,11 @@ fn row(job: &JobRecovery, own: &RestoredSnapshot, plan: Option<&BuiltPlan>) -> [
             _ => databases.extend(step.dump().map(|dump| &dump.name)),
         }
     }
-    let age = SystemClock.now().seconds.saturating_sub(own.time.seconds).max(0) as u64;
+    let age = SystemClock.now().seconds.saturating_sub(snapshot.time.seconds).max(0) as u64;
     [
         job.name.clone(),
-        own.id.short(),
-        format::timestamp(own.time),
+        snapshot.id.short(),
+        format::timestamp(snapshot.time),
         format::duration(Duration::from_secs(age)),
         format::count(files),
         format::size(bytes),

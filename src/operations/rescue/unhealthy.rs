@@ -28,26 +28,32 @@ pub(crate) fn offer_healthy(
     context: &Context,
 ) -> Result<(), Failure> {
     for snapshot in newest {
-        let own: Vec<&Snapshot> =
+        let job_snapshots: Vec<&Snapshot> =
             list.snapshots.iter().filter(|one| series(one) == series(snapshot)).collect();
-        let position = own.iter().position(|one| one.id == snapshot.id).unwrap_or_default();
+        let position = job_snapshots.iter().position(|one| one.id == snapshot.id).unwrap_or_default();
         let [faults, images] = [FAULTS_KEY, IMAGES_KEY]
-            .map(|name| Vec::from_iter(own[..=position].iter().map(|one| lines_of(one, name))));
+            .map(|name| Vec::from_iter(job_snapshots[..=position].iter().map(|one| lines_of(one, name))));
         let command = |time: Timestamp| {
-            let (name, more) = (escape::shell(&name_of(snapshot)), if replaces { " --replace" } else { "" });
-            format!("lifeboat rescue {name} --target /{more} --before {}", format::rfc3339(time))
+            let (name, replace_option) =
+                (escape::shell(&name_of(snapshot)), if replaces { " --replace" } else { "" });
+            format!("lifeboat rescue {name} --target /{replace_option} --before {}", format::rfc3339(time))
         };
-        let back_to = |at: usize| {
-            let command = command(time_between(own[at], own[at + 1]));
-            format!("{}; to roll back to that snapshot, and lose all later data: {command}", describe(own[at]))
+        let describe_rollback = |at: usize| {
+            let command = command(time_between(job_snapshots[at], job_snapshots[at + 1]));
+            format!(
+                "{}; to roll back to that snapshot, and lose all later data: {command}",
+                describe(job_snapshots[at])
+            )
         };
         let Some(healthy) = last_healthy(&faults) else {
-            let is_recent =
-                |at: &usize| snapshot.time.seconds - own[at + 1].time.seconds < UPGRADE_AGE_MAX_SECONDS;
-            if let Some(at) = last_before_upgrade(&images, &faults).filter(is_recent).filter(|_| replaces) {
+            let is_recent = |at: &usize| {
+                snapshot.time.seconds - job_snapshots[at + 1].time.seconds < UPGRADE_AGE_MAX_SECONDS
+            };
+            if let Some(index) = last_before_upgrade(&images, &faults).filter(is_recent).filter(|_| replaces)
+            {
                 context.output.warning(&format!(
                     "the newest snapshot was taken after an upgrade, so restoring it does not undo it; the last one before the upgrade is {}",
-                    back_to(at)
+                    describe_rollback(index)
                 ));
             }
             continue;
@@ -57,9 +63,9 @@ pub(crate) fn offer_healthy(
             describe(snapshot),
             faults[position].join(", ")
         );
-        let mut offer = format!("it was last healthy in {}", back_to(healthy));
-        if let Some(at) = last_with_fewer_faults(&faults).filter(|at| *at > healthy) {
-            offer = format!("only {} in {}\n{offer}", faults[at].join(", "), back_to(at));
+        let mut offer = format!("it was last healthy in {}", describe_rollback(healthy));
+        if let Some(index) = last_with_fewer_faults(&faults).filter(|at| *at > healthy) {
+            offer = format!("only {} in {}\n{offer}", faults[index].join(", "), describe_rollback(index));
         }
         if replaces {
             let now = context.clock.now();
@@ -88,14 +94,14 @@ fn service(line: &str) -> Option<&str> {
 /// The position of the last snapshot in which a service had another image than in the newest, and no more were broken, given
 /// the `images` and `faults` of each.
 fn last_before_upgrade(images: &[Vec<&str>], faults: &[Vec<&str>]) -> Option<usize> {
-    let (newest, lasting) = (images.last()?, faults.last()?);
-    let is_lasting = |fault: &&str| lasting.iter().any(|other| service(other) == service(fault));
+    let (newest, current_faults) = (images.last()?, faults.last()?);
+    let is_still_faulty = |fault: &&str| current_faults.iter().any(|other| service(other) == service(fault));
     let differs =
         |line: &&str| !newest.contains(line) && newest.iter().any(|new| service(new) == service(line));
     images
         .iter()
         .zip(faults)
-        .rposition(|(own, faults)| own.iter().any(differs) && faults.iter().all(is_lasting))
+        .rposition(|(own, faults)| own.iter().any(differs) && faults.iter().all(is_still_faulty))
 }
 
 /// The position of the last snapshot in which a service that is now broken was healthy.
@@ -107,9 +113,9 @@ fn last_with_fewer_faults(faults: &[Vec<&str>]) -> Option<usize> {
 /// The position of the last snapshot before the newest that is healthy, given the `faults` of each, oldest first. `None` if the
 /// newest is. A service that has been broken in every snapshot does not count.
 fn last_healthy(faults: &[Vec<&str>]) -> Option<usize> {
-    let is_lasting =
+    let is_always_faulty =
         |fault: &&str| faults.iter().all(|own| own.iter().any(|other| service(other) == service(fault)));
-    faults.iter().rposition(|own| own.iter().all(is_lasting)).filter(|at| at + 1 < faults.len())
+    faults.iter().rposition(|own| own.iter().all(is_always_faulty)).filter(|at| at + 1 < faults.len())
 }
 
 /// A time for `--before` that chooses `wanted`, and not the snapshot `next` after it. A time given in seconds includes

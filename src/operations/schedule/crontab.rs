@@ -35,18 +35,20 @@ impl UserCrontab {
     fn parse(text: &[u8]) -> Self {
         let mut lines: Vec<(Option<String>, Vec<u8>)> = Vec::new();
         // The comments and variables since the last marker line, which belong to the task that follows.
-        let mut head: Vec<usize> = Vec::new();
-        for (at, bytes) in text.split_inclusive(|byte| *byte == b'\n').enumerate() {
+        let mut preamble_lines: Vec<usize> = Vec::new();
+        for (index, bytes) in text.split_inclusive(|byte| *byte == b'\n').enumerate() {
             let line = String::from_utf8_lossy(bytes);
             let task =
                 program_of(&line).and_then(|_| line.rsplit_once(" schedule run ")?.1.split(' ').next());
             let is_variable = ["PATH=", "HOME=", "LIFEBOAT_"].iter().any(|name| line.starts_with(name));
             if let Some(task) = task {
-                head.drain(..).for_each(|at| lines[at].0 = Some(task.to_owned()));
+                preamble_lines.drain(..).for_each(|at| lines[at].0 = Some(task.to_owned()));
             } else if line.starts_with(GENERATED_HEADER) {
-                head = vec![at];
-            } else if !head.is_empty() && is_variable || head.len() == 1 && line.starts_with('#') {
-                head.push(at);
+                preamble_lines = vec![index];
+            } else if !preamble_lines.is_empty() && is_variable
+                || preamble_lines.len() == 1 && line.starts_with('#')
+            {
+                preamble_lines.push(index);
             }
             lines.push((
                 task.map(str::to_owned),
@@ -66,12 +68,12 @@ impl UserCrontab {
 
     /// The lines that were written for `task`.
     pub(crate) fn text_of(&self, task: &str) -> String {
-        let own = self.lines.iter().filter(|(own, _)| own.as_deref() == Some(task));
-        own.map(|(_, line)| String::from_utf8_lossy(line)).collect()
+        let task_lines = self.lines.iter().filter(|(own, _)| own.as_deref() == Some(task));
+        task_lines.map(|(_, line)| String::from_utf8_lossy(line)).collect()
     }
 
     /// Whether the crontab contains every line of `text`, comments aside.
-    pub(crate) fn has(&self, text: &str) -> bool {
+    pub(crate) fn contains_lines(&self, text: &str) -> bool {
         let mut wanted = text.split_inclusive('\n').filter(|line| !line.starts_with('#'));
         wanted.all(|line| self.lines.iter().any(|(_, own)| own == line.as_bytes()))
     }

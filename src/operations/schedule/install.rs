@@ -18,11 +18,12 @@ use crate::schedule::crontab::UserCrontab;
 use crate::schedule::location::ScheduleLocation;
 use crate::schedule::tasks::escape_name;
 use crate::schedule::{
-    ScheduleOptions, installed, is_selected, last_valid, lingers, needs, repository_of, select_tasks,
+    ScheduleOptions, installed, is_linger_enabled, is_selected, last_valid, needs, repository_of,
+    select_tasks,
 };
 
 /// The files that are missing or outdated, with their new contents.
-fn changed(
+fn changed_files(
     location: &ScheduleLocation,
     tasks: &[&ScheduledTask],
     context: &Context,
@@ -32,14 +33,14 @@ fn changed(
         for (name, text) in location.files(task, context)? {
             let path = location.dir.join(name);
             match fs::read_to_string(&path) {
-                Ok(present) if present == text && !location.is_refused(&path) => {}
+                Ok(present) if present == text && !location.is_ignored_by_cron(&path) => {}
                 Ok(present) if present.starts_with(GENERATED_HEADER) => changed.push((path, text)),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => changed.push((path, text)),
                 _ => {
-                    let shown = escape::path(&path);
+                    let display_path = escape::path(&path);
                     return Err(Failure::new(
                         ErrorKind::Failed,
-                        format!("{shown} was not written by lifeboat"),
+                        format!("{display_path} was not written by lifeboat"),
                     )
                     .hint("move it away, and run this again; nothing was changed"));
                 }
@@ -53,13 +54,13 @@ fn changed(
 fn update(
     location: &ScheduleLocation,
     chosen: &[&ScheduledTask],
-    is_gone: &dyn Fn(&str) -> bool,
+    is_obsolete: &dyn Fn(&str) -> bool,
     context: &Context,
 ) -> Result<bool, Failure> {
     if location.is_crontab() {
         let before = UserCrontab::read()?;
         let mut crontab = before.clone();
-        crontab.remove(is_gone);
+        crontab.remove(is_obsolete);
         for task in chosen {
             location.files(task, context)?.iter().for_each(|(_, text)| crontab.set(&task.name, text));
         }
@@ -69,8 +70,9 @@ fn update(
         }
         return Ok(crontab != before);
     }
-    let changed = changed(location, chosen, context)?;
-    let gone: Vec<_> = location.own_files().into_iter().filter(|(_, task)| is_gone(task)).collect();
+    let changed = changed_files(location, chosen, context)?;
+    let obsolete_files: Vec<_> =
+        location.generated_files().into_iter().filter(|(_, task)| is_obsolete(task)).collect();
     fs::create_dir_all(&location.dir).map_err(|error| SysError::at("create", &location.dir, error))?;
     for (path, text) in &changed {
         atomic_write_with(path, |file| {
@@ -79,30 +81,30 @@ fn update(
         })?;
         context.output.text(&format!("wrote {}\n", escape::path(path)))?;
     }
-    location.remove_files(&gone, context)?;
-    Ok(!changed.is_empty() || !gone.is_empty())
+    location.remove_files(&obsolete_files, context)?;
+    Ok(!changed.is_empty() || !obsolete_files.is_empty())
 }
 
 /// Updates the files according to the configuration. Tasks that were not selected are not changed.
 pub fn install(request: &ScheduleOptions, context: &Context) -> CommandResult {
     let (location, tasks) = (&ScheduleLocation::new(request, context)?, select_tasks(request, context)?);
-    let other = location.other();
-    other.iter().chain([location]).try_for_each(|location| location.expect_ours(context))?;
+    let other = location.other_scheduler();
+    other.iter().chain([location]).try_for_each(|location| location.ensure_same_config(context))?;
     let chosen: Vec<&ScheduledTask> =
         tasks.iter().filter(|(_, is_chosen)| *is_chosen).map(|(task, _)| task).collect();
     if location.is_live {
-        needs::expect_keys(&chosen, context)?;
+        needs::ensure_keys_exist(&chosen, context)?;
     }
     create_private_dir(&context.state_dir()?)?;
     for task in &chosen {
-        disks::remember(context, &repository_of(task, context)?);
+        disks::record_mounts(context, &repository_of(task, context)?);
     }
 
     create_private_dir(&context.cache_dir()?)?;
     last_valid::save(context);
-    let is_gone = |name: &str| tasks.iter().all(|(task, _)| task.name != name);
-    let has_changed = update(location, &chosen, &is_gone, context)?;
-    location.forget(is_gone, context);
+    let is_obsolete = |name: &str| tasks.iter().all(|(task, _)| task.name != name);
+    let has_changed = update(location, &chosen, &is_obsolete, context)?;
+    location.forget(is_obsolete, context);
     location.record_installed(chosen.iter().copied(), context);
     let was_active = !has_changed && chosen.iter().all(|task| location.is_active(task));
     location.systemctl(&["daemon-reload"])?;
@@ -110,17 +112,17 @@ pub fn install(request: &ScheduleOptions, context: &Context) -> CommandResult {
     location.systemctl(
         &[&["enable", "--now"], timers.iter().map(String::as_str).collect::<Vec<_>>().as_slice()].concat(),
     )?;
-    if location.lacks_cron() {
+    if location.is_cron_missing() {
         return Err(Failure::new(ErrorKind::Failed, "cron is not running, so no backup will start")
             .hint("install and start it, for example with `apt install cron` and `service cron start`"));
     }
     if let Some(other) = other {
-        let mut replaced = other.own_files();
-        replaced.retain(|file| is_gone(&file.1) || chosen.iter().any(|task| task.name == file.1));
+        let mut replaced = other.generated_files();
+        replaced.retain(|file| is_obsolete(&file.1) || chosen.iter().any(|task| task.name == file.1));
         other.remove_files(&replaced, context)?;
         other.systemctl(&["daemon-reload"])?;
     }
-    needs::warn(&chosen, !location.credentials().is_empty(), context)?;
+    needs::warn(&chosen, !location.credential_lines().is_empty(), context)?;
     if !has_changed {
         context.output.note(if was_active {
             "everything is already installed"
@@ -128,7 +130,7 @@ pub fn install(request: &ScheduleOptions, context: &Context) -> CommandResult {
             "started the timers"
         });
     }
-    if location.is_live && !location.is_root && !location.is_crontab() && !lingers() {
+    if location.is_live && !location.is_root && !location.is_crontab() && !is_linger_enabled() {
         context.output.note(
             "a user's timers run only while that user is logged in; `loginctl enable-linger` keeps them \
              running",
@@ -140,14 +142,16 @@ pub fn install(request: &ScheduleOptions, context: &Context) -> CommandResult {
 /// Removes the files of both schedulers, unless one is named.
 pub fn remove(request: &ScheduleOptions, context: &Context) -> CommandResult {
     let location = &ScheduleLocation::new(request, context)?;
-    let (names, other) = (&request.names, location.other().filter(|_| request.with.is_none()));
+    let (names, other) = (&request.names, location.other_scheduler().filter(|_| request.with.is_none()));
     let locations = || other.iter().chain([location]);
-    locations().try_for_each(|location| location.expect_ours(context))?;
-    let own: Vec<_> = locations().flat_map(ScheduleLocation::texts).collect();
+    locations().try_for_each(|location| location.ensure_same_config(context))?;
+    let installed_texts: Vec<_> = locations().flat_map(ScheduleLocation::installed_texts).collect();
     let is_known = |name: &String| {
-        let lost = [name.clone(), format!("backup-{}", escape_name(name))];
-        own.iter().any(|(task, _)| is_selected(name, task))
-            || lost.iter().any(|task| *task == escape_name(task) && installed::has(task, context))
+        let candidate_tasks = [name.clone(), format!("backup-{}", escape_name(name))];
+        installed_texts.iter().any(|(task, _)| is_selected(name, task))
+            || candidate_tasks
+                .iter()
+                .any(|task| *task == escape_name(task) && installed::is_recorded(task, context))
     };
     if let Some(name) = names.iter().find(|name| !is_known(name)) {
         return Err(Failure::usage(format!(
@@ -157,7 +161,7 @@ pub fn remove(request: &ScheduleOptions, context: &Context) -> CommandResult {
     }
     let is_chosen = |task: &str| names.is_empty() || names.iter().any(|name| is_selected(name, task));
     location.forget(is_chosen, context);
-    if own.is_empty() {
+    if installed_texts.is_empty() {
         context.output.note("nothing is installed");
         return Ok(CommandOutcome::Done);
     }

@@ -24,11 +24,11 @@ use crate::schedule::crontab::UserCrontab;
 use crate::schedule::{ScheduleOptions, installed, normalized_path};
 
 /// The directories in which systemd looks for plain and for encrypted credentials.
-const CREDENTIALS: [(&str, &str); 2] =
+const CREDENTIAL_DIRS: [(&str, &str); 2] =
     [("LoadCredential", "/etc/credstore"), ("LoadCredentialEncrypted", "/etc/credstore.encrypted")];
 
-const UNITS: &str = "/etc/systemd/system";
-const CRON_FILES: &str = "/etc/cron.d";
+const SYSTEMD_UNIT_DIR: &str = "/etc/systemd/system";
+const CRON_DIR: &str = "/etc/cron.d";
 
 /// Where schedule files are installed, and which scheduler reads them.
 pub struct ScheduleLocation {
@@ -46,8 +46,8 @@ impl ScheduleLocation {
             request.with.unwrap_or(if runs_systemd() { Scheduler::Systemd } else { Scheduler::Cron });
         let dir = match (&request.dir, scheduler) {
             (Some(dir), _) => dir.clone(),
-            (None, Scheduler::Systemd) if is_root => UNITS.into(),
-            (None, Scheduler::Cron) => CRON_FILES.into(),
+            (None, Scheduler::Systemd) if is_root => SYSTEMD_UNIT_DIR.into(),
+            (None, Scheduler::Cron) => CRON_DIR.into(),
             (None, Scheduler::Systemd) => {
                 let config = context.environment.path("XDG_CONFIG_HOME").filter(|path| path.is_absolute());
                 let home = || Some(context.environment.path("HOME")?.join(".config"));
@@ -57,22 +57,23 @@ impl ScheduleLocation {
         };
         let location = Self { dir, scheduler, is_root, is_live: request.dir.is_none() };
         // Keep using cron if an earlier install chose it with `--with cron`.
-        let is_open =
-            request.with.is_none() && scheduler == Scheduler::Systemd && location.own_files().is_empty();
-        if is_open && location.is_live && !is_root && !crontab().tasks().is_empty() {
-            return Ok(Self { dir: CRON_FILES.into(), scheduler: Scheduler::Cron, ..location });
+        let is_undecided = request.with.is_none()
+            && scheduler == Scheduler::Systemd
+            && location.generated_files().is_empty();
+        if is_undecided && location.is_live && !is_root && !crontab().tasks().is_empty() {
+            return Ok(Self { dir: CRON_DIR.into(), scheduler: Scheduler::Cron, ..location });
         }
-        Ok(location.other().filter(|_| is_open).unwrap_or(location))
+        Ok(location.other_scheduler().filter(|_| is_undecided).unwrap_or(location))
     }
 
     /// The `ScheduleLocation` of this machine's other scheduler, if Lifeboat has files installed there.
-    pub(crate) fn other(&self) -> Option<Self> {
+    pub(crate) fn other_scheduler(&self) -> Option<Self> {
         let (dir, scheduler, is_live) = match self.scheduler {
-            Scheduler::Systemd => (CRON_FILES, Scheduler::Cron, true),
-            Scheduler::Cron => (UNITS, Scheduler::Systemd, runs_systemd()),
+            Scheduler::Systemd => (CRON_DIR, Scheduler::Cron, true),
+            Scheduler::Cron => (SYSTEMD_UNIT_DIR, Scheduler::Systemd, runs_systemd()),
         };
         let other = Self { dir: dir.into(), scheduler, is_root: true, is_live };
-        (self.is_live && self.is_root && !other.own_files().is_empty()).then_some(other)
+        (self.is_live && self.is_root && !other.generated_files().is_empty()).then_some(other)
     }
 
     /// Whether the runs belong in the user's crontab.
@@ -81,34 +82,38 @@ impl ScheduleLocation {
     }
 
     /// Whether any task is installed, whatever its state.
-    pub(crate) fn has_any(&self) -> bool {
-        !self.texts().is_empty() || self.other().is_some()
+    pub(crate) fn has_any_task(&self) -> bool {
+        !self.installed_texts().is_empty() || self.other_scheduler().is_some()
     }
 
     /// The name of the task and the text of each installed file, or of its lines in the crontab.
-    pub(crate) fn texts(&self) -> Vec<(String, String)> {
+    pub(crate) fn installed_texts(&self) -> Vec<(String, String)> {
         if self.is_crontab() {
             let crontab = crontab();
             return crontab.tasks().into_iter().map(|task| (task.clone(), crontab.text_of(&task))).collect();
         }
-        self.own_files()
+        self.generated_files()
             .into_iter()
             .map(|(path, task)| (task, fs::read_to_string(path).unwrap_or_default()))
             .collect()
     }
 
     /// True if cron ignores the file at `path`, because somebody besides root could change it.
-    pub(crate) fn is_refused(&self, path: &Path) -> bool {
-        let is_open = |file: fs::Metadata| file.uid() != 0 || file.mode() & 0o022 != 0;
-        self.is_live && self.scheduler == Scheduler::Cron && path.metadata().is_ok_and(is_open)
+    pub(crate) fn is_ignored_by_cron(&self, path: &Path) -> bool {
+        let is_insecure = |file: fs::Metadata| file.uid() != 0 || file.mode() & 0o022 != 0;
+        self.is_live && self.scheduler == Scheduler::Cron && path.metadata().is_ok_and(is_insecure)
     }
 
     /// Fails if the installed files belong to another configuration that still exists.
-    pub(crate) fn expect_ours(&self, context: &Context) -> Result<(), Failure> {
-        let ours = config::locate(context.global.config.as_deref(), &context.environment);
-        let Some(ours) = ours.map(|path| path.canonicalize().unwrap_or(path)) else { return Ok(()) };
-        let read = |(_, text): (String, String)| configuration_of(&text)?.canonicalize().ok();
-        let Some(other) = self.texts().into_iter().filter_map(read).find(|path| *path != ours) else {
+    pub(crate) fn ensure_same_config(&self, context: &Context) -> Result<(), Failure> {
+        let config_path = config::locate(context.global.config.as_deref(), &context.environment);
+        let Some(config_path) = config_path.map(|path| path.canonicalize().unwrap_or(path)) else {
+            return Ok(());
+        };
+        let config_of = |(_, text): (String, String)| configuration_of(&text)?.canonicalize().ok();
+        let Some(other) =
+            self.installed_texts().into_iter().filter_map(config_of).find(|path| *path != config_path)
+        else {
             return Ok(());
         };
         let other = escape::shell(&other.to_string_lossy());
@@ -118,10 +123,10 @@ impl ScheduleLocation {
 
     /// The names of installed tasks that the configuration no longer has.
     pub fn orphans(&self, tasks: &[ScheduledTask], context: &Context) -> Vec<String> {
-        if self.expect_ours(context).is_err() {
+        if self.ensure_same_config(context).is_err() {
             return Vec::new();
         }
-        let mut names: Vec<String> = self.texts().into_iter().map(|(name, _)| name).collect();
+        let mut names: Vec<String> = self.installed_texts().into_iter().map(|(name, _)| name).collect();
         names.retain(|name| tasks.iter().all(|task| task.name != *name));
         names.dedup();
         names
@@ -153,29 +158,34 @@ impl ScheduleLocation {
         let credentials = if context.settings()?.repository[&task.repository].has_key_source() {
             Vec::new()
         } else {
-            self.credentials()
+            self.credential_lines()
         };
-        let is_guest = self.writes_to_shared_dir(task, [&state_dir, &cache_dir], context);
+        let uses_shared_dir = self.writes_to_shared_dir(task, [&state_dir, &cache_dir], context);
         Ok(Installation {
             program,
             variables,
             credentials,
             state_dir,
             cache_dir,
-            writes_foreign_dirs: is_guest,
+            writes_foreign_dirs: uses_shared_dir,
             is_root: self.is_root,
         })
     }
 
     /// Whether the task writes into a directory that other users own or share. The result is the same while the disk is
     /// unmounted.
-    fn writes_to_shared_dir(&self, task: &ScheduledTask, own: [&PathBuf; 2], context: &Context) -> bool {
+    fn writes_to_shared_dir(
+        &self,
+        task: &ScheduledTask,
+        local_dirs: [&PathBuf; 2],
+        context: &Context,
+    ) -> bool {
         let TaskPrivileges::Files(dirs) = &task.privileges else { return false };
         let unit = self.dir.join(format!("lifeboat-{}.service", task.name));
         dirs.iter().any(|dir| {
             let is_foreign =
                 dir.metadata().is_ok_and(|found| found.uid() != 0 || is_group_shared(found.mode()));
-            if own.contains(&dir) || disks::has_repository(dir) {
+            if local_dirs.contains(&dir) || disks::has_repository(dir) {
                 return is_foreign;
             }
             let as_installed =
@@ -185,7 +195,7 @@ impl ScheduleLocation {
     }
 
     /// Whether the task has a line in the crontab or all of its files, whatever they contain.
-    fn has(&self, task: &ScheduledTask, context: &Context) -> bool {
+    fn has_task(&self, task: &ScheduledTask, context: &Context) -> bool {
         if self.is_crontab() {
             return crontab().tasks().contains(&task.name);
         }
@@ -194,12 +204,12 @@ impl ScheduleLocation {
                 .files(task, context)
                 .is_ok_and(|all| all.iter().all(|(name, _)| location.dir.join(name).exists()))
         };
-        has_files(self) || self.other().as_ref().is_some_and(has_files)
+        has_files(self) || self.other_scheduler().as_ref().is_some_and(has_files)
     }
 
     /// Whether the task was installed on this machine, and something other than Lifeboat has deleted it.
     pub(crate) fn was_deleted(&self, task: &ScheduledTask, context: &Context) -> bool {
-        self.is_live && installed::has(&task.name, context) && !self.has(task, context)
+        self.is_live && installed::is_recorded(&task.name, context) && !self.has_task(task, context)
     }
 
     /// Records which of the `tasks` are installed, so that their deletion is detected.
@@ -208,29 +218,30 @@ impl ScheduleLocation {
         tasks: impl Iterator<Item = &'t ScheduledTask>,
         context: &Context,
     ) {
-        if self.is_live && self.expect_ours(context).is_ok() {
-            let new = tasks.filter(|task| !installed::has(&task.name, context) && self.has(task, context));
+        if self.is_live && self.ensure_same_config(context).is_ok() {
+            let new = tasks
+                .filter(|task| !installed::is_recorded(&task.name, context) && self.has_task(task, context));
             new.for_each(|task| installed::record(&task.name, context));
         }
     }
 
-    /// Forgets that the `chosen` tasks were installed, and resolves their alarms.
-    pub(crate) fn forget(&self, chosen: impl Fn(&str) -> bool, context: &Context) {
-        let names = installed::forget(|task| self.is_live && chosen(task), context);
+    /// Forgets that the `is_chosen` tasks were installed, and resolves their alarms.
+    pub(crate) fn forget(&self, is_chosen: impl Fn(&str) -> bool, context: &Context) {
+        let names = installed::forget(|task| self.is_live && is_chosen(task), context);
         for task in names.iter().filter(|_| context.settings().is_ok()) {
             notify::resolve(context, &Activity::begin("schedule", task), None);
         }
     }
 
     /// Unit file lines that load Lifeboat's keys from systemd's credential stores.
-    pub(crate) fn credentials(&self) -> Vec<String> {
-        let is_systems = self.is_root && self.scheduler == Scheduler::Systemd;
-        let places = CREDENTIALS.into_iter().filter(|_| is_systems);
-        let lines = places.flat_map(|(key, dir)| {
+    pub(crate) fn credential_lines(&self) -> Vec<String> {
+        let is_system_unit = self.is_root && self.scheduler == Scheduler::Systemd;
+        let credential_dirs = CREDENTIAL_DIRS.into_iter().filter(|_| is_system_unit);
+        let lines = credential_dirs.flat_map(|(key, dir)| {
             ["lifeboat.identity", "lifeboat.passphrase"].map(|name| (key, name, Path::new(dir).join(name)))
         });
-        let there = lines.filter(|(.., path)| path.exists());
-        there.map(|(key, name, path)| format!("{key}={name}:{}", path.display())).collect()
+        let existing = lines.filter(|(.., path)| path.exists());
+        existing.map(|(key, name, path)| format!("{key}={name}:{}", path.display())).collect()
     }
 
     /// Whether the task is installed: `yes`, `no`, `outdated`, or `inactive` if nothing would start it.
@@ -242,21 +253,22 @@ impl ScheduleLocation {
         if self.is_crontab() {
             let listed = crontab();
             return Ok(match program_of(&listed.text_of(&task.name)) {
-                Some(program) if !program.exists() || self.lacks_cron() => "inactive",
-                Some(_) if files.iter().all(|(_, text)| listed.has(text)) => "yes",
-                Some(_) if self.expect_ours(context).is_ok() => "outdated",
+                Some(program) if !program.exists() || self.is_cron_missing() => "inactive",
+                Some(_) if files.iter().all(|(_, text)| listed.contains_lines(text)) => "yes",
+                Some(_) if self.ensure_same_config(context).is_ok() => "outdated",
                 _ => "no",
             });
         }
-        let present =
+        let up_to_date =
             files.iter().map(|(name, text)| Some(fs::read_to_string(self.dir.join(name)).ok()? == *text));
-        let present: Vec<Option<bool>> = present.collect();
-        let is_dead = |name: &str| self.lacks_program(name) || self.is_refused(&self.dir.join(name));
-        Ok(if present.iter().all(Option::is_none) || self.expect_ours(context).is_err() {
+        let up_to_date: Vec<Option<bool>> = up_to_date.collect();
+        let cannot_start =
+            |name: &str| self.is_program_missing(name) || self.is_ignored_by_cron(&self.dir.join(name));
+        Ok(if up_to_date.iter().all(Option::is_none) || self.ensure_same_config(context).is_err() {
             "no"
-        } else if !self.is_active(task) || files.iter().any(|(name, _)| is_dead(name)) {
+        } else if !self.is_active(task) || files.iter().any(|(name, _)| cannot_start(name)) {
             "inactive"
-        } else if present.iter().all(|same| *same == Some(true)) {
+        } else if up_to_date.iter().all(|same| *same == Some(true)) {
             "yes"
         } else {
             "outdated"
@@ -269,18 +281,18 @@ impl ScheduleLocation {
     }
 
     /// True if the installed file `name` starts a program that no longer exists.
-    fn lacks_program(&self, name: &str) -> bool {
+    fn is_program_missing(&self, name: &str) -> bool {
         let program = fs::read_to_string(self.dir.join(name)).ok().and_then(|text| program_of(&text));
         self.is_live && program.is_some_and(|program| matches!(program.try_exists(), Ok(false)))
     }
 
     pub(crate) fn is_active(&self, task: &ScheduledTask) -> bool {
         let timer = format!("lifeboat-{}.timer", task.name);
-        let is_so = |question: &str| self.systemctl(&[question, &timer]).is_ok();
-        !self.lacks_cron() && is_so("is-enabled") && is_so("is-active")
+        let check = |question: &str| self.systemctl(&[question, &timer]).is_ok();
+        !self.is_cron_missing() && check("is-enabled") && check("is-active")
     }
 
-    pub(crate) fn lacks_cron(&self) -> bool {
+    pub(crate) fn is_cron_missing(&self) -> bool {
         // With hidepid, a user sees none of root's processes.
         self.is_live
             && self.scheduler == Scheduler::Cron
@@ -289,33 +301,34 @@ impl ScheduleLocation {
     }
 
     /// The files that Lifeboat wrote, each with its task name.
-    pub(crate) fn own_files(&self) -> Vec<(PathBuf, String)> {
+    pub(crate) fn generated_files(&self) -> Vec<(PathBuf, String)> {
         let files = fs::read_dir(&self.dir).into_iter().flatten().flatten();
-        let own = files.filter_map(|file| {
+        let generated = files.filter_map(|file| {
             let name = file.file_name().into_string().ok()?;
             let task = name.strip_prefix("lifeboat-")?;
             let task = task.strip_suffix(".service").or(task.strip_suffix(".timer")).unwrap_or(task);
-            let is_own = fs::read_to_string(file.path()).is_ok_and(|text| text.starts_with(GENERATED_HEADER));
-            is_own.then(|| (file.path(), task.to_owned()))
+            let is_generated =
+                fs::read_to_string(file.path()).is_ok_and(|text| text.starts_with(GENERATED_HEADER));
+            is_generated.then(|| (file.path(), task.to_owned()))
         });
-        let mut own: Vec<_> = own.collect();
-        own.sort();
-        own
+        let mut generated: Vec<_> = generated.collect();
+        generated.sort();
+        generated
     }
 
     /// Runs `systemctl`. Does nothing for cron, which needs no reload.
-    pub(crate) fn systemctl(&self, words: &[&str]) -> Result<(), Failure> {
+    pub(crate) fn systemctl(&self, args: &[&str]) -> Result<(), Failure> {
         if !self.is_live || self.scheduler == Scheduler::Cron {
             return Ok(());
         }
         let scope = if self.is_root { "--system" } else { "--user" };
-        let invocation = Invocation::new("systemctl", [&[scope], words].concat());
-        let finished = invocation.run(ChildInput::Nothing, None)?;
-        if finished.is_success() {
+        let invocation = Invocation::new("systemctl", [&[scope], args].concat());
+        let output = invocation.run(ChildInput::Nothing, None)?;
+        if output.is_success() {
             return Ok(());
         }
-        let what = invocation.display();
-        let failure = Failure::new(ErrorKind::Failed, format!("`{what}` {}", finished.describe()));
+        let command = invocation.display();
+        let failure = Failure::new(ErrorKind::Failed, format!("`{command}` {}", output.describe()));
         let hint = "a user's timers need that user's systemd: log in as the user, or run `loginctl \
                     enable-linger USER` as root and set XDG_RUNTIME_DIR=/run/user/UID";
         Err(if self.is_root { failure } else { failure.hint(hint) })

@@ -20,7 +20,7 @@ const JITTER_SECONDS: i64 = 90 * 60;
 /// The past runs of this machine's tasks, and when the machine booted or resumed.
 pub(super) struct ScheduleHistory {
     records: Vec<TaskHistory>,
-    pub awake: WakeHistory,
+    pub wake_history: WakeHistory,
     now: Timestamp,
 }
 
@@ -28,8 +28,8 @@ impl ScheduleHistory {
     pub(crate) fn read(context: &Context) -> Result<Self, Failure> {
         let (state, now) = (context.state_dir()?, context.clock.now());
         Ok(Self {
-            records: TaskHistoryStore::open(&state).as_of(now),
-            awake: WakeHistory::update(&state, now),
+            records: TaskHistoryStore::open(&state).list_as_of(now),
+            wake_history: WakeHistory::update(&state, now),
             now,
         })
     }
@@ -49,10 +49,10 @@ impl ScheduleHistory {
 
     /// For how long `task` has been overdue by its schedule; negative if it is not.
     pub(crate) fn lag_seconds(&self, task: &ScheduledTask) -> i64 {
-        let set_up = self.records.iter().map(|record| record.known_since).min();
-        let done =
-            self.records_of(task).filter_map(TaskHistory::done_at).max().or(set_up).unwrap_or(self.now);
-        self.now.seconds - done.seconds - task.calendar.overdue_hours() as i64 * 3600
+        let known_since = self.records.iter().map(|record| record.known_since).min();
+        let last_done =
+            self.records_of(task).filter_map(TaskHistory::done_at).max().or(known_since).unwrap_or(self.now);
+        self.now.seconds - last_done.seconds - task.calendar.overdue_hours() as i64 * 3600
     }
 
     /// Whether `task` is a backup that is overdue, but still within the grace period after a boot or resume.
@@ -60,7 +60,7 @@ impl ScheduleHistory {
         let Some((job, state)) = task.job().zip(context.state_dir().ok()) else { return false };
         let (lag, is_running) =
             (self.lag_seconds(task), TaskHistoryStore::open(&state).is_running("backup", job));
-        lag > 0 && self.awake.is_in_grace_period(self.now.seconds - lag, is_running, self.now)
+        lag > 0 && self.wake_history.is_in_grace_period(self.now.seconds - lag, is_running, self.now)
     }
 
     /// Starts `task` in the background, if it was missed and its scheduler will not start it.
@@ -75,7 +75,7 @@ impl ScheduleHistory {
         let is_missed = last.is_some_and(|last| last.figures.is_cut_off)
             || location.scheduler == Scheduler::Cron && self.lag_seconds(task) > -JITTER_SECONDS;
         if !is_missed
-            || !self.awake.has_woken_since(last.map(|last| last.began).unwrap_or_default())
+            || !self.wake_history.has_woken_since(last.map(|last| last.began).unwrap_or_default())
             || !matches!(location.state(task, context)?, "yes" | "outdated")
         {
             return Ok(());

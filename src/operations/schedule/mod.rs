@@ -21,16 +21,16 @@ use context::exit::Failure;
 use context::{Context, RepositoryChoice};
 use engine::base::check::{CheckRecord, CheckResult};
 use monitoring::health::kind::ProblemKind;
-use monitoring::health::report::{HealthProblem, SCHEDULE};
+use monitoring::health::report::{HealthProblem, SCHEDULE_SUBJECT};
 use monitoring::notify::alarm::alarm_body;
 use monitoring::notify::event::EventOutcome;
-use support::schedule::files::{ScheduledTask, Scheduler, WATCH};
+use support::schedule::files::{ScheduledTask, Scheduler, WATCH_TASK};
 
 use crate::notify::{self, Activity};
 use crate::schedule::location::ScheduleLocation;
 use crate::schedule::tasks::{escape_name, tasks};
 
-const INACTIVE: &str =
+const INACTIVE_MESSAGE: &str =
     "will not start (its timer or cron line is deleted, stopped or refused, or the program has moved)";
 
 /// The options of `lifeboat schedule`, whose help explains them.
@@ -87,18 +87,18 @@ pub fn select_tasks(
 /// Whether every task is installed as configured and active, with no orphaned tasks.
 pub(crate) fn is_installed(context: &Context) -> Result<bool, Failure> {
     let (location, tasks) = (ScheduleLocation::new(&ScheduleOptions::default(), context)?, tasks(context)?);
-    let is_there = |task: &ScheduledTask| matches!(location.state(task, context), Ok("yes"));
-    Ok(tasks.iter().all(is_there) && location.orphans(&tasks, context).is_empty())
+    let is_current = |task: &ScheduledTask| matches!(location.state(task, context), Ok("yes"));
+    Ok(tasks.iter().all(is_current) && location.orphans(&tasks, context).is_empty())
 }
 
 /// Whether any task is installed, whatever its state.
-pub(crate) fn has_any(context: &Context) -> bool {
-    ScheduleLocation::new(&ScheduleOptions::default(), context).is_ok_and(|location| location.has_any())
+pub(crate) fn has_any_task(context: &Context) -> bool {
+    ScheduleLocation::new(&ScheduleOptions::default(), context).is_ok_and(|location| location.has_any_task())
 }
 
 /// The problem that `status` shows for missing and outdated tasks. Monitors leave this out, because the
 /// result depends on the caller's user and environment.
-pub fn uninstalled(context: &Context) -> Option<HealthProblem> {
+pub fn uninstalled_problem(context: &Context) -> Option<HealthProblem> {
     let (location, mut tasks) =
         (ScheduleLocation::new(&ScheduleOptions::default(), context).ok()?, tasks(context).ok()?);
     tasks.retain(|task| matches!(location.state(task, context), Ok("no" | "outdated")));
@@ -106,21 +106,21 @@ pub fn uninstalled(context: &Context) -> Option<HealthProblem> {
 }
 
 /// Whether systemd runs this user's timers also after the last logout.
-fn lingers() -> bool {
+fn is_linger_enabled() -> bool {
     environment::named("USER").is_some_and(|user| Path::new("/var/lib/systemd/linger").join(user).exists())
 }
 
 /// Updates the `problems` of the configured tasks with the scheduler's current state.
-pub fn refresh(problems: &mut Vec<HealthProblem>, context: &Context) {
+pub fn refresh_problems(problems: &mut Vec<HealthProblem>, context: &Context) {
     if let Some((inactive, _)) = inactive_and_active(context) {
         problems.retain(|one| one.kind != ProblemKind::ScheduleInactive || one.occasion.is_some());
-        problems.extend(problem(INACTIVE, &inactive));
+        problems.extend(problem(INACTIVE_MESSAGE, &inactive));
     }
 }
 
 /// The check of the schedule, if tasks are installed and the scheduler does not say whether they will start.
-pub fn not_checked(context: &Context) -> Option<CheckRecord> {
-    let is_unknown = has_any(context)
+pub fn unchecked_record(context: &Context) -> Option<CheckRecord> {
+    let is_unknown = has_any_task(context)
         && tasks(context).is_ok_and(|tasks| !tasks.is_empty())
         && inactive_and_active(context).is_none();
     let result = CheckResult::not_checked("the scheduler cannot be queried from here");
@@ -128,11 +128,11 @@ pub fn not_checked(context: &Context) -> Option<CheckRecord> {
 }
 
 /// Raises an alarm for each installed task that will not start, and resolves the alarms of the others.
-pub fn watch(context: &Context) -> Option<HealthProblem> {
+pub fn update_alarms(context: &Context) -> Option<HealthProblem> {
     let (inactive, active) = inactive_and_active(context)?;
     inactive.iter().for_each(|task| raise_alarm(task, context));
     active.iter().for_each(|task| resolve_alarm(task, context));
-    problem(INACTIVE, &inactive)
+    problem(INACTIVE_MESSAGE, &inactive)
 }
 
 /// Splits the installed tasks by whether they will start; `None` if the scheduler cannot be queried.
@@ -156,7 +156,7 @@ fn problem(what: &str, tasks: &[ScheduledTask]) -> Option<HealthProblem> {
     let names: Vec<&str> = tasks.iter().map(|task| task.name.as_str()).collect();
     let text = format!("{what}: {}", names.join(", "));
     (!names.is_empty()).then(|| {
-        HealthProblem::new(SCHEDULE, text, "lifeboat schedule install".into())
+        HealthProblem::new(SCHEDULE_SUBJECT, text, "lifeboat schedule install".into())
             .of_kind(ProblemKind::ScheduleInactive)
     })
 }
@@ -168,7 +168,7 @@ fn activity(task: &ScheduledTask) -> Activity {
 }
 
 fn raise_alarm(task: &ScheduledTask, context: &Context) {
-    let text = alarm_body(&format!("The task {INACTIVE}."), "lifeboat schedule install");
+    let text = alarm_body(&format!("The task {INACTIVE_MESSAGE}."), "lifeboat schedule install");
     notify::notify(context, &activity(task), EventOutcome::Failed, &text);
 }
 
@@ -176,13 +176,13 @@ fn raise_alarm(task: &ScheduledTask, context: &Context) {
 fn check_watch_timer(location: &ScheduleLocation, context: &Context) {
     let tasks = tasks(context).unwrap_or_default();
     location.record_installed(tasks.iter(), context);
-    let lost = tasks.iter().filter(|task| task.name == WATCH && location.was_deleted(task, context));
-    lost.for_each(|task| raise_alarm(task, context));
+    let deleted = tasks.iter().filter(|task| task.name == WATCH_TASK && location.was_deleted(task, context));
+    deleted.for_each(|task| raise_alarm(task, context));
 }
 
 fn repository_of(task: &ScheduledTask, context: &Context) -> Result<RepositoryChoice, Failure> {
-    let named = JobSettings { repository: Some(task.repository.clone()), ..JobSettings::default() };
-    context.repository(Some(&named))
+    let job = JobSettings { repository: Some(task.repository.clone()), ..JobSettings::default() };
+    context.repository(Some(&job))
 }
 
 /// Resolves the alarm for a task that could not start. The title must not suggest that the task has run.

@@ -14,7 +14,7 @@ use support::schedule::files::ScheduledTask;
 use crate::kit;
 
 /// Fails if the keys that the configuration names for a task are not on this machine.
-pub(crate) fn expect_keys(tasks: &[&ScheduledTask], context: &Context) -> Result<(), Failure> {
+pub(crate) fn ensure_keys_exist(tasks: &[&ScheduledTask], context: &Context) -> Result<(), Failure> {
     let repositories = &context.settings()?.repository;
     let Some(task) = tasks.iter().find(|task| repositories[&task.repository].are_key_files_missing()) else {
         return Ok(());

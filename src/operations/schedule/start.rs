@@ -24,7 +24,7 @@ use monitoring::health::record::TaskHistoryStore;
 use monitoring::health::report::format_span;
 use monitoring::notify::alarm::alarm_body;
 use monitoring::notify::event::EventOutcome;
-use support::schedule::files::{ScheduledTask, WATCH};
+use support::schedule::files::{ScheduledTask, WATCH_TASK};
 use support::schedule::postpone::{POWER_SUPPLY_DIR, is_metered, is_on_battery};
 
 use crate::notify::{self, Activity};
@@ -37,13 +37,13 @@ use crate::schedule::{
 
 /// Runs one scheduled task: checks whether it should run now, and replaces this process with its command.
 pub fn run_task(name: &str, context: &Context) -> CommandResult {
-    let found = tasks(context).and_then(|tasks| {
+    let lookup = tasks(context).and_then(|tasks| {
         tasks.into_iter().find(|task| task.name == name).ok_or_else(|| {
             Failure::usage(format!("nothing called {name} is scheduled"))
                 .hint("`lifeboat schedule install` removes timers of jobs that no longer exist")
         })
     });
-    let task = found.inspect_err(|failure| {
+    let task = lookup.inspect_err(|failure| {
         if terminal::is_interactive() {
             return;
         }
@@ -67,18 +67,22 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
     }
     location.iter().for_each(|location| check_watch_timer(location, context));
     let choice = repository_of(&task, context)?;
-    disks::remember(context, &choice);
-    let (history, all) = (ScheduleHistory::read(context)?, tasks(context)?);
-    if name == WATCH {
-        for (other, location) in all.iter().filter(|other| other.name != WATCH).zip(location.iter().cycle()) {
+    disks::record_mounts(context, &choice);
+    let (history, all_tasks) = (ScheduleHistory::read(context)?, tasks(context)?);
+    if name == WATCH_TASK {
+        for (other, location) in
+            all_tasks.iter().filter(|other| other.name != WATCH_TASK).zip(location.iter().cycle())
+        {
             history
                 .run_if_missed(other, location, context)
                 .unwrap_or_else(|failure| context.output.warning(failure.message()));
         }
-    } else if task.arguments[0] == "drill" && all.iter().any(|other| history.is_catching_up(other, context)) {
+    } else if task.arguments[0] == "drill"
+        && all_tasks.iter().any(|other| history.is_catching_up(other, context))
+    {
         // The drill would report the last backup as too old.
         return postpone(&task, "a missed backup must run first", &history, context);
-    } else if task.arguments[0] == "drill" && is_behind(&choice, context) {
+    } else if task.arguments[0] == "drill" && is_disk_behind(&choice, context) {
         return postpone(&task, "this disk has had no backup since it was connected", &history, context);
     } else if is_on_battery(Path::new(POWER_SUPPLY_DIR)) && !is_urgent(&task, &history, context)? {
         return postpone(&task, "this machine is on battery", &history, context);
@@ -96,7 +100,7 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
 }
 
 /// Whether the repository's newest backups are on another disk than the one that is connected.
-fn is_behind(choice: &RepositoryChoice, context: &Context) -> bool {
+fn is_disk_behind(choice: &RepositoryChoice, context: &Context) -> bool {
     let rotations = || {
         rotation::rotations(context, choice)
             .into_iter()
@@ -105,18 +109,18 @@ fn is_behind(choice: &RepositoryChoice, context: &Context) -> bool {
     };
     rotations().any(|all| all.disks.len() > 1)
         && opening::store_and_config(context, choice).is_ok()
-        && rotations().any(|all| all.newer().is_some())
+        && rotations().any(|all| all.newer_disconnected().is_some())
 }
 
 /// Whether a task runs even on battery: it has waited for a day, would soon miss its objective, or is being tried by `setup`.
 fn is_urgent(task: &ScheduledTask, history: &ScheduleHistory, context: &Context) -> Result<bool, Failure> {
     let settings = context.settings()?;
-    let limit = task
+    let rpo_seconds = task
         .job()
         .and_then(|job| settings.job[job].overdue_after())
         .map_or(u64::MAX, |limit| limit.as_secs());
-    let spare_seconds = limit.saturating_sub(task.calendar.overdue_hours() * 3600).min(86_400) as i64;
-    Ok(history.lag_seconds(task) > spare_seconds - 3600
+    let slack_seconds = rpo_seconds.saturating_sub(task.calendar.overdue_hours() * 3600).min(86_400) as i64;
+    Ok(history.lag_seconds(task) > slack_seconds - 3600
         || context.state_dir()?.join(SCHEDULE_TRIAL_MARKER).exists())
 }
 
@@ -126,11 +130,12 @@ fn postpone(task: &ScheduledTask, why: &str, history: &ScheduleHistory, context:
         let now = context.clock.now();
         let record = TaskHistoryStore::open(&context.state_dir()?).load_or_create("backup", job, now)?;
         let age_seconds = now.seconds - record.done_at().unwrap_or(record.known_since).seconds;
-        let limit = context.settings()?.job[job].overdue_after();
-        let late_seconds = limit.and_then(|limit| age_seconds.unsigned_abs().checked_sub(limit.as_secs()));
-        if late_seconds
-            .is_some_and(|late| !history.awake.is_in_grace_period(now.seconds - late as i64, false, now))
-        {
+        let overdue_after = context.settings()?.job[job].overdue_after();
+        let late_seconds =
+            overdue_after.and_then(|limit| age_seconds.unsigned_abs().checked_sub(limit.as_secs()));
+        if late_seconds.is_some_and(|late| {
+            !history.wake_history.is_in_grace_period(now.seconds - late as i64, false, now)
+        }) {
             let text = format!("{why}, and {job} has not been backed up for {}", format_span(age_seconds));
             let result = Err(Failure::new(ErrorKind::Failed, text));
             let repository = Some(task.repository.clone());
@@ -154,15 +159,15 @@ fn reason_to_wait(mut choice: RepositoryChoice, context: &Context) -> Option<Str
     if is_metered() {
         return Some("the network is metered".into());
     }
-    choice.store_options.attempts = 1;
-    choice.store_options.first_answer_limit = Duration::from_secs(10);
-    choice.store_options.notice = None;
+    choice.store_options.attempts_max = 1;
+    choice.store_options.first_response_timeout = Duration::from_secs(10);
+    choice.store_options.on_notice = None;
     let why_unreachable = |url: &String| {
         let client =
             connect(&choice.stores().only(url), ExpectedContents::Anything, None, &Interrupt::default());
-        let asked = client.and_then(|client| Ok(client.stat(&config_key())?));
+        let probe = client.and_then(|client| Ok(client.stat(&config_key())?));
         // Any response proves that the server is reachable; the command itself handles other errors.
-        match asked {
+        match probe {
             Err(ConnectError::Store(StoreError::Io { source, .. })) => {
                 Some(source.to_string().replace('\n', "; "))
             }

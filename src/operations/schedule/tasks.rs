@@ -17,10 +17,10 @@ use context::selection;
 use engine::base::duration::format_duration;
 use engine::store::{directory_of, location};
 use engine::sys::file::absolute;
-use machine::container::pause::script_of;
+use machine::container::pause::script_path;
 use monitoring::health::objectives::Objectives;
 use support::schedule::calendar::{CalendarSchedule, FORGET_DAILY, FORGET_WEEKLY, schedule_within};
-use support::schedule::files::{ScheduledTask, TaskPrivileges, WATCH};
+use support::schedule::files::{ScheduledTask, TaskPrivileges, WATCH_TASK};
 use support::schedule::postpone::is_laptop;
 
 use crate::schedule::normalized_path;
@@ -30,29 +30,31 @@ use crate::status::health;
 pub fn tasks(context: &Context) -> Result<Vec<ScheduledTask>, Failure> {
     let settings = context.settings()?;
     let mut tasks = Vec::new();
-    let mut of_repository: BTreeMap<&str, Vec<NamedJob<'_>>> = BTreeMap::new();
+    let mut jobs_by_repository: BTreeMap<&str, Vec<NamedJob<'_>>> = BTreeMap::new();
     for (name, job) in settings.job.iter().filter(|(_, job)| job.schedule.is_some()) {
         let repository = settings.repository_of(job).ok_or_else(|| {
             Failure::usage(format!("job {name} is scheduled, but the configuration has no repository for it"))
                 .hint("add a table [repository.NAME] with its `url`")
         })?;
-        of_repository.entry(repository).or_default().push((name, job));
-        let when = job.schedule.clone().unwrap_or_default();
-        let words = ["backup", name].map(str::to_owned).to_vec();
+        jobs_by_repository.entry(repository).or_default().push((name, job));
+        let schedule = job.schedule.clone().unwrap_or_default();
+        let args = ["backup", name].map(str::to_owned).to_vec();
         tasks.push(task(
             context,
-            (format!("backup-{}", escape_name(name)), words),
+            (format!("backup-{}", escape_name(name)), args),
             repository,
-            when,
+            schedule,
             needs_system(job),
         )?);
     }
     for name in settings.fleet.values().filter_map(|fleet| settings.repository_of_fleet(fleet)) {
-        of_repository.entry(name).or_default();
+        jobs_by_repository.entry(name).or_default();
     }
-    let (first, names) =
-        (tasks.first().map(|task| task.repository.clone()), Vec::from_iter(of_repository.keys().copied()));
-    for (name, jobs) in of_repository {
+    let (first_repository, names) = (
+        tasks.first().map(|task| task.repository.clone()),
+        Vec::from_iter(jobs_by_repository.keys().copied()),
+    );
+    for (name, jobs) in jobs_by_repository {
         let repository = &settings.repository[name];
         let fleets =
             settings.fleet.values().filter(|fleet| settings.repository_of_fleet(fleet) == Some(name));
@@ -61,10 +63,10 @@ pub fn tasks(context: &Context) -> Result<Vec<ScheduledTask>, Failure> {
                 .into_iter()
                 .chain(boot_drill(&jobs, context))
         {
-            let words = words.into_iter().chain(["--repo".into(), name.to_owned()]).collect();
+            let args = words.into_iter().chain(["--repo".into(), name.to_owned()]).collect();
             tasks.push(task(
                 context,
-                (format!("{verb}-{}", escape_name(name)), words),
+                (format!("{verb}-{}", escape_name(name)), args),
                 name,
                 when,
                 verb.starts_with("drill"),
@@ -73,21 +75,23 @@ pub fn tasks(context: &Context) -> Result<Vec<ScheduledTask>, Failure> {
     }
     // Schedule `watch` too, because a task that never starts cannot report its own failure. Without a channel it still
     // keeps the view of other hosts fresh, for monitors, and restarts runs that a laptop's shutdown interrupted.
-    let has_others = || {
+    let has_other_hosts = || {
         let inputs = health::collect_inputs(context, false);
         inputs.is_ok_and(|inputs| names.iter().any(|name| health::has_other_hosts(&inputs, name)))
     };
     let is_portable = is_laptop() && settings.objectives.rpo.is_some();
-    let first = first.as_deref().or(names.first().copied());
-    if let Some(first) = first.filter(|_| !settings.channel.is_empty() || is_portable || has_others()) {
-        let words = ["watch", "--once"].map(str::to_owned).to_vec();
-        let mut watch = task(context, (WATCH.into(), words), first, "hourly".into(), false)?;
-        for name in names.iter().filter(|name| **name != first) {
-            let other = task(context, (WATCH.into(), Vec::new()), name, "hourly".into(), false)?;
+    let first_repository = first_repository.as_deref().or(names.first().copied());
+    if let Some(first_repository) =
+        first_repository.filter(|_| !settings.channel.is_empty() || is_portable || has_other_hosts())
+    {
+        let args = ["watch", "--once"].map(str::to_owned).to_vec();
+        let mut watch = task(context, (WATCH_TASK.into(), args), first_repository, "hourly".into(), false)?;
+        for name in names.iter().filter(|name| **name != first_repository) {
+            let other = task(context, (WATCH_TASK.into(), Vec::new()), name, "hourly".into(), false)?;
             match (&mut watch.privileges, other.privileges) {
                 (TaskPrivileges::Files(own), TaskPrivileges::Files(more)) => {
-                    let new: Vec<PathBuf> = more.into_iter().filter(|dir| !own.contains(dir)).collect();
-                    own.extend(new);
+                    let new_dirs: Vec<PathBuf> = more.into_iter().filter(|dir| !own.contains(dir)).collect();
+                    own.extend(new_dirs);
                 }
                 (own, _) => *own = TaskPrivileges::System,
             }
@@ -102,59 +106,73 @@ fn maintenance_tasks(
     repository: &RepositorySettings,
     jobs: &[NamedJob<'_>],
     fleets: &[&FleetSettings],
-    general: &Objectives,
+    global_objectives: &Objectives,
 ) -> Vec<(&'static str, Vec<String>, String)> {
-    let words = |line: &str| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
+    let split_args = |line: &str| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
     let names =
         |jobs: &mut dyn Iterator<Item = &NamedJob<'_>>| jobs.map(|(name, _)| (*name).to_owned()).collect();
-    let of_fleets: Vec<Objectives> = fleets.iter().map(|fleet| fleet.objectives.or(general)).collect();
-    let least = |of: fn(&Objectives) -> Option<Duration>| {
-        jobs.iter().map(|(_, job)| &job.objectives).chain(&of_fleets).filter_map(of).min()
+    let fleet_objectives: Vec<Objectives> =
+        fleets.iter().map(|fleet| fleet.objectives.or(global_objectives)).collect();
+    let shortest_interval = |of: fn(&Objectives) -> Option<Duration>| {
+        jobs.iter().map(|(_, job)| &job.objectives).chain(&fleet_objectives).filter_map(of).min()
     };
-    let fleet = |is_wanted: bool| Vec::from_iter(is_wanted.then(|| "--fleet".to_owned()));
-    let mut found = Vec::new();
+    let fleet_flag = |is_wanted: bool| Vec::from_iter(is_wanted.then(|| "--fleet".to_owned()));
+    let mut tasks = Vec::new();
     if !repository.replica.is_empty() {
-        found.push(("sync", words("replica sync"), "daily 03:40".into()));
+        tasks.push(("sync", split_args("replica sync"), "daily 03:40".into()));
     }
-    let is_kept = |job: &&NamedJob<'_>| job.1.retention != RetentionSettings::default();
-    let kept: Vec<String> = names(&mut jobs.iter().filter(is_kept));
-    let keeps_fleet = fleets.iter().any(|fleet| !fleet.retention.policy().is_empty());
-    if !kept.is_empty() || keeps_fleet {
-        let mut calendars = jobs.iter().filter(is_kept).filter_map(|(_, job)| job.calendar());
+    let has_retention = |job: &&NamedJob<'_>| job.1.retention != RetentionSettings::default();
+    let retention_jobs: Vec<String> = names(&mut jobs.iter().filter(has_retention));
+    let has_fleet_retention = fleets.iter().any(|fleet| !fleet.retention.policy().is_empty());
+    if !retention_jobs.is_empty() || has_fleet_retention {
+        let mut calendars = jobs.iter().filter(has_retention).filter_map(|(_, job)| job.calendar());
         let is_daily = calendars.any(|calendar| calendar.forget_schedule() == FORGET_DAILY);
         // Other hosts may back up several times a day.
-        let when = if is_daily || keeps_fleet { FORGET_DAILY } else { FORGET_WEEKLY };
-        found.push(("forget", [words("forget --prune"), kept, fleet(keeps_fleet)].concat(), when.into()));
+        let schedule = if is_daily || has_fleet_retention { FORGET_DAILY } else { FORGET_WEEKLY };
+        tasks.push((
+            "forget",
+            [split_args("forget --prune"), retention_jobs, fleet_flag(has_fleet_retention)].concat(),
+            schedule.into(),
+        ));
     }
-    let read = least(|wanted| wanted.verified_within);
-    if let Some(every) = least(|wanted| wanted.check_every).into_iter().chain(read.map(|all| all / 2)).min() {
+    let verified_within = shortest_interval(|wanted| wanted.verified_within);
+    if let Some(every) = shortest_interval(|wanted| wanted.check_every)
+        .into_iter()
+        .chain(verified_within.map(|all| all / 2))
+        .min()
+    {
         // Re-read packs after half the allowed time, so that none becomes overdue before the next check.
-        let age =
-            read.map(|all| words(&format!("--max-age {}", format_duration(all / 2)))).unwrap_or_default();
+        let max_age_args = verified_within
+            .map(|all| split_args(&format!("--max-age {}", format_duration(all / 2))))
+            .unwrap_or_default();
         // With `--repair`, the tasks that earlier releases have installed would count as outdated.
-        found.push(("check", [words("check --mend"), age].concat(), schedule_within(every, 5, 10)));
+        tasks.push((
+            "check",
+            [split_args("check --mend"), max_age_args].concat(),
+            schedule_within(every, 5, 10),
+        ));
     }
     let mut urls = repository.replica.iter().map(|replica| &replica.url).chain([&repository.url]);
     if urls.any(|url| location::bucket_options(url).any(|(name, _)| name == "lock")) {
-        found.push(("lock", words("lock extend"), "daily 06:30".into()));
+        tasks.push(("lock", split_args("lock extend"), "daily 06:30".into()));
     }
-    if let Some(every) = least(|wanted| wanted.drill_every) {
-        let others = fleet(of_fleets.iter().any(|wanted| wanted.drill_every.is_some()));
-        found.push((
+    if let Some(every) = shortest_interval(|wanted| wanted.drill_every) {
+        let fleet_args = fleet_flag(fleet_objectives.iter().any(|wanted| wanted.drill_every.is_some()));
+        tasks.push((
             "drill",
-            [words("drill"), names(&mut jobs.iter()), others].concat(),
+            [split_args("drill"), names(&mut jobs.iter()), fleet_args].concat(),
             schedule_within(every, 7, 20),
         ));
     }
-    found
+    tasks
 }
 
 /// The boot drill of this host. It is scheduled at a different hour from the other drill, because only one can run at a
 /// time.
 fn boot_drill(jobs: &[NamedJob<'_>], context: &Context) -> Option<(&'static str, Vec<String>, String)> {
     let (every, host) = jobs.iter().filter_map(|(_, job)| Some((job.boot_every?, job.host.clone()))).min()?;
-    let words = vec!["drill".into(), "--boot".into(), host.unwrap_or_else(|| selection::event_host(context))];
-    Some(("drill-boot", words, schedule_within(every.max(Duration::from_secs(2 * 86_400)), 21, 20)))
+    let args = vec!["drill".into(), "--boot".into(), host.unwrap_or_else(|| selection::event_host(context))];
+    Some(("drill-boot", args, schedule_within(every.max(Duration::from_secs(2 * 86_400)), 21, 20)))
 }
 
 /// Whether a backup runs programs or reads more than files.
@@ -173,40 +191,42 @@ fn task(
     context: &Context,
     (name, words): (String, Vec<String>),
     repository: &str,
-    when: String,
+    schedule: String,
     needs_system: bool,
 ) -> Result<ScheduledTask, Failure> {
     let settings = context.settings()?;
-    let of = &settings.repository[repository];
+    let repository_settings = &settings.repository[repository];
     // Configured programs may do anything, so they need full system privileges.
-    let has_program = of.passphrase_command.is_some()
+    let has_program = repository_settings.passphrase_command.is_some()
         || settings.channel.values().any(|channel| !channel.program.is_empty());
-    let rights = if needs_system || has_program {
+    let privileges = if needs_system || has_program {
         TaskPrivileges::System
     } else {
-        let urls = std::iter::once(&of.url).chain(of.replica.iter().map(|replica| &replica.url));
-        let own = [context.state_dir()?, context.cache_dir()?];
+        let urls = std::iter::once(&repository_settings.url)
+            .chain(repository_settings.replica.iter().map(|replica| &replica.url));
+        let local_dirs = [context.state_dir()?, context.cache_dir()?];
         TaskPrivileges::Files(
-            own.into_iter()
+            local_dirs
+                .into_iter()
                 .chain(urls.filter_map(|url| directory_of(url)))
                 .map(|dir| normalized_path(&dir))
                 .collect::<Vec<PathBuf>>(),
         )
     };
-    let calendar = CalendarSchedule::parse(&when).map_err(Failure::usage)?;
+    let calendar = CalendarSchedule::parse(&schedule).map_err(Failure::usage)?;
     let task = ScheduledTask {
         name,
         arguments: words,
         repository: repository.to_owned(),
-        when,
+        when: schedule,
         calendar,
-        privileges: rights,
-        resume: None,
+        privileges,
+        resume_script: None,
     };
     let paused = task.job().filter(|job| settings.job.get(*job).is_some_and(|job| job.pause == Some(true)));
     let resume =
-        paused.map(|job| context.state_dir().map(|state| script_of(&absolute(state), job))).transpose()?;
-    Ok(ScheduledTask { resume, ..task })
+        paused.map(|job| context.state_dir().map(|state| script_path(&absolute(state), job))).transpose()?;
+    Ok(ScheduledTask { resume_script: resume, ..task })
 }
 
 /// Escapes `name` for use in both cron and systemd file names.

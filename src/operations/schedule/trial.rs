@@ -14,7 +14,7 @@ use support::schedule::files::{CRON_PATH, ScheduledTask, Scheduler};
 
 use crate::schedule::location::ScheduleLocation;
 use crate::schedule::tasks::tasks;
-use crate::schedule::{ScheduleOptions, lingers};
+use crate::schedule::{ScheduleOptions, is_linger_enabled};
 
 /// The result of the trial runs, from best to worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,24 +40,29 @@ fn run_each(context: &Context) -> Result<TrialOutcome, Failure> {
             Scheduler::Systemd => ("systemd", run_with_systemd(task, context)?),
             Scheduler::Cron => ("cron", run_like_cron(&location, task, context)?),
         };
-        let (what, output) = (format!("{} in the environment of {scheduler}", task.name), output.trim());
-        let is = |kind: ErrorKind| exit == ExitReason::Exited(kind.exit_status().into());
+        let (description, output) =
+            (format!("{} in the environment of {scheduler}", task.name), output.trim());
+        let exited_with = |kind: ErrorKind| exit == ExitReason::Exited(kind.exit_status().into());
         if exit == ExitReason::Exited(0) {
-            context.output.note(&format!("{what}: done"));
-        } else if is(ErrorKind::Partial) || is(ErrorKind::Degraded) {
-            context.output.warning(&format!("{what} succeeded only partly: {}", output.replace('\n', "; ")));
+            context.output.note(&format!("{description}: done"));
+        } else if exited_with(ErrorKind::Partial) || exited_with(ErrorKind::Degraded) {
+            context
+                .output
+                .warning(&format!("{description} succeeded only partly: {}", output.replace('\n', "; ")));
             worst = worst.max(TrialOutcome::Partial);
-        } else if is(ErrorKind::Deferred) || is(ErrorKind::Busy) {
+        } else if exited_with(ErrorKind::Deferred) || exited_with(ErrorKind::Busy) {
             let why = output.lines().last().unwrap_or("it is already running");
             context
                 .output
-                .warning(&format!("{what} was not tested ({why}); run `lifeboat setup` again later"));
+                .warning(&format!("{description} was not tested ({why}); run `lifeboat setup` again later"));
             worst = TrialOutcome::Postponed;
         } else {
-            return Err(Failure::new(ErrorKind::Failed, format!("{what} fails:\n{output}")).hint(advice()));
+            return Err(
+                Failure::new(ErrorKind::Failed, format!("{description} fails:\n{output}")).hint(advice())
+            );
         }
     }
-    if location.scheduler == Scheduler::Systemd && !context.environment.is_root && !lingers() {
+    if location.scheduler == Scheduler::Systemd && !context.environment.is_root && !is_linger_enabled() {
         context
             .output
             .warning("no backup runs while you are logged out, until you run `loginctl enable-linger`");
@@ -81,14 +86,14 @@ fn run_like_cron(
 ) -> Result<(ExitReason, String), Failure> {
     let installation = location.installation(task, context)?;
     let command = task.cron_command(&installation).replace("\\%", "%");
-    let mut run = Invocation::new("/bin/sh", ["-c", &format!("exec {command}")]).variable("PATH", CRON_PATH);
+    let mut run = Invocation::new("/bin/sh", ["-c", &format!("exec {command}")]).with_env("PATH", CRON_PATH);
     // Two variables are kept: cron sets `LOGNAME` itself, and `AWS_EC2_METADATA_DISABLED` only turns off a lookup.
-    let names = environment::names();
+    let names = environment::variable_names();
     run.environment
-        .removed
+        .removed_variables
         .extend(names.filter(|name| name != "LOGNAME" && name != "AWS_EC2_METADATA_DISABLED"));
     run.environment.directory = context.environment.path("HOME").filter(|home| home.is_dir());
-    let run = installation.variables.iter().fold(run, |run, (name, value)| run.variable(name, value));
+    let run = installation.variables.iter().fold(run, |run, (name, value)| run.with_env(name, value));
     let finished = run.run(ChildInput::Nothing, Some(context.interrupt()?))?;
     Ok((finished.exit, finished.stderr_tail))
 }
@@ -116,8 +121,8 @@ fn run_with_systemd(task: &ScheduledTask, context: &Context) -> Result<(ExitReas
         .parse()
         .ok()
         .filter(|status| *status != 0 && property("Result") == "exit-code");
-    let of_run = format!("_SYSTEMD_INVOCATION_ID={}", property("InvocationID"));
-    let journal = Invocation::new("journalctl", ["--quiet", "--output=cat", "--lines=10", &of_run]);
+    let journal_match = format!("_SYSTEMD_INVOCATION_ID={}", property("InvocationID"));
+    let journal = Invocation::new("journalctl", ["--quiet", "--output=cat", "--lines=10", &journal_match]);
     let output = journal
         .run(ChildInput::Nothing, None)
         .ok()

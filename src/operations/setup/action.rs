@@ -48,7 +48,7 @@ pub(crate) enum SetupAction {
     /// Runs this machine's first backup of a job.
     Backup(String),
     /// Runs this command, with the kit's passphrase as input.
-    Kit(Vec<OsString>),
+    CreateKit(Vec<OsString>),
     /// Restores some files, and compares them with their sources.
     TestRestore,
 }

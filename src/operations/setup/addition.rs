@@ -16,7 +16,7 @@ use crate::setup::propose::{FILES_JOB, JobProposal, JobProposer};
 use crate::setup::rules::quoted;
 use crate::setup::whole_machine::DiskSelection;
 use crate::setup::{SetupOptions, rules};
-use crate::status::inventory::{ReportedUncovered, jobs};
+use crate::status::inventory::{ReportedUncovered, job_scopes};
 
 pub(crate) struct ConfigAddition {
     pub path: PathBuf,
@@ -34,22 +34,23 @@ impl ConfigAddition {
         context: &Context,
     ) -> Result<Option<Self>, Failure> {
         let settings = context.settings()?;
-        let Some(files) = settings.job.get(FILES_JOB).filter(|_| context.is_made_by_setup()) else {
+        let Some(files_job) = settings.job.get(FILES_JOB).filter(|_| context.is_created_by_setup()) else {
             return Ok(None);
         };
         let mut policy_lines = String::new();
-        policy_lines.extend(files.repository.as_ref().map(|name| format!("repository = {}\n", quoted(name))));
-        if files.retention != RetentionSettings::default() {
-            policy_lines += &rules::retention_line(&files.retention)?;
+        policy_lines
+            .extend(files_job.repository.as_ref().map(|name| format!("repository = {}\n", quoted(name))));
+        if files_job.retention != RetentionSettings::default() {
+            policy_lines += &rules::retention_line(&files_job.retention)?;
         }
-        policy_lines.extend(files.schedule.as_ref().map(|when| format!("schedule = {}\n", quoted(when))));
-        let databases = Some(files.database.iter().map(|database| database.name.clone()).collect());
+        policy_lines.extend(files_job.schedule.as_ref().map(|when| format!("schedule = {}\n", quoted(when))));
+        let databases = Some(files_job.database.iter().map(|database| database.name.clone()).collect());
         let (jobs, declined) =
-            (&jobs(settings, context), ReportedUncovered::read(context).unwrap_or_default().accepted);
+            (&job_scopes(settings, context), ReportedUncovered::read(context).unwrap_or_default().accepted);
         let mut proposal =
             JobProposer { request, inventory, jobs, databases, policy_lines, declined, context }.propose()?;
         let mut text = config::read(path)? + &proposal.text;
-        let disks = new_disks(jobs, inventory, &context.repository(Some(files))?.url, context);
+        let disks = new_disks(jobs, inventory, &context.repository(Some(files_job))?.url, context);
         let sources = disks.sources.iter().map(|path| path.to_string_lossy().into_owned()).collect();
         for (key, items) in [("exclude", disks.exclude), ("sources", sources)] {
             let items = Vec::from_iter(items.iter().map(|item| quoted(item))).join(", ");
@@ -87,7 +88,7 @@ fn new_disks(jobs: &JobScopes, inventory: &Inventory, url: &str, context: &Conte
 
 /// The offset in `text` after the last item of the list `key` of the job `FILES_JOB`.
 fn end_of_list(text: &str, key: &str) -> Option<usize> {
-    let top = DeTable::parse(text).ok()?;
-    let list = top.get_ref().get("job")?.get_ref().get(FILES_JOB)?.get_ref().get(key)?;
+    let document = DeTable::parse(text).ok()?;
+    let list = document.get_ref().get("job")?.get_ref().get(FILES_JOB)?.get_ref().get(key)?;
     Some(list.get_ref().as_array()?.last()?.span().end)
 }

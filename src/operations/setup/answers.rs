@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use config::KEY_FILE;
 use config::model::{JobSettings, Settings};
 use config::retention::RetentionSettings;
-use config::{self, HOOK_FILE, SETUP_HEADER};
+use config::{self, SETUP_HEADER, WEBHOOK_FILE};
 use context::Context;
 use context::exit::Failure;
 use context::join_file::JoinFile;
@@ -19,7 +19,7 @@ use engine::store::{check_url, directory_of};
 use engine::sys::file::absolute;
 use engine::text::escape;
 use machine::coverage::has_only_stores;
-use support::schedule::calendar::{CalendarSchedule, EXPECTED};
+use support::schedule::calendar::{CalendarSchedule, EXPECTED_SYNTAX};
 use support::schedule::postpone::is_laptop;
 
 use crate::inventory::Inventory;
@@ -31,10 +31,10 @@ use crate::setup::propose::{JobProposal, JobProposer};
 use crate::setup::restic::ResticMigration;
 use crate::setup::rules::quoted;
 use crate::setup::{SetupOptions, bucket, rules, whole_machine};
-use crate::status::inventory::jobs;
+use crate::status::inventory::job_scopes;
 
 /// The answer that stands for the whole machine.
-const MACHINE: &str = "machine";
+const WHOLE_MACHINE_ANSWER: &str = "machine";
 const DEFAULT_SCHEDULE: &str = "daily 02:17";
 /// The RPO of a laptop: it may be offline for a week and both weekends.
 const LAPTOP_RPO_HOURS: u64 = 12 * 24;
@@ -51,7 +51,7 @@ pub(crate) struct SetupAnswers {
     pub sources: Vec<PathBuf>,
 
     /// More lines for the job: its excludes.
-    rules: String,
+    rule_lines: String,
     recipients: NotifyTarget,
     schedule: String,
     is_laptop: bool,
@@ -71,11 +71,15 @@ impl SetupAnswers {
         context: &Context,
     ) -> Result<Self, Failure> {
         let prompter = SetupPrompter { uses_defaults: request.yes, context };
-        let is_named = request.whole_machine || !request.sources.is_empty();
-        let imported =
-            restic.map(|restic| restic.selection(is_named, context)).transpose()?.unwrap_or_default();
-        let (mut excludes, retention) =
-            (rules::checked(&request.excludes, context)?, rules::retention_line(&request.retention)?);
+        let has_explicit_sources = request.whole_machine || !request.sources.is_empty();
+        let imported = restic
+            .map(|restic| restic.selection(has_explicit_sources, context))
+            .transpose()?
+            .unwrap_or_default();
+        let (mut excludes, retention) = (
+            rules::validate_excludes(&request.excludes, context)?,
+            rules::retention_line(&request.retention)?,
+        );
         // Repeating a pattern would undo the exceptions that follow it.
         excludes.exclude.retain(|pattern| pattern.starts_with('!') || !imported.excludes.contains(pattern));
         excludes.exclude.splice(..0, imported.excludes);
@@ -83,22 +87,23 @@ impl SetupAnswers {
             _ if request.whole_machine => None,
             [] if restic.is_some() => Some(imported.sources),
             [] => {
-                let offer = if context.environment.is_root {
+                let choices_hint = if context.environment.is_root {
                     ": paths, or `machine` for the whole machine"
                 } else {
                     ""
                 };
                 prompter.ask(
                     None,
-                    &format!("What to back up{offer}"),
+                    &format!("What to back up{choices_hint}"),
                     &default_sources(context),
                     |typed| {
-                        if typed == MACHINE {
+                        if typed == WHOLE_MACHINE_ANSWER {
                             return Ok(None);
                         }
-                        let (whole, parts) = (checked_sources(&[typed.into()], context), split_paths(typed));
-                        if whole.is_ok() || parts.is_empty() {
-                            whole
+                        let (as_one_path, parts) =
+                            (checked_sources(&[typed.into()], context), split_paths(typed));
+                        if as_one_path.is_ok() || parts.is_empty() {
+                            as_one_path
                         } else {
                             checked_sources(&parts, context)
                         }
@@ -113,8 +118,9 @@ impl SetupAnswers {
             None => context.repository(None).ok().map(|choice| choice.url),
         };
         let question = &format!("Where to back up to: {}", location::ADDRESS_FORMS);
-        let usual = restic.and_then(ResticMigration::sibling_location).unwrap_or_default();
-        let url = prompter.ask(url.as_deref(), question, &usual, |typed| normalise_url(typed, context))?;
+        let default_url = restic.and_then(ResticMigration::sibling_location).unwrap_or_default();
+        let url =
+            prompter.ask(url.as_deref(), question, &default_url, |typed| normalise_url(typed, context))?;
         let url = bucket::with_shell_options(url);
         let has_state = whole_machine::saves_state(sources.is_none(), inventory, context);
         let sources = sources.map_or_else(
@@ -132,26 +138,26 @@ impl SetupAnswers {
             NotifyTarget::parse,
         )?;
         if let NotifyTarget::Mail { server, .. } = &mut recipients {
-            let (given, question) = (request.mail_server.as_deref(), "The mail server, as HOST:PORT");
-            *server = prompter.ask(given, question, "localhost:25", |typed| Ok(typed.to_owned()))?;
+            let (mail_server, question) = (request.mail_server.as_deref(), "The mail server, as HOST:PORT");
+            *server = prompter.ask(mail_server, question, "localhost:25", |typed| Ok(typed.to_owned()))?;
         }
-        if let NotifyTarget::Hook { url, kind } = &mut recipients {
-            *kind = prompter.hook_type(url, request.notify_as.as_deref())?;
+        if let NotifyTarget::Webhook { url, kind } = &mut recipients {
+            *kind = prompter.webhook_type(url, request.notify_as.as_deref())?;
         }
         let schedule = prompter.ask(request.schedule.as_deref(), "When", DEFAULT_SCHEDULE, |typed| {
             if typed != NEVER {
                 CalendarSchedule::parse(typed)
-                    .map_err(|why| Failure::usage(format!("{why}; write {EXPECTED}")))?;
+                    .map_err(|why| Failure::usage(format!("{why}; write {EXPECTED_SYNTAX}")))?;
             }
             Ok(typed.to_owned())
         })?;
         let global = &context.global;
         let variable = |name| context.environment.path(name);
-        let given = match (global.identity.first().cloned(), global.passphrase_file.clone()) {
+        let explicit_key = match (global.identity.first().cloned(), global.passphrase_file.clone()) {
             (None, None) => (variable("LIFEBOAT_IDENTITY_FILE"), variable("LIFEBOAT_PASSPHRASE_FILE")),
             options => options,
         };
-        let key = match given {
+        let key = match explicit_key {
             _ if invitation.is_some_and(|one| one.identity().is_some()) => {
                 LocalKeyFile::Identity(join::key_file(path))
             }
@@ -164,7 +170,7 @@ impl SetupAnswers {
             None => join::permissions(&url, &key, context)?,
         };
         let system = if has_state { "system = true\n" } else { "" };
-        let rules = format!("{system}{}exclude_covered = true\n", rules::exclude_lines(&excludes));
+        let rule_lines = format!("{system}{}exclude_covered = true\n", rules::exclude_lines(&excludes));
         let mut policy_lines = String::new();
         if permissions.role >= Role::Maintainer {
             policy_lines += &retention;
@@ -173,7 +179,7 @@ impl SetupAnswers {
                 "set the retention on the machine that maintains the repository; see lifeboat-fleet(7)",
             ));
         }
-        let join_lines = invitation.map(JoinFile::settings).unwrap_or_default();
+        let join_lines = invitation.map(JoinFile::settings_toml).unwrap_or_default();
         if schedule != NEVER {
             policy_lines += &format!("schedule = {}\n", quoted(&schedule));
         }
@@ -186,7 +192,7 @@ impl SetupAnswers {
             permissions,
             join_lines,
             sources,
-            rules,
+            rule_lines,
             recipients,
             schedule,
             is_laptop,
@@ -197,7 +203,7 @@ impl SetupAnswers {
         let (databases, declined) = (Some(Vec::new()), BTreeSet::new());
         answers.proposal =
             JobProposer { request, inventory, jobs, databases, policy_lines, declined, context }.propose()?;
-        if request.point_in_time.is_some() && !answers.proposal.archives {
+        if request.point_in_time.is_some() && !answers.proposal.enables_archiving {
             return Err(Failure::usage(
                 "--point-in-time needs a PostgreSQL server on this machine that accepts a login",
             )
@@ -210,12 +216,12 @@ impl SetupAnswers {
 
     /// What the new configuration saves.
     pub(crate) fn jobs(&self, context: &Context) -> Result<JobScopes, Failure> {
-        Ok(jobs(&config::parse(&self.configuration(), &self.path, &context.environment)?, context))
+        Ok(job_scopes(&config::parse(&self.config_text(), &self.path, &context.environment)?, context))
     }
 
     /// A source on the same file system as the repository, if there is one.
     pub(crate) fn source_beside_repository(&self) -> Option<&PathBuf> {
-        source_beside(&self.url, self.sources.iter())
+        source_on_same_device(&self.url, self.sources.iter())
     }
 
     pub(crate) fn has_recipients(&self) -> bool {
@@ -233,14 +239,18 @@ impl SetupAnswers {
 
     /// A sentence about the schedule and its alarm.
     pub(crate) fn schedule_summary(&self) -> Option<String> {
-        let check = match self.recipients {
-            NotifyTarget::Hook { kind: "healthchecks", .. } => {
+        let healthchecks_note = match self.recipients {
+            NotifyTarget::Webhook { kind: "healthchecks", .. } => {
                 " In Healthchecks, set the check to that period, with a grace time of 2 hours or more."
             }
             _ => "",
         };
-        let whose = if self.is_laptop { ", as suits a laptop" } else { "" };
-        Some(format!("Backups run {}, and are overdue after {}{whose}.{check}", self.schedule, self.rpo()?))
+        let laptop_note = if self.is_laptop { ", as suits a laptop" } else { "" };
+        Some(format!(
+            "Backups run {}, and are overdue after {}{laptop_note}.{healthchecks_note}",
+            self.schedule,
+            self.rpo()?
+        ))
     }
 
     pub(crate) fn is_scheduled(&self) -> bool {
@@ -248,21 +258,22 @@ impl SetupAnswers {
     }
 
     /// The file with the webhook's URL, which is a secret and does not belong in the configuration.
-    pub(crate) fn hook(&self) -> Option<(PathBuf, String)> {
+    pub(crate) fn webhook_file(&self) -> Option<(PathBuf, String)> {
         match &self.recipients {
-            NotifyTarget::Hook { url, .. } => Some((self.path.with_file_name(HOOK_FILE), url.clone())),
+            NotifyTarget::Webhook { url, .. } => Some((self.path.with_file_name(WEBHOOK_FILE), url.clone())),
             _ => None,
         }
     }
 
     /// The text of lifeboat.toml.
-    pub(crate) fn configuration(&self) -> String {
+    pub(crate) fn config_text(&self) -> String {
         let path = |path: &PathBuf| quoted(&path.to_string_lossy());
         let sources: Vec<String> = self.sources.iter().map(path).collect();
         let host =
             self.permissions.host.as_ref().map(|host| format!("[defaults]\nhost = {}\n\n", quoted(host)));
         // Only what the key can do is configured.
-        let line = |role: Role, line: &'static str| if self.permissions.role >= role { line } else { "" };
+        let if_allowed =
+            |role: Role, line: &'static str| if self.permissions.role >= role { line } else { "" };
         let mut text = format!(
             "{SETUP_HEADER}; `lifeboat man lifeboat.toml` explains every key.\n\
              {}[repository.main]\nurl = {}\n{} = {}\n{}\n[job.files]\nsources = [{}]\n{}",
@@ -275,22 +286,24 @@ impl SetupAnswers {
             path(self.key.path()),
             self.join_lines,
             sources.join(", "),
-            self.rules.clone() + &self.policy_lines,
+            self.rule_lines.clone() + &self.policy_lines,
         );
         let channel = match &self.recipients {
             NotifyTarget::Nobody => String::new(),
             NotifyTarget::Mail { address, server } => {
-                let is_here = ["localhost", "127."].iter().any(|here| server.starts_with(here));
-                let tls = if is_here { "tls = \"none\"\n" } else { "" };
+                let is_localhost = ["localhost", "127."].iter().any(|here| server.starts_with(here));
+                let tls = if is_localhost { "tls = \"none\"\n" } else { "" };
                 let (address, server) = (quoted(address), quoted(server));
                 format!(
                     "type = \"email\"\nserver = {server}\nfrom = {address}\n{tls}\n[contact.operator]\n\
                      email = {address}\nchannels = [\"mail\"]\n"
                 )
             }
-            NotifyTarget::Hook { kind, .. } => {
-                let file =
-                    self.hook().map(|(file, _)| format!("file:{}", file.display())).unwrap_or_default();
+            NotifyTarget::Webhook { kind, .. } => {
+                let file = self
+                    .webhook_file()
+                    .map(|(file, _)| format!("file:{}", file.display()))
+                    .unwrap_or_default();
                 let channel = format!("type = \"{kind}\"\nurl = {}\n", quoted(&file));
                 if *kind == "healthchecks" {
                     // Only backups send heartbeats, so that a successful check cannot mask a missing backup.
@@ -304,12 +317,16 @@ impl SetupAnswers {
         text.push_str(&self.proposal.text);
         let rpo = self.rpo().map(|rpo| format!("rpo = \"{rpo}\"\n")).unwrap_or_default();
         // Only reading finds a bad sector while parity can still repair it. A bucket charges for that.
-        let reading = if Scheme::of(&self.url).is_bucket() { "" } else { "verified_within = \"90d\"\n" };
-        let every = if self.is_laptop { "check_every = \"30d\"\n" } else { "check_every = \"7d\"\n" };
-        let checks = line(Role::Maintainer, every).to_owned() + line(Role::Restorer, reading);
+        let verify_line = if Scheme::of(&self.url).is_bucket() { "" } else { "verified_within = \"90d\"\n" };
+        let check_line = if self.is_laptop { "check_every = \"30d\"\n" } else { "check_every = \"7d\"\n" };
+        let checks =
+            if_allowed(Role::Maintainer, check_line).to_owned() + if_allowed(Role::Restorer, verify_line);
         // Writing to a string cannot fail, here and below.
-        let _ =
-            write!(text, "\n[objectives]\n{rpo}{checks}{}", line(Role::Restorer, "drill_every = \"90d\"\n"));
+        let _ = write!(
+            text,
+            "\n[objectives]\n{rpo}{checks}{}",
+            if_allowed(Role::Restorer, "drill_every = \"90d\"\n")
+        );
         if !channel.is_empty() {
             // A contact and its channel cannot share a name.
             let name = if matches!(self.recipients, NotifyTarget::Mail { .. }) { "mail" } else { "operator" };
@@ -320,23 +337,26 @@ impl SetupAnswers {
 }
 
 /// One of `sources` that has data on the same file system as the repository at `url`.
-pub(crate) fn source_beside<'a>(
+pub(crate) fn source_on_same_device<'a>(
     url: &str,
     mut sources: impl Iterator<Item = &'a PathBuf>,
 ) -> Option<&'a PathBuf> {
     let device = |path: &Path| path.ancestors().find_map(|path| Some(path.metadata().ok()?.dev()));
     let stores = [directory_of(url)?];
-    let repository = device(&stores[0])?;
-    sources.find(|source| device(source) == Some(repository) && !has_only_stores(source, &stores))
+    let repository_device = device(&stores[0])?;
+    sources.find(|source| device(source) == Some(repository_device) && !has_only_stores(source, &stores))
 }
 
 /// The webhook's secret file and its new contents, if the file is missing and --notify gives a URL.
-pub(crate) fn replacement_hook(request: &SetupOptions, settings: &Settings) -> Option<(PathBuf, String)> {
-    let Ok(NotifyTarget::Hook { url, .. }) = NotifyTarget::parse(request.notify.as_ref()?) else {
+pub(crate) fn replacement_webhook_file(
+    request: &SetupOptions,
+    settings: &Settings,
+) -> Option<(PathBuf, String)> {
+    let Ok(NotifyTarget::Webhook { url, .. }) = NotifyTarget::parse(request.notify.as_ref()?) else {
         return None;
     };
     let (_, file) =
-        settings.missing_secret_files().into_iter().find(|(_, file)| file.ends_with(HOOK_FILE))?;
+        settings.missing_secret_files().into_iter().find(|(_, file)| file.ends_with(WEBHOOK_FILE))?;
     Some((file, url))
 }
 
@@ -352,7 +372,7 @@ pub(crate) fn refuse_changes(request: &SetupOptions, path: &Path, context: &Cont
             .any(|own| own == source && (source.is_symlink() || !own.is_symlink()))
     };
     let has_repository = |url: &String| {
-        let is_at = |url: String| {
+        let is_configured = |url: String| {
             // The first run may have appended options from the shell.
             let extends = |own: &str| own.strip_prefix(&url).is_some_and(|rest| rest.starts_with(['?', '&']));
             settings
@@ -360,18 +380,18 @@ pub(crate) fn refuse_changes(request: &SetupOptions, path: &Path, context: &Cont
                 .values()
                 .any(|one| Path::new(&one.url) == Path::new(&url) || extends(&one.url))
         };
-        settings.repository.contains_key(url) || normalise_url(url, context).is_ok_and(is_at)
+        settings.repository.contains_key(url) || normalise_url(url, context).is_ok_and(is_configured)
     };
     let notifies = |whom: &String| {
         whom == "nobody" && settings.channel.is_empty()
-            || replacement_hook(request, settings).is_some()
+            || replacement_webhook_file(request, settings).is_some()
             || settings.contact.values().any(|contact| contact.email.as_ref() == Some(whom))
-            || secrets::read_file(&path.with_file_name(HOOK_FILE), "secret")
+            || secrets::read_file(&path.with_file_name(WEBHOOK_FILE), "secret")
                 .is_ok_and(|url| url.expose().trim() == whom)
     };
     let mentions = |word: &String| config::read(path).is_ok_and(|text| text.contains(word));
-    let runs = |when: &String| when == NEVER || jobs().any(|job| job.schedule.as_ref() == Some(when));
-    let excludes = rules::checked(&request.excludes, context)?;
+    let has_schedule = |when: &String| when == NEVER || jobs().any(|job| job.schedule.as_ref() == Some(when));
+    let excludes = rules::validate_excludes(&request.excludes, context)?;
     let options = [
         ("PATH", sources.iter().all(has_source)),
         ("--whole-machine", !request.whole_machine || jobs().any(JobSettings::is_whole_machine)),
@@ -399,11 +419,11 @@ pub(crate) fn refuse_changes(request: &SetupOptions, path: &Path, context: &Cont
             !request.laptop
                 || settings.objectives.rpo.is_none_or(|rpo| rpo.as_secs() >= LAPTOP_RPO_HOURS * 3600),
         ),
-        ("--schedule", request.schedule.as_ref().is_none_or(runs)),
+        ("--schedule", request.schedule.as_ref().is_none_or(has_schedule)),
     ];
     let Some((option, _)) = options.iter().find(|(_, is_same)| !is_same) else { return Ok(()) };
-    let hook = path.with_file_name(HOOK_FILE);
-    let path = if *option == "--notify" && hook.exists() { &hook } else { path };
+    let webhook_file = path.with_file_name(WEBHOOK_FILE);
+    let path = if *option == "--notify" && webhook_file.exists() { &webhook_file } else { path };
     Err(Failure::usage(format!("{} already exists, and will not be changed", escape::path(path)))
         .hint(format!("{option} differs from that file: edit the file, or omit {option}")))
 }
@@ -411,42 +431,42 @@ pub(crate) fn refuse_changes(request: &SetupOptions, path: &Path, context: &Cont
 /// Splits a line at spaces, except between quotes and after a backslash.
 fn split_paths(line: &str) -> Vec<PathBuf> {
     let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
-    let mut letters = line.chars();
-    while let Some(letter) = letters.next() {
-        match (letter, quote) {
-            ('\\', None) => word.extend(letters.next()),
-            ('"' | '\'', None) => quote = Some(letter),
+    let mut chars = line.chars();
+    while let Some(ch) = chars.next() {
+        match (ch, quote) {
+            ('\\', None) => word.extend(chars.next()),
+            ('"' | '\'', None) => quote = Some(ch),
             (' ' | '\t', None) => words.push(std::mem::take(&mut word)),
-            _ if quote == Some(letter) => quote = None,
-            _ => word.push(letter),
+            _ if quote == Some(ch) => quote = None,
+            _ => word.push(ch),
         }
     }
     words.into_iter().chain([word]).filter(|word| !word.is_empty()).map(PathBuf::from).collect()
 }
 
 /// Normalises a repository URL, making a directory path absolute.
-fn normalise_url(typed: &str, context: &Context) -> Result<String, Failure> {
-    if typed.is_empty() {
+fn normalise_url(input: &str, context: &Context) -> Result<String, Failure> {
+    if input.is_empty() {
         return Err(Failure::usage("a repository location is required").hint("specify it with --repo"));
     }
-    let url = context.address(typed);
+    let url = context.expand_address(input);
     Ok(check_url(&url)?.map_or(url, |directory| absolute(directory).to_string_lossy().into_owned()))
 }
 
 fn default_sources(context: &Context) -> String {
     let home = context.environment.path("HOME").map(|home| home.to_string_lossy().into_owned());
-    if context.environment.is_root { MACHINE.into() } else { home.unwrap_or_default() }
+    if context.environment.is_root { WHOLE_MACHINE_ANSWER.into() } else { home.unwrap_or_default() }
 }
 
 /// The sources as absolute paths; each must exist.
 fn checked_sources(sources: &[PathBuf], context: &Context) -> Result<Vec<PathBuf>, Failure> {
     let home = context.environment.home();
-    let whole = |path: &PathBuf| {
+    let resolve = |path: &PathBuf| {
         let path = home.resolve_argument(path);
         match path.symlink_metadata() {
             Ok(_) => Ok(absolute(path)),
             Err(error) => Err(Failure::usage(format!("cannot back up {}: {error}", escape::path(&path)))),
         }
     };
-    sources.iter().map(whole).collect()
+    sources.iter().map(resolve).collect()
 }

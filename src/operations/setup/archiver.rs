@@ -12,7 +12,7 @@ use context::opening;
 use context::selection::own_host;
 use context::{Context, RepositoryChoice};
 use database::client::DumpSource;
-use database::cluster::archiver::{ADDRESSES_FILE, DIRECTORY, KEY_FILE, address, address_line};
+use database::cluster::archiver::{ADDRESSES_FILE, DIRECTORY, KEY_FILE, address_line, store_address};
 use database::cluster::installer::{ArchiverInstaller, STAGING_DIR};
 use database::manifest::layout::ClusterLayout;
 use engine::base::error_kind::ErrorKind;
@@ -60,7 +60,7 @@ const FORWARDED_VARIABLES: [&str; 9] = [
 
 /// Writes the files, tests them under the server's account, and only then puts them in place.
 pub fn install(
-    home: &ArchiverInstaller<'_>,
+    installer: &ArchiverInstaller<'_>,
     source: &DumpSource,
     repository: &Repository,
     job: &JobSettings,
@@ -77,41 +77,48 @@ pub fn install(
         ))
         .hint(format!("recreate the container with the volume {volume}")));
     }
-    let write = |name: &str, contents: &[u8]| home.write(name, contents, false).map_err(failed);
+    let write = |name: &str, contents: &[u8]| installer.write(name, contents, false).map_err(failed);
     let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
-    let contents = match usable_key(home, repository, &host)? {
+    let contents = match usable_key(installer, repository, &host)? {
         Some(contents) => contents,
         None => Zeroizing::new(writer_key(repository, &host, context)?.encode().to_vec()),
     };
     write(KEY_FILE, &contents)?;
     let credentials = credentials(repository, &choice)?;
     write("credentials", credentials.as_bytes())?;
-    write(ADDRESSES_FILE, configuration(&choice, &layout).as_bytes())?;
+    write(ADDRESSES_FILE, config_text(&choice, &layout).as_bytes())?;
     let program = environment::current_exe()?;
-    let program = if container.is_some() { bundle_program(home, &program)? } else { exec_line(&program)? };
-    let limit =
+    let program =
+        if container.is_some() { bundle_program(installer, &program)? } else { exec_line(&program)? };
+    let wal_limit =
         job.database.iter().find(|one| one.name == source.spec.name).and_then(|one| one.waiting_wal_limit);
-    let push = limit
+    let push = wal_limit
         .iter()
         .fold(format!("{program} wal push"), |push, bytes| format!("{push} --waiting-limit {bytes}"));
     write("push", script("wal setup --apply", &push, !credentials.is_empty(), context).as_bytes())?;
-    let AccountIds { uid, gid } = home.owner;
-    let is_other = uid != process::own_ids().0 && !dirs.is_empty();
-    let share = sharing_command(gid, &dirs);
-    let hint = if is_other { format!("write to the repository: {share}") } else { "reach the store".to_owned() };
+    let AccountIds { uid, gid } = installer.owner;
+    let is_other_user = uid != process::uid_and_gid().0 && !dirs.is_empty();
+    let share_command = sharing_command(gid, &dirs);
+    let hint = if is_other_user {
+        format!("write to the repository: {share_command}")
+    } else {
+        "reach the store".to_owned()
+    };
     let hint =
         format!("nothing was changed; the server's account must be able to run this program, and to {hint}");
-    home.test_staged().map_err(|error| failed(error).context("the server could not archive").hint(&hint))?;
+    installer
+        .test_staged()
+        .map_err(|error| failed(error).context("the server could not archive").hint(&hint))?;
     // Otherwise archiving would stop at the next `key rotate` or `prune`, whose new files it cannot read.
     let is_shared = |dir: &PathBuf| {
-        dir.metadata().is_ok_and(|stat| !is_other || stat.uid() == uid || stat.mode() & SETGID != 0)
+        dir.metadata().is_ok_and(|stat| !is_other_user || stat.uid() == uid || stat.mode() & SETGID != 0)
     };
     match dirs.iter().find(|dir| !is_shared(dir)) {
         Some(dir) => {
             Err(Failure::usage(format!("new files in {} would not inherit its group", escape::path(dir)))
                 .hint(hint))
         }
-        None => home.install().map_err(failed),
+        None => installer.install().map_err(failed),
     }
 }
 
@@ -123,12 +130,14 @@ pub(crate) fn sharing_command(gid: u32, dirs: &[PathBuf]) -> String {
 
 /// The server's existing key, or one left by a failed attempt, if WAL archived with it counts for the backups of `host`.
 fn usable_key(
-    home: &ArchiverInstaller<'_>,
+    installer: &ArchiverInstaller<'_>,
     repository: &Repository,
     host: &str,
 ) -> Result<Option<Zeroizing<Vec<u8>>>, Failure> {
-    for contents in
-        [DIRECTORY, STAGING_DIR].into_iter().filter_map(|dir| home.read(dir, KEY_FILE)).map(Zeroizing::new)
+    for contents in [DIRECTORY, STAGING_DIR]
+        .into_iter()
+        .filter_map(|dir| installer.read(dir, KEY_FILE))
+        .map(Zeroizing::new)
     {
         if check_archiver_key(repository, &contents, host)?.is_none() {
             return Ok(Some(contents));
@@ -144,10 +153,10 @@ pub(super) fn exec_line(program: &Path) -> Result<String, Failure> {
 }
 
 /// Like `exec_line`, for a container: copies `program` into the data directory, with all it needs to run in any image.
-fn bundle_program(home: &ArchiverInstaller<'_>, program: &Path) -> Result<String, Failure> {
+fn bundle_program(installer: &ArchiverInstaller<'_>, program: &Path) -> Result<String, Failure> {
     let copy = |name: &str, from: &Path| {
         let file = File::open(from).map_err(|error| SysError::at("read", from, error))?;
-        home.write(name, file, name != CA_BUNDLE).map_err(failed)
+        installer.write(name, file, name != CA_BUNDLE).map_err(failed)
     };
     copy(PROGRAM, program)?;
     let mut text = String::new();
@@ -184,8 +193,9 @@ fn writer_key(repository: &Repository, host: &str, context: &Context) -> Result<
         }
         Role::Restorer => {
             let created = context.clock.now();
-            let new = NewSlot { role: Role::Writer, label: host, host, group: None, created };
-            let (slot, contents) = create_unlocked(repository.client(), keyring, &new, &opening::prompts())?;
+            let new_slot = NewSlot { role: Role::Writer, label: host, host, group: None, created };
+            let (slot, contents) =
+                create_unlocked(repository.client(), keyring, &new_slot, &opening::prompts())?;
             context.output.note(&format!("the server gets a writer's key of its own: {slot}"));
             Ok(contents)
         }
@@ -200,7 +210,7 @@ pub(super) fn credentials(
 ) -> Result<Zeroizing<String>, Failure> {
     let mut text = Zeroizing::new(String::new());
     for url in choice.urls() {
-        if let Some(AccessKey { profile, lines: Some(key), .. }) =
+        if let Some(AccessKey { profile, credentials_text: Some(key), .. }) =
             location::parse(url)?.access_key(&choice.store_options, repository.client())?
             && !text.contains(&profile)
         {
@@ -211,59 +221,62 @@ pub(super) fn credentials(
     Ok(text)
 }
 
-pub(super) fn configuration(choice: &RepositoryChoice, layout: &ClusterLayout) -> String {
+pub(super) fn config_text(choice: &RepositoryChoice, layout: &ClusterLayout) -> String {
     // A JSON string is also a valid TOML string.
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
-    let url = |url: &str| address_line(&address(url, layout).unwrap_or_default());
+    let url = |url: &str| address_line(&store_address(url, layout).unwrap_or_default());
     let mut text = format!("[repository.archive]\n{}", url(&choice.url));
     text.extend(
         choice.store_options.upload_bytes_per_second.map(|limit| format!("limit_upload = {limit}\n")),
     );
     text.extend(choice.replica_options.write_quorum.map(|quorum| format!("write_quorum = {quorum}\n")));
-    for (at, replica) in choice.replicas.iter().enumerate() {
-        let prefix = if at == 0 { "replica_" } else { "" };
-        text.extend((at > 0).then(|| format!("[[repository.archive.replica]]\n{}", url(&replica.url))));
+    for (index, replica) in choice.replicas.iter().enumerate() {
+        let prefix = if index == 0 { "replica_" } else { "" };
+        text.extend((index > 0).then(|| format!("[[repository.archive.replica]]\n{}", url(&replica.url))));
         let (name, role) = (quoted(&replica.name), quoted(replica.role.as_str()));
         text += &format!("{prefix}name = {name}\n{prefix}role = {role}\n");
     }
     text
 }
 
-/// The script that the command `writer` installs; it ends with the options for `command`.
-pub(super) fn script(writer: &str, command: &str, has_credentials: bool, context: &Context) -> String {
-    let mut text = format!("# Written by `lifeboat {writer}`. The server runs this in its data directory.\n");
+/// The script that the command `installed_by` installs; it ends with the options for `command`.
+pub(super) fn script(installed_by: &str, command: &str, has_credentials: bool, context: &Context) -> String {
+    let mut text =
+        format!("# Written by `lifeboat {installed_by}`. The server runs this in its data directory.\n");
     for name in FORWARDED_VARIABLES {
         let value = context.environment.get(name).and_then(|value| value.to_str());
         text.extend(value.map(|value| format!("export {name}={}\n", quote::for_script(value))));
     }
     text += "case $0 in /*) own=${0%/*} ;; *) own=$PWD/${0%/*} ;; esac\n";
-    let own = "\"$own\"";
-    text.extend(has_credentials.then(|| format!("export AWS_SHARED_CREDENTIALS_FILE={own}/credentials\n")));
+    let own_dir = "\"$own\"";
+    text.extend(
+        has_credentials.then(|| format!("export AWS_SHARED_CREDENTIALS_FILE={own_dir}/credentials\n")),
+    );
     // Base backups skip `pgsql_tmp`. Elsewhere, receipts that are deleted during a base backup would disturb it.
     text + &format!(
-        "{command} --config {own}/{ADDRESSES_FILE} --repo archive --key {own}/{KEY_FILE} \\\n  \
-         --state-dir {own}/pgsql_tmp --cache-dir {own}/pgsql_tmp \"$@\"\n"
+        "{command} --config {own_dir}/{ADDRESSES_FILE} --repo archive --key {own_dir}/{KEY_FILE} \\\n  \
+         --state-dir {own_dir}/pgsql_tmp --cache-dir {own_dir}/pgsql_tmp \"$@\"\n"
     )
 }
 
 pub fn failed(error: ContributeError) -> Failure {
-    Failure::of(ErrorKind::Failed, &error)
+    Failure::from_error(ErrorKind::Failed, &error)
 }
 
 /// Opens the repository with the unencrypted key slot contents in `file`.
 pub fn open_with_raw_key(
     file: &Path,
-    configured: ConfigOrigin,
+    config_origin: ConfigOrigin,
     choice: &RepositoryChoice,
     context: &Context,
 ) -> Result<Repository, Failure> {
     let (name, hint) = (escape::path(file), "`lifeboat wal setup --apply` writes a new one");
     let text = read_bounded(file, limits::SLOT_MAX_BYTES).map(Zeroizing::new);
-    let text = text.map_err(|error| Failure::of(ErrorKind::Key, &error).hint(hint))?;
+    let text = text.map_err(|error| Failure::from_error(ErrorKind::Key, &error).hint(hint))?;
     let contents = SlotContents::decode(&text)
         .map_err(|_| Failure::new(ErrorKind::Key, format!("{name} is not a WAL archiving key")).hint(hint))?;
     let client = opening::store(context, choice, ExpectedContents::Repository)?;
-    let config = match configured {
+    let config = match config_origin {
         ConfigOrigin::Store => load_config(&client)?,
         ConfigOrigin::KeySlot => Config {
             created: contents.created,

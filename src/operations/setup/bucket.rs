@@ -26,23 +26,23 @@ fn variable(name: &str) -> Option<String> {
     environment::named(name)?.into_string().ok()
 }
 
-fn options(url: &str) -> Option<S3Options> {
+fn s3_options(url: &str) -> Option<S3Options> {
     location::bucket(url)?.ok()
 }
 
 /// Adds the options that only the shell's variables supply to the URL of a bucket.
 pub(crate) fn with_shell_options(url: String) -> String {
-    let Some(given) = options(&url) else { return url };
+    let Some(url_options) = s3_options(&url) else { return url };
     let endpoint = variable("AWS_ENDPOINT_URL_S3").or_else(|| variable("AWS_ENDPOINT_URL"));
     let region = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));
     // An access key in the environment takes precedence over the profile.
     let profile = variable("AWS_PROFILE").filter(|_| variable("AWS_ACCESS_KEY_ID").is_none());
     let bundle = variable("AWS_CA_BUNDLE").map(|path| absolute(PathBuf::from(path)).display().to_string());
     let added = [
-        ("endpoint", endpoint.filter(|_| given.endpoint.is_none())),
-        ("region", region.filter(|_| given.region.is_none())),
-        ("profile", profile.filter(|_| given.profile.is_none())),
-        ("ca-bundle", bundle.filter(|_| given.ca_bundle.is_none())),
+        ("endpoint", endpoint.filter(|_| url_options.endpoint.is_none())),
+        ("region", region.filter(|_| url_options.region.is_none())),
+        ("profile", profile.filter(|_| url_options.profile.is_none())),
+        ("ca-bundle", bundle.filter(|_| url_options.ca_bundle.is_none())),
     ];
     let added = added.into_iter().filter_map(|(name, value)| Some((name, value?)));
     added.fold(url, |url, (name, value)| with_option(&url, name, &value))
@@ -55,17 +55,17 @@ fn scheduled_buckets(settings: &Settings) -> Vec<(&String, &String)> {
         let mut jobs = settings.job.values().filter(|job| job.schedule.is_some());
         if jobs.any(|job| settings.repository_of(job) == Some(name.as_str())) {
             let urls = repository.replica.iter().map(|replica| &replica.url).chain([&repository.url]);
-            buckets.extend(urls.filter(|url| options(url).is_some()).map(|url| (name, url)));
+            buckets.extend(urls.filter(|url| s3_options(url).is_some()).map(|url| (name, url)));
         }
     }
     buckets
 }
 
 /// A credentials file with the shell's long-term access key, if a bucket needs the key and no file exists.
-pub(crate) fn credentials(new_url: Option<&String>, context: &Context) -> Option<(PathBuf, String)> {
+pub(crate) fn credentials_file(new_url: Option<&String>, context: &Context) -> Option<(PathBuf, String)> {
     let configured = scheduled_buckets(context.settings().ok()?).into_iter().map(|(_, url)| url);
     let mut urls = configured.chain(new_url);
-    let is_needed = urls.any(|url| options(url).is_some_and(|options| options.profile.is_none()));
+    let is_needed = urls.any(|url| s3_options(url).is_some_and(|options| options.profile.is_none()));
     let path = context.environment.path("HOME")?.join(".aws/credentials");
     if !is_needed || path.symlink_metadata().is_ok() || variable("AWS_SESSION_TOKEN").is_some() {
         return None;
@@ -83,20 +83,20 @@ pub(crate) fn credentials(new_url: Option<&String>, context: &Context) -> Option
 }
 
 /// Fails unless the repositories of scheduled jobs can be opened without the shell's AWS variables.
-pub(crate) fn expect_access(context: &Context) -> Result<(), Failure> {
-    let names = environment::names();
+pub(crate) fn ensure_access(context: &Context) -> Result<(), Failure> {
+    let names = environment::variable_names();
     let variables: Vec<OsString> =
         names.filter(|name| name.as_encoded_bytes().starts_with(b"AWS_")).collect();
     let mut buckets = scheduled_buckets(context.settings()?);
     buckets.dedup_by_key(|(name, _)| *name);
     for (name, _) in buckets.into_iter().filter(|_| !variables.is_empty()) {
         let mut probe = invocation(["key", "list", "--repo", name].map(Into::into).to_vec(), context)?;
-        probe.environment.removed.extend(variables.iter().cloned());
-        let finished = probe.run(ChildInput::Nothing, Some(context.interrupt()?))?;
-        if !finished.is_success() {
+        probe.environment.removed_variables.extend(variables.iter().cloned());
+        let output = probe.run(ChildInput::Nothing, Some(context.interrupt()?))?;
+        if !output.is_success() {
             let text = format!(
                 "scheduled runs cannot open {name} without this shell's AWS variables: `key list` {}",
-                finished.describe()
+                output.describe()
             );
             return Err(Failure::new(ErrorKind::Failed, text).hint(
                 "put the access key into ~/.aws/credentials, and endpoint=, region= and any profile= into \
@@ -111,7 +111,7 @@ pub(crate) fn expect_access(context: &Context) -> Result<(), Failure> {
 pub(crate) fn probe_permissions(context: &Context) -> Result<(), Failure> {
     for (name, _) in key::repositories_in_use(context.settings()?) {
         let choice = context.other_repository(name, &OtherKeys::default())?;
-        if host_report::has_key(&choice) && choice.urls().any(|url| options(url).is_some()) {
+        if host_report::has_key(&choice) && choice.urls().any(|url| s3_options(url).is_some()) {
             let repository = opening::open_choice(context, &choice, Role::Writer)?;
             delete_protection::probe_buckets(context, &choice, &repository)?;
             kit::check_access_keys(context, &choice, repository.client());

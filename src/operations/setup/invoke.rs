@@ -37,9 +37,9 @@ pub(crate) fn invocation(arguments: Vec<OsString>, context: &Context) -> Result<
     ];
     for (name, value) in variables {
         if let Some(value) = value {
-            invocation = invocation.variable(name, value);
+            invocation = invocation.with_env(name, value);
         }
     }
-    invocation.environment.removed.extend(OVERRIDING_VARIABLES.map(Into::into));
+    invocation.environment.removed_variables.extend(OVERRIDING_VARIABLES.map(Into::into));
     Ok(invocation)
 }

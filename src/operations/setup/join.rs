@@ -35,16 +35,16 @@ impl KeyPermissions {
     /// The permissions of the key that creates a repository.
     const ALL: Self = Self { role: Role::Restorer, host: None };
 
-    fn of(keyring: &Keyring) -> Self {
+    fn from_keyring(keyring: &Keyring) -> Self {
         Self { role: keyring.role(), host: Some(keyring.host().to_owned()).filter(|host| host != ANY_HOST) }
     }
 }
 
-pub(crate) fn key_file(configuration: &Path) -> PathBuf {
-    configuration.with_file_name(KEY_FILE)
+pub(crate) fn key_file(config_path: &Path) -> PathBuf {
+    config_path.with_file_name(KEY_FILE)
 }
 
-fn choice(url: &str, key: &LocalKeyFile, context: &Context) -> Result<RepositoryChoice, Failure> {
+fn repository_choice(url: &str, key: &LocalKeyFile, context: &Context) -> Result<RepositoryChoice, Failure> {
     let (identity_files, passphrase) = match key {
         LocalKeyFile::Identity(file) => (vec![file.clone()], None),
         LocalKeyFile::Passphrase(file) => (Vec::new(), Some(PassphraseSource::File(file.clone()))),
@@ -62,12 +62,12 @@ pub(crate) fn permissions(
     key: &LocalKeyFile,
     context: &Context,
 ) -> Result<KeyPermissions, Failure> {
-    let choice = choice(url, key, context)?;
+    let choice = repository_choice(url, key, context)?;
     // The search for missing steps reports what is wrong with the location.
     if !key.path().exists() || !matches!(opening::store_and_config(context, &choice), Ok((_, Ok(_)))) {
         return Ok(KeyPermissions::ALL);
     }
-    Ok(KeyPermissions::of(opening::open_choice(context, &choice, Role::Restorer)?.keyring()))
+    Ok(KeyPermissions::from_keyring(opening::open_choice(context, &choice, Role::Restorer)?.keyring()))
 }
 
 /// The permissions of the invited host. Fails unless the repository at `url` is the right one, and its key opens it.
@@ -77,7 +77,7 @@ pub(crate) fn check_invitation(
     key: &LocalKeyFile,
     context: &Context,
 ) -> Result<KeyPermissions, Failure> {
-    let choice = choice(url, key, context)?;
+    let choice = repository_choice(url, key, context)?;
     let (client, config) = opening::store_and_config(context, &choice)
         .and_then(|(client, config)| Ok((client, config?)))
         .map_err(|failure| {
@@ -91,7 +91,7 @@ pub(crate) fn check_invitation(
                 IdentitySet::parse(text.expose().as_bytes(), &invitation.host, &opening::prompts())?;
             Credentials { identities, exports: Vec::new() }
         }
-        None if key.path().exists() => Credentials::of(&choice)?,
+        None if key.path().exists() => Credentials::load(&choice)?,
         None => {
             return Err(Failure::usage(
                 "the join file contains no key: it was created for a key that this host already has",
@@ -114,7 +114,10 @@ pub(crate) fn check_invitation(
              its own with `lifeboat host add`: machines that share a name can hide each other's failures"
         ));
     }
-    Ok(KeyPermissions { host: Some(invitation.host.clone()), ..KeyPermissions::of(repository.keyring()) })
+    Ok(KeyPermissions {
+        host: Some(invitation.host.clone()),
+        ..KeyPermissions::from_keyring(repository.keyring())
+    })
 }
 
 /// Refuses to join with the existing configuration at `path`, unless it was made for that host and repository.
@@ -136,22 +139,22 @@ pub(crate) fn rejoin(
             format!("{} already exists, and was not created by joining with this file", escape::path(path));
         return Err(Failure::usage(text).hint("move it away, or specify another path with --config"));
     };
-    let step = write_key(invitation, path);
+    let step = write_key_step(invitation, path);
     if step.is_some() {
         check_invitation(invitation, name, &LocalKeyFile::Identity(file), context)?;
     }
     Ok(step)
 }
 
-/// The step that writes the invitation's key beside `configuration`, unless it is there.
-pub(crate) fn write_key(invitation: &JoinFile, configuration: &Path) -> Option<SetupStep> {
-    let (file, key) = (key_file(configuration), invitation.identity()?.to_secret_text());
+/// The step that writes the invitation's key beside `config_path`, unless it is there.
+pub(crate) fn write_key_step(invitation: &JoinFile, config_path: &Path) -> Option<SetupStep> {
+    let (file, key) = (key_file(config_path), invitation.identity()?.to_secret_text());
     if read_text(&file, KEY_MAX_BYTES).is_ok_and(|text| text.trim() == key.expose()) {
         return None;
     }
-    let what = format!("write the key of {} to {}", invitation.host, escape::path(&file));
+    let description = format!("write the key of {} to {}", invitation.host, escape::path(&file));
     Some(SetupStep {
-        description: what,
+        description,
         action: SetupAction::WriteFiles(vec![(file, format!("{}\n", key.expose()))]),
     })
 }

@@ -26,7 +26,7 @@ use engine::sys::file::{atomic_write, create_private, create_private_dir, read_b
 use engine::text::escape;
 use recovery::runbook::library;
 
-use crate::bootstrap::destination;
+use crate::bootstrap::config_destination;
 use crate::kit;
 use crate::setup::action::{LocalKeyFile, SetupAction, SetupStep};
 use crate::setup::rules::quoted;
@@ -42,42 +42,45 @@ pub(crate) fn repositories_in_use(
     })
 }
 
-/// A step for each lost key, skipping the `new` repositories, which do not exist yet.
-pub(crate) fn missing_steps(new: &[&String], context: &Context) -> Result<Vec<SetupStep>, Failure> {
-    let mut lost: BTreeMap<LocalKeyFile, Vec<String>> = BTreeMap::new();
+/// A step for each lost key, skipping the `new_repositories` repositories, which do not exist yet.
+pub(crate) fn missing_steps(
+    new_repositories: &[&String],
+    context: &Context,
+) -> Result<Vec<SetupStep>, Failure> {
+    let mut missing_keys: BTreeMap<LocalKeyFile, Vec<String>> = BTreeMap::new();
     for (name, repository) in repositories_in_use(context.settings()?) {
         let needs_kit = kit::is_only_key(repository);
-        if new.contains(&name) || !(needs_kit || repository.are_key_files_missing()) {
+        if new_repositories.contains(&name) || !(needs_kit || repository.are_key_files_missing()) {
             continue;
         }
         let key = match (repository.identity_file.first(), &repository.passphrase_file) {
             (Some(file), _) => LocalKeyFile::Identity(file.clone()),
             (None, Some(file)) if !needs_kit => LocalKeyFile::Passphrase(file.clone()),
-            (None, _) => LocalKeyFile::Identity(destination(context)?.with_file_name(KEY_FILE)),
+            (None, _) => LocalKeyFile::Identity(config_destination(context)?.with_file_name(KEY_FILE)),
         };
-        lost.entry(key).or_default().push(name.clone());
+        missing_keys.entry(key).or_default().push(name.clone());
     }
     let step = |(key, names): (LocalKeyFile, Vec<String>)| {
         let action = match key {
             LocalKeyFile::Identity(_) => "create a new key with full permissions for",
             LocalKeyFile::Passphrase(_) => "save the passphrase of",
         };
-        let what = format!("{action} {} in {}", names.join(", "), escape::path(key.path()));
-        SetupStep { description: what, action: SetupAction::AddKey(key, names) }
+        let description = format!("{action} {} in {}", names.join(", "), escape::path(key.path()));
+        SetupStep { description, action: SetupAction::AddKey(key, names) }
     };
-    Ok(lost.into_iter().map(step).collect())
+    Ok(missing_keys.into_iter().map(step).collect())
 }
 
 /// Opens the repositories `names` with any available key, and sets up `key` to open them from now on.
 pub(crate) fn replace(key: &LocalKeyFile, names: &[String], context: &Context) -> Result<(), Failure> {
-    let of = |name: &String| {
+    let context_for = |name: &String| {
         let global = GlobalArgs { repo: Some(name.clone()), ..context.global.clone() };
         context.with_global_args(global)
     };
     let path = key.path();
     path.parent().map_or(Ok(()), create_private_dir)?;
     if let LocalKeyFile::Passphrase(_) = key {
-        let mut choice = of(&names[0]).repository(None)?;
+        let mut choice = context_for(&names[0]).repository(None)?;
         let source = choice.passphrase.clone().unwrap_or(PassphraseSource::Terminal);
         let passphrase = opening::read_passphrase(&source, &choice)?;
         choice.identity_files.clear();
@@ -85,11 +88,12 @@ pub(crate) fn replace(key: &LocalKeyFile, names: &[String], context: &Context) -
         opening::open_choice(context, &choice, Role::Writer)?;
         return Ok(create_private(path, passphrase.expose().as_bytes())?);
     }
-    let open =
-        |name: &String| opening::for_modification(&of(name), None, Role::Restorer, "adding a key slot");
+    let open = |name: &String| {
+        opening::for_modification(&context_for(name), None, Role::Restorer, "adding a key slot")
+    };
     let repositories = names.iter().map(open).collect::<Result<Vec<_>, Failure>>()?;
     let identity = (!path.exists()).then(Identity::generate);
-    let public =
+    let public_key =
         identity.as_ref().map_or_else(|| recipient(path), |new| Ok(new.to_recipient().to_string()))?;
     let label = slot_label(None, &own_host(context)?)?;
     let slot = NewSlot {
@@ -99,7 +103,7 @@ pub(crate) fn replace(key: &LocalKeyFile, names: &[String], context: &Context) -
         group: None,
         created: context.clock.now(),
     };
-    for recipient in read_recipients(&[public])? {
+    for recipient in read_recipients(&[public_key])? {
         for one in &repositories {
             let name = create_slot(one.client(), one.keyring(), &recipient, &slot, &opening::prompts())?;
             context.output.note(&format!("\nadded the key {name}"));
@@ -127,7 +131,7 @@ fn drop_kit_passphrase(
     let Some(file) = repository.passphrase_file.as_ref().filter(|file| kit::is_unpacked(file)) else {
         return Ok(());
     };
-    let path = destination(context)?;
+    let path = config_destination(context)?;
     let text = library::load(&path)?;
     let old = format!("passphrase_file = {}", quoted(&file.to_string_lossy()));
     let new = format!("identity_file = {}", quoted(&identity.to_string_lossy()));
@@ -149,6 +153,6 @@ pub fn recipient(path: &Path) -> Result<String, Failure> {
     let text =
         SecretText::new(text_decode::text(&read_bounded(path, IDENTITY_MAX_BYTES)?).unwrap_or_default());
     let text = SecretText::new(text_decode::entries(text.expose()).next().unwrap_or_default().1.to_owned());
-    let beside = || format!("{}.pub", path.display());
-    Ok(Identity::parse(&text).map_or_else(|_| beside(), |identity| identity.to_recipient().to_string()))
+    let pub_file = || format!("{}.pub", path.display());
+    Ok(Identity::parse(&text).map_or_else(|_| pub_file(), |identity| identity.to_recipient().to_string()))
 }

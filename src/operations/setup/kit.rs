@@ -7,7 +7,7 @@ use config::model::JobSettings;
 use context::Context;
 use context::exit::Failure;
 use context::opening;
-use context::published::RECOVERED;
+use context::published::RECOVERED_MARKER;
 use context::secrets::OtherKeys;
 use context::selection::own_host;
 use engine::repo::open::stores::ExpectedContents;
@@ -19,7 +19,7 @@ use crate::kit::{self, KitArchive, KitRecord};
 use crate::setup::SetupOptions;
 use crate::setup::action::{LocalKeyFile, SetupAction, SetupStep};
 use crate::setup::answers::SetupAnswers;
-use crate::status::inventory::{ReportedUncovered, jobs};
+use crate::status::inventory::{ReportedUncovered, job_scopes};
 
 /// The step that creates the kit; `None` if the last kit is valid, up to date and matches the options.
 /// With `will_change`, the configuration is about to get more jobs.
@@ -32,28 +32,31 @@ pub(crate) fn missing_step(
     if request.no_kit {
         return Ok(None);
     }
-    let (key, new) = (&request.key, &request.key.passphrase);
-    let has_new =
-        new.new_passphrase || new.new_passphrase_file.is_some() || new.new_passphrase_command.is_some();
-    let last = if answers.is_none() { last_kit(request, context) } else { None };
+    let (key, passphrase_args) = (&request.key, &request.key.passphrase);
+    let has_new_passphrase = passphrase_args.new_passphrase
+        || passphrase_args.new_passphrase_file.is_some()
+        || passphrase_args.new_passphrase_command.is_some();
+    let previous_kit = if answers.is_none() { last_kit(request, context) } else { None };
     let mut arguments: Vec<OsString> = ["kit", "create", "--test"].map(Into::into).to_vec();
-    let path = match request.kit.as_ref().or(last.as_ref().map(|(record, _)| &record.archive)) {
+    let path = match request.kit.as_ref().or(previous_kit.as_ref().map(|(record, _)| &record.archive)) {
         Some(path) => Some(path.clone()),
         None => path_outside_sources(answers, context)?,
     };
     arguments.extend(path.iter().flat_map(|path| ["--output".into(), path.into()]));
-    if let Some((record, archive)) = &last {
+    if let Some((record, archive)) = &previous_kit {
         arguments.extend(["--repo".into(), (&record.repository).into()]);
-        let (sharing, is_inside) = (archive.manifest.sharing, archive.passphrase.is_some());
-        let asks = has_new || key.shares.is_some() || key.key_inside;
-        if !record.has_lost_key && (!asks || (key.shares, key.key_inside) == (sharing, is_inside)) {
-            if has_new {
+        let (sharing, is_key_inside) = (archive.manifest.sharing, archive.passphrase.is_some());
+        let has_key_options = has_new_passphrase || key.shares.is_some() || key.key_inside;
+        if !record.has_lost_key
+            && (!has_key_options || (key.shares, key.key_inside) == (sharing, is_key_inside))
+        {
+            if has_new_passphrase {
                 context.output.note("the kit keeps its passphrase; `lifeboat kit create` can set another");
             }
             let is_stale = will_change || record.outdated_reason(context).is_some();
             return Ok(is_stale.then(|| SetupStep {
                 description: "renew the kit".into(),
-                action: SetupAction::Kit(arguments),
+                action: SetupAction::CreateKit(arguments),
             }));
         }
     }
@@ -68,20 +71,20 @@ pub(crate) fn missing_step(
         arguments.extend(["--shares".into(), format!("{}/{}", sharing.needed, sharing.total).into()]);
     } else if key.key_inside {
         arguments.push("--key-inside".into());
-    } else if has_new || !has_passphrase(answers, context)? {
+    } else if has_new_passphrase || !has_passphrase(answers, context)? {
         // The last kit was moved off the machine, or none is wanted. That must not prevent new data from being backed
         // up.
-        let was_set_up =
-            ReportedUncovered::read(context).is_some() || context.state_dir()?.join(RECOVERED).exists();
-        let is_repeated = will_change || answers.is_none() && last.is_none() && was_set_up;
-        if is_repeated && request.yes && !has_new && request.kit.is_none() {
+        let was_set_up = ReportedUncovered::read(context).is_some()
+            || context.state_dir()?.join(RECOVERED_MARKER).exists();
+        let is_repeated = will_change || answers.is_none() && previous_kit.is_none() && was_set_up;
+        if is_repeated && request.yes && !has_new_passphrase && request.kit.is_none() {
             context.output.note("there is no kit here to renew; `lifeboat kit create` creates a new one");
             return Ok(None);
         }
         arguments.extend(["--new-passphrase-file", "/dev/stdin"].map(Into::into));
     }
-    let what = "create the kit for recovering on a new machine".into();
-    Ok(Some(SetupStep { description: what, action: SetupAction::Kit(arguments) }))
+    let description = "create the kit for recovering on a new machine".into();
+    Ok(Some(SetupStep { description, action: SetupAction::CreateKit(arguments) }))
 }
 
 /// Where the kit goes if the working directory is in a source.
@@ -96,7 +99,7 @@ fn path_outside_sources(
         .environment
         .path("HOME")
         .filter(|home| home.is_dir() && !is_in_source(home, answers, context));
-    let name = format!("{}-{}.tar", kit::FOLDER, own_host(context)?);
+    let name = format!("{}-{}.tar", kit::KIT_DIR, own_host(context)?);
     Ok(Some(home.map_or_else(|| fallback_dir(context), Ok)?.join(name)))
 }
 
@@ -117,13 +120,12 @@ pub(crate) fn prepare_output_dir(arguments: &[OsString], context: &Context) -> R
 
 fn is_in_source(path: &Path, answers: Option<&SetupAnswers>, context: &Context) -> bool {
     let jobs =
-        answers.map_or_else(|| Ok(jobs(context.settings()?, context)), |answers| answers.jobs(context));
-    let real = path.ancestors().find_map(|path| path.canonicalize().ok()).unwrap_or_default();
+        answers.map_or_else(|| Ok(job_scopes(context.settings()?, context)), |answers| answers.jobs(context));
+    let canonical = path.ancestors().find_map(|path| path.canonicalize().ok()).unwrap_or_default();
     let saves = |job: &JobScope| {
-        job.files
-            .sources
-            .iter()
-            .any(|source| real.starts_with(source) && !job.files.rules.excludes_directory(&real, source))
+        job.files.sources.iter().any(|source| {
+            canonical.starts_with(source) && !job.files.rules.excludes_directory(&canonical, source)
+        })
     };
     jobs.is_ok_and(|jobs| jobs.jobs.iter().any(saves))
 }
@@ -146,8 +148,9 @@ fn has_passphrase(answers: Option<&SetupAnswers>, context: &Context) -> Result<b
     if let Some(answers) = answers {
         return Ok(matches!(answers.key, LocalKeyFile::Passphrase(_)));
     }
-    let (settings, any) = (context.settings()?, JobSettings::default());
-    let usual = settings.repository_of(&any).and_then(|name| settings.repository.get(name));
-    Ok(usual
+    let (settings, default_job) = (context.settings()?, JobSettings::default());
+    let default_repository =
+        settings.repository_of(&default_job).and_then(|name| settings.repository.get(name));
+    Ok(default_repository
         .is_some_and(|one| one.identity_file.is_empty() && one.has_key_source() && !kit::is_only_key(one)))
 }

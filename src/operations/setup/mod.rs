@@ -36,7 +36,7 @@ use context::Context;
 use context::exit::Failure;
 use context::join_file::JoinFile;
 use context::opening;
-use context::secrets::{OtherKeys, ask_new};
+use context::secrets::{OtherKeys, prompt_new};
 use context::selection::own_host;
 use engine::base::check::CheckRecord;
 use engine::base::error_kind::ErrorKind;
@@ -45,16 +45,16 @@ use engine::base::secret::SecretText;
 use engine::repo::snapshot::session::WriteSession;
 use engine::text::escape;
 
-use crate::bootstrap::destination;
+use crate::bootstrap::config_destination;
 use crate::inventory;
 use crate::kit::key::KitKeyArgs;
 use crate::schedule;
 use crate::setup::action::{SetupAction, SetupStep};
 use crate::setup::addition::ConfigAddition;
-use crate::setup::answers::{NEVER, SetupAnswers, refuse_changes, source_beside};
+use crate::setup::answers::{NEVER, SetupAnswers, refuse_changes, source_on_same_device};
 use crate::setup::restic::ResticMigration;
 use crate::setup::steps::missing_steps;
-use crate::status::inventory::{ReportedUncovered, jobs};
+use crate::status::inventory::{ReportedUncovered, job_scopes};
 use crate::status::{health, host_report};
 
 /// The options of `lifeboat setup`, whose help explains them.
@@ -81,16 +81,16 @@ pub struct SetupOptions {
 }
 
 pub struct SetupOutcome {
-    pub configuration: PathBuf,
+    pub config_path: PathBuf,
     /// The steps that were missing.
-    pub done: Vec<String>,
+    pub completed_steps: Vec<String>,
     /// False if a step has reported that it skipped something.
     pub is_complete: bool,
 }
 
 pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome, Failure> {
-    let path = destination(context)?;
-    let configured = || context_with_config(&path, context);
+    let path = config_destination(context)?;
+    let reload_context = || context_with_config(&path, context);
     let invitation = request.join.as_deref().map(JoinFile::read).transpose()?;
 
     let excludes = match request.from_restic {
@@ -98,32 +98,35 @@ pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome,
         None => request.excludes.clone(),
     };
     let request = &SetupOptions { excludes, ..request.clone() };
-    let restic = ResticMigration::open(request, &configured())?;
+    let restic = ResticMigration::open(request, &reload_context())?;
     let (inventory, mut addition) = (inventory::list(context.interrupt()?), None);
-    let (answers, key) = if path.exists() {
-        refuse_changes(request, &path, &configured())?;
-        addition = ConfigAddition::find(request, &path, &inventory, &configured())?;
-        (None, invitation.as_ref().map(|one| join::rejoin(one, &path, &configured())).transpose()?.flatten())
+    let (answers, key_step) = if path.exists() {
+        refuse_changes(request, &path, &reload_context())?;
+        addition = ConfigAddition::find(request, &path, &inventory, &reload_context())?;
+        (
+            None,
+            invitation.as_ref().map(|one| join::rejoin(one, &path, &reload_context())).transpose()?.flatten(),
+        )
     } else {
         let answers = SetupAnswers::ask(
             request,
             invitation.as_ref(),
             restic.as_ref(),
             (&path, &inventory),
-            &configured(),
+            &reload_context(),
         )?;
-        (Some(answers), invitation.as_ref().and_then(|one| join::write_key(one, &path)))
+        (Some(answers), invitation.as_ref().and_then(|one| join::write_key_step(one, &path)))
     };
-    let replaces_key = answers.is_none() && key.is_some();
-    let mut steps = Vec::from_iter(key.into_iter().chain(missing_steps(
+    let replaces_key = answers.is_none() && key_step.is_some();
+    let mut steps = Vec::from_iter(key_step.into_iter().chain(missing_steps(
         request,
         (answers.as_ref(), addition.as_ref()),
         restic.as_ref(),
-        &configured(),
+        &reload_context(),
     )?));
     if replaces_key {
         // The backups have failed since the old key was removed.
-        let jobs: Vec<String> = configured().settings()?.job.keys().cloned().collect();
+        let jobs: Vec<String> = reload_context().settings()?.job.keys().cloned().collect();
         for job in jobs {
             if !steps.iter().any(|step| matches!(&step.action, SetupAction::Backup(name) if *name == job)) {
                 steps.push(SetupStep {
@@ -135,11 +138,11 @@ pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome,
     }
     let jobs = match (&answers, &addition) {
         (Some(answers), _) => answers.jobs(context)?,
-        (_, Some(addition)) => jobs(&parse(&addition.text, &path, &context.environment)?, context),
-        _ => jobs(configured().settings()?, context),
+        (_, Some(addition)) => job_scopes(&parse(&addition.text, &path, &context.environment)?, context),
+        _ => job_scopes(reload_context().settings()?, context),
     };
     let (table, missing) = (propose::coverage_table(&jobs, &inventory, context), jobs.missing(&inventory));
-    let new_text = answers.as_ref().map(SetupAnswers::configuration).or(addition.map(|it| it.proposal.text));
+    let new_text = answers.as_ref().map(SetupAnswers::config_text).or(addition.map(|it| it.proposal.text));
     // Somebody who is asked for consent sees what will be written.
     let new_text = new_text.filter(|_| context.output.verbose > 0 || !request.yes);
     let shown = new_text
@@ -148,41 +151,44 @@ pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome,
         .chain(Some(table).filter(|it| !it.is_empty()));
     shown.for_each(|text| context.output.note(&text));
     // In a configuration that was written by hand, a hook may start the server.
-    let misdirected = if configured().is_made_by_setup() { jobs.stale_dumps(&inventory) } else { Vec::new() };
-    misdirected.iter().for_each(|text| context.output.warning(text));
-    let of_root = request.whole_machine.then(|| whole_machine::check_root(&inventory.storage)).flatten();
-    let checks: Vec<&CheckRecord> = inventory.not_checked.iter().chain(&of_root).collect();
+    let stale_dumps =
+        if reload_context().is_created_by_setup() { jobs.stale_dumps(&inventory) } else { Vec::new() };
+    stale_dumps.iter().for_each(|text| context.output.warning(text));
+    let root_check = request.whole_machine.then(|| whole_machine::check_root(&inventory.storage)).flatten();
+    let checks: Vec<&CheckRecord> = inventory.not_checked.iter().chain(&root_check).collect();
     checks.iter().for_each(|check| context.output.warning(&check.to_string()));
-    let mut is_whole = misdirected.is_empty() && !checks.iter().any(|check| check.prevents_success());
+    let mut is_complete = stale_dumps.is_empty() && !checks.iter().any(|check| check.prevents_success());
     if steps.is_empty() {
-        expect_writable(&configured())?;
-        expect_unattended(request, &configured())?;
-        let verdict = if is_whole { "nothing is missing, " } else { "" };
+        ensure_writable(&reload_context())?;
+        ensure_runs_unattended(request, &reload_context())?;
+        let verdict = if is_complete { "nothing is missing, " } else { "" };
         context.output.note(&format!("{verdict}nothing was changed: {}", escape::path(&path)));
-    } else if confirm(request, answers.as_ref(), &steps, &configured())? {
+    } else if confirm(request, answers.as_ref(), &steps, &reload_context())? {
         let passphrase = kit_passphrase(request, &steps)?;
-        is_whole &= run_steps(&steps, passphrase.as_ref(), &configured)?;
-        expect_unattended(request, &configured())?;
+        is_complete &= run_steps(&steps, passphrase.as_ref(), &reload_context)?;
+        ensure_runs_unattended(request, &reload_context())?;
         if let Some(restic) = &restic {
-            let is_named =
+            let has_explicit_sources =
                 request.whole_machine || !request.sources.is_empty() || request.from_restic.is_none();
-            is_whole &= restic.is_taken_over(is_named, &configured())?;
+            is_complete &= restic.is_taken_over(has_explicit_sources, &reload_context())?;
         }
-        let option = format!(" --config {}", escape::shell(&path.to_string_lossy()));
-        let option = if context.global.config.is_some() { option.as_str() } else { "" };
-        let how = match Vec::from_iter(missing.iter().map(|(title, _)| escape::text(title))).join(", ") {
-            _ if !is_whole => "set up, except for what is reported above".to_owned(),
+        let config_option = format!(" --config {}", escape::shell(&path.to_string_lossy()));
+        let config_option = if context.global.config.is_some() { config_option.as_str() } else { "" };
+        let summary = match Vec::from_iter(missing.iter().map(|(title, _)| escape::text(title))).join(", ") {
+            _ if !is_complete => "set up, except for what is reported above".to_owned(),
             titles if titles.is_empty() => "set up".to_owned(),
             titles => format!("set up. NOT covered, or only in part: {titles}"),
         };
-        context.output.note(&format!("\nThis machine is {how}. `lifeboat status{option}` shows its state."));
+        context
+            .output
+            .note(&format!("\nThis machine is {summary}. `lifeboat status{config_option}` shows its state."));
         if request.no_kit && steps.iter().any(|step| matches!(step.action, SetupAction::InitRepository(..))) {
             context.output.note(
                 "There is no kit. Keep a copy of the key elsewhere: without it, nothing can be restored.",
             );
         }
         answers.iter().filter_map(SetupAnswers::schedule_summary).for_each(|text| context.output.note(&text));
-        if restic.is_some() && is_whole {
+        if restic.is_some() && is_complete {
             context.output.note("restic is unchanged: disable its timer, and keep its repository until `lifeboat check --read-data` has \
                  passed.");
         }
@@ -194,52 +200,53 @@ pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome,
         ..ReportedUncovered::default()
     }
     .write(context)?;
-    bucket::probe_permissions(&configured())?;
-    for exposure in health::collect_inputs(&configured(), false)?.exposures {
+    bucket::probe_permissions(&reload_context())?;
+    for exposure in health::collect_inputs(&reload_context(), false)?.exposures {
         context.output.note(&escape::text(&exposure.text));
     }
     if request.schedule.as_deref() == Some(NEVER) {
-        context.output.note(if schedule::has_any(&configured()) {
+        context.output.note(if schedule::has_any_task(&reload_context()) {
             "The schedule that was installed earlier is still in place; `lifeboat schedule remove` removes it."
         } else {
             "No schedule was installed, as you asked."
         });
     }
     Ok(SetupOutcome {
-        configuration: path,
-        done: steps.into_iter().map(|step| step.description).collect(),
-        is_complete: is_whole,
+        config_path: path,
+        completed_steps: steps.into_iter().map(|step| step.description).collect(),
+        is_complete,
     })
 }
 
 /// Fails if an unattended run would lack the secret of a channel, or access to a bucket.
-fn expect_unattended(request: &SetupOptions, context: &Context) -> Result<(), Failure> {
-    expect_secrets(context)?;
-    if request.schedule.as_deref() == Some(NEVER) { Ok(()) } else { bucket::expect_access(context) }
+fn ensure_runs_unattended(request: &SetupOptions, context: &Context) -> Result<(), Failure> {
+    ensure_secrets_exist(context)?;
+    if request.schedule.as_deref() == Some(NEVER) { Ok(()) } else { bucket::ensure_access(context) }
 }
 
-fn expect_secrets(context: &Context) -> Result<(), Failure> {
-    let Some(lost) = health::missing_secret_problems(context.settings()?).pop() else { return Ok(()) };
-    Err(Failure::new(ErrorKind::Failed, lost.text).hint(format!("enter the secret again: {}", lost.command)))
+fn ensure_secrets_exist(context: &Context) -> Result<(), Failure> {
+    let Some(problem) = health::missing_secret_problems(context.settings()?).pop() else { return Ok(()) };
+    Err(Failure::new(ErrorKind::Failed, problem.text)
+        .hint(format!("enter the secret again: {}", problem.command)))
 }
 
 /// Fails unless backups can be added to the repositories of the jobs, with the configured keys.
-fn expect_writable(context: &Context) -> Result<(), Failure> {
+fn ensure_writable(context: &Context) -> Result<(), Failure> {
     let host = own_host(context)?;
-    let named = key::repositories_in_use(context.settings()?)
+    let configured = key::repositories_in_use(context.settings()?)
         .map(|(name, _)| context.other_repository(name, &OtherKeys::default()));
-    let mut choices = named.collect::<Result<Vec<_>, Failure>>()?;
+    let mut choices = configured.collect::<Result<Vec<_>, Failure>>()?;
     if choices.is_empty() {
         choices.push(context.repository(None)?);
     }
     for choice in choices {
         let repository = opening::open_choice(context, &choice, Role::Writer)?;
         host_report::record_exposure(context, &choice, &repository);
-        let begun =
+        let session =
             WriteSession::begin(repository.client(), repository.keyring(), &host, context.clock.now());
-        begun
+        session
             .map_err(|error| {
-                Failure::of(error.kind(), &error).context("cannot write backups to the repository")
+                Failure::from_error(error.kind(), &error).context("cannot write backups to the repository")
             })?
             .abandon();
     }
@@ -271,13 +278,15 @@ fn confirm(
         context.output.note(text.trim_end());
     }
     let settings = context.settings()?;
-    let beside_new = |step: &SetupStep| {
+    let source_on_new_repository_device = |step: &SetupStep| {
         let SetupAction::InitRepository(name, _) = &step.action else { return None };
         let jobs = settings.job.values().filter(|job| settings.repository_of(job) == Some(name.as_str()));
-        source_beside(&settings.repository.get(name)?.url, jobs.flat_map(|job| &job.sources))
+        source_on_same_device(&settings.repository.get(name)?.url, jobs.flat_map(|job| &job.sources))
     };
-    let beside = answers.and_then(SetupAnswers::source_beside_repository);
-    if let Some(source) = beside.or_else(|| steps.iter().find_map(beside_new)) {
+    let same_device_source = answers.and_then(SetupAnswers::source_beside_repository);
+    if let Some(source) =
+        same_device_source.or_else(|| steps.iter().find_map(source_on_new_repository_device))
+    {
         context.output.warning(&format!(
             "the repository is on the same disk as {}: if that disk fails, the backups are lost too",
             escape::path(source)
@@ -291,21 +300,25 @@ fn confirm(
     if request.yes {
         return Ok(true);
     }
-    let typed = context.output.prompt("\nGo ahead? [y/N] ", "pass --yes to continue without confirmation")?;
-    Ok(["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()))
+    let input = context.output.prompt("\nGo ahead? [y/N] ", "pass --yes to continue without confirmation")?;
+    Ok(["y", "yes"].contains(&input.to_ascii_lowercase().as_str()))
 }
 
 /// The passphrase for a new kit, if no option gives its key.
 fn kit_passphrase(request: &SetupOptions, steps: &[SetupStep]) -> Result<Option<SecretText>, Failure> {
-    let reads = |arguments: &[OsString]| arguments.iter().any(|word| word == "--new-passphrase-file");
-    if !steps.iter().any(|step| matches!(&step.action, SetupAction::Kit(arguments) if reads(arguments))) {
+    let reads_passphrase =
+        |arguments: &[OsString]| arguments.iter().any(|word| word == "--new-passphrase-file");
+    if !steps
+        .iter()
+        .any(|step| matches!(&step.action, SetupAction::CreateKit(arguments) if reads_passphrase(arguments)))
+    {
         return Ok(None);
     }
     match request.key.passphrase.read()? {
         Some(passphrase) => Ok(Some(passphrase)),
         None if request.yes => Err(Failure::usage("the kit needs a key")
             .hint("give --new-passphrase-file, --shares 2/3 or --key-inside, or --no-kit")),
-        None => ask_new("New passphrase for the kit: ").map(Some),
+        None => prompt_new("New passphrase for the kit: ").map(Some),
     }
 }
 
@@ -313,15 +326,15 @@ fn kit_passphrase(request: &SetupOptions, steps: &[SetupStep]) -> Result<Option<
 fn run_steps(
     steps: &[SetupStep],
     passphrase: Option<&SecretText>,
-    configured: &dyn Fn() -> Context,
+    reload_context: &dyn Fn() -> Context,
 ) -> Result<bool, Failure> {
     let (mut is_whole, mut done, mut failures) = (true, Vec::new(), Vec::new());
-    let mut lacks_schedule = false;
+    let mut is_schedule_missing = false;
     for step in steps {
-        if lacks_schedule && matches!(step.action, SetupAction::TestSchedule) {
+        if is_schedule_missing && matches!(step.action, SetupAction::TestSchedule) {
             continue;
         }
-        let context = configured();
+        let context = reload_context();
         if context.output.verbose == 0 {
             context.output.note(&format!("- {}", escape::text(&step.description)));
         }
@@ -332,13 +345,13 @@ fn run_steps(
             }
             Err(failure) => {
                 failures.push(failure.context(format!("cannot {}", step.description)));
-                lacks_schedule |= matches!(step.action, SetupAction::Schedule);
+                is_schedule_missing |= matches!(step.action, SetupAction::Schedule);
                 // Later steps do not depend on the import, the schedule, the test message, or one of several jobs. But
                 // nothing may be scheduled on a machine whose data has yet to be restored.
-                let has_others = context.settings().is_ok_and(|settings| settings.job.len() > 1);
+                let has_other_jobs = context.settings().is_ok_and(|settings| settings.job.len() > 1);
                 let is_needed = match &step.action {
                     SetupAction::Backup(job) => {
-                        !has_others || replacement::expect_restored(job, &context).is_err()
+                        !has_other_jobs || replacement::ensure_restored(job, &context).is_err()
                     }
                     work => !matches!(
                         work,

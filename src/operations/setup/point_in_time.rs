@@ -15,12 +15,12 @@ use engine::sys::child::ExitReason;
 use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::file::absolute;
 use engine::sys::meta::owners::account;
-use engine::sys::open_files::service;
+use engine::sys::open_files::systemd_service;
 
 use crate::setup::archiver::sharing_command;
 use crate::setup::invoke::run_self;
-use crate::setup::test_restore::expect_success;
-use crate::status::inventory::server;
+use crate::setup::test_restore::ensure_success;
+use crate::status::inventory::dumped_server;
 
 /// Whether `database` needs the step.
 pub fn needs_archiving(database: &DatabaseSettings) -> bool {
@@ -33,14 +33,14 @@ pub(crate) fn enable_archiving(name: &str, context: &Context) -> Result<(), Fail
     let stores: Vec<PathBuf> =
         context.repository(Some(job))?.urls().filter_map(directory_of).map(absolute).collect();
     let run = |invocation: Invocation| {
-        let finished = invocation.without_secrets().run(ChildInput::Nothing, Some(context.interrupt()?))?;
-        let failed = || Failure::new(ErrorKind::Failed, format!("a command {}", finished.describe()));
-        if finished.is_success() { Ok(()) } else { Err(failed()) }
+        let output = invocation.without_secrets().run(ChildInput::Nothing, Some(context.interrupt()?))?;
+        let failed = || Failure::new(ErrorKind::Failed, format!("a command {}", output.describe()));
+        if output.is_success() { Ok(()) } else { Err(failed()) }
     };
     for database in job.database.iter().filter(|database| needs_archiving(database)) {
         let group = database.run_as.as_deref().and_then(account).map(|account| account.gid);
-        let is_open = |store: &PathBuf| store.metadata().is_ok_and(|found| Some(found.gid()) == group);
-        if let Some(group) = group.filter(|_| !stores.iter().all(is_open)) {
+        let is_group_owned = |store: &PathBuf| store.metadata().is_ok_and(|found| Some(found.gid()) == group);
+        if let Some(group) = group.filter(|_| !stores.iter().all(is_group_owned)) {
             run(Invocation::shell(&sharing_command(group, &stores)))?;
         }
         let wal_setup = |options: &[&str]| {
@@ -48,14 +48,15 @@ pub(crate) fn enable_archiving(name: &str, context: &Context) -> Result<(), Fail
                 "\n$ lifeboat wal setup {}",
                 [&[database.name.as_str()], options].concat().join(" ")
             ));
-            let words = ["wal", "setup", &database.name].into_iter().chain(options.iter().copied());
-            run_self(words.map(OsString::from).collect(), ChildInput::Nothing, !context.output.json, context)
+            let args = ["wal", "setup", &database.name].into_iter().chain(options.iter().copied());
+            run_self(args.map(OsString::from).collect(), ChildInput::Nothing, !context.output.json, context)
         };
-        let mut finished = wal_setup(&["--apply"])?;
-        let own =
-            servers().into_iter().find(|running| server(database).is_some_and(|it| it.matches(running)));
-        if finished.exit == ExitReason::Exited(ErrorKind::Waiting.exit_status().into()) {
-            let unit = own.and_then(|running| service(running.process)).ok_or_else(|| {
+        let mut output = wal_setup(&["--apply"])?;
+        let running_server = servers()
+            .into_iter()
+            .find(|running| dumped_server(database).is_some_and(|it| it.matches(running)));
+        if output.exit == ExitReason::Exited(ErrorKind::Waiting.exit_status().into()) {
+            let unit = running_server.and_then(|running| systemd_service(running.pid)).ok_or_else(|| {
                 Failure::new(
                     ErrorKind::Waiting,
                     "the server has to be restarted, but it is not run by a systemd service",
@@ -63,9 +64,9 @@ pub(crate) fn enable_archiving(name: &str, context: &Context) -> Result<(), Fail
             })?;
             context.output.note(&format!("\n$ systemctl restart {unit}"));
             run(Invocation::new("systemctl", ["restart", &unit]))?;
-            finished = wal_setup(&[])?;
+            output = wal_setup(&[])?;
         }
-        expect_success(finished, "wal setup")?;
+        ensure_success(output, "wal setup")?;
     }
     Ok(())
 }

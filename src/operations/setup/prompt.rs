@@ -2,18 +2,18 @@
 
 use context::Context;
 use context::exit::Failure;
-use context::secrets::TRIES;
+use context::secrets::ATTEMPTS_MAX;
 use engine::text::escape;
 use monitoring::notify::channel::url::{channel_type, is_ping_url};
 
 /// The types of channel that need nothing but a URL.
-pub const HOOK_TYPES: [&str; 5] = ["webhook", "healthchecks", "slack", "discord", "teams"];
+pub const WEBHOOK_TYPES: [&str; 5] = ["webhook", "healthchecks", "slack", "discord", "teams"];
 
 /// Who is notified of failures.
 pub(crate) enum NotifyTarget {
     Nobody,
     Mail { address: String, server: String },
-    Hook { url: String, kind: &'static str },
+    Webhook { url: String, kind: &'static str },
 }
 
 impl NotifyTarget {
@@ -21,7 +21,7 @@ impl NotifyTarget {
         match text {
             "nobody" => Ok(NotifyTarget::Nobody),
             _ if text.starts_with("https://") || text.starts_with("http://") => {
-                Ok(NotifyTarget::Hook { url: text.into(), kind: "webhook" })
+                Ok(NotifyTarget::Webhook { url: text.into(), kind: "webhook" })
             }
             _ if text.contains('@') => Ok(NotifyTarget::Mail { address: text.into(), server: String::new() }),
             _ => Err(Failure::usage(format!("{text} is not an email address, a URL or `nobody`"))),
@@ -37,49 +37,54 @@ pub(crate) struct SetupPrompter<'a> {
 
 impl SetupPrompter<'_> {
     /// The type of channel for `url`. A wrong guess does harm: a heartbeat service treats any request as a success.
-    pub(crate) fn hook_type(&self, url: &str, given: Option<&str>) -> Result<&'static str, Failure> {
-        let given = given.or(channel_type(url));
-        if given.is_none() && url.contains("/api/push/") {
+    pub(crate) fn webhook_type(
+        &self,
+        url: &str,
+        explicit_type: Option<&str>,
+    ) -> Result<&'static str, Failure> {
+        let explicit_type = explicit_type.or(channel_type(url));
+        if explicit_type.is_none() && url.contains("/api/push/") {
             return Err(Failure::usage(
                 "that is an Uptime Kuma push URL, which would treat an alarm as a success",
             )
             .hint("specify an email address, a webhook, or a Healthchecks ping URL"));
         }
-        let (guess, all) = (if is_ping_url(url) { "healthchecks" } else { "webhook" }, HOOK_TYPES.join(", "));
-        if given.is_none() && self.uses_defaults {
+        let (guess, type_list) =
+            (if is_ping_url(url) { "healthchecks" } else { "webhook" }, WEBHOOK_TYPES.join(", "));
+        if explicit_type.is_none() && self.uses_defaults {
             self.context.output.warning(match guess {
 "webhook" => "the --notify URL is assumed to be a webhook, which receives alarms as JSON. A heartbeat service \
                      would count those as successes; --notify-as sets the type",
 _ => "the --notify URL is assumed to be a Healthchecks ping URL; --notify-as sets the type",
 });
         }
-        self.ask(given, &format!("What kind of address is that: {all}"), guess, |typed| {
-            let known = HOOK_TYPES.into_iter().find(|kind| kind.eq_ignore_ascii_case(typed));
-            known.ok_or_else(|| Failure::usage(format!("{typed} is not one of {all}")))
+        self.ask(explicit_type, &format!("What kind of address is that: {type_list}"), guess, |typed| {
+            let known = WEBHOOK_TYPES.into_iter().find(|kind| kind.eq_ignore_ascii_case(typed));
+            known.ok_or_else(|| Failure::usage(format!("{typed} is not one of {type_list}")))
         })
     }
 
-    /// Parses the `given` option, or else asks until the answer is valid.
+    /// Parses the `option_value` option, or else asks until the answer is valid.
     pub(crate) fn ask<T>(
         &self,
-        given: Option<&str>,
+        option_value: Option<&str>,
         question: &str,
         default: &str,
         parse: impl Fn(&str) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        if let Some(text) = given.or(self.uses_defaults.then_some(default)) {
+        if let Some(text) = option_value.or(self.uses_defaults.then_some(default)) {
             return parse(text);
         }
         let prompt =
             if default.is_empty() { format!("{question}: ") } else { format!("{question} [{default}]: ") };
-        let mut tries = 1..TRIES;
+        let mut attempts = 1..ATTEMPTS_MAX;
         loop {
-            let typed = self
+            let input = self
                 .context
                 .output
                 .prompt(&prompt, "`lifeboat setup --help` has an option for each answer")?;
-            match parse(if typed.is_empty() { default } else { &typed }) {
-                Err(failure) if tries.next().is_some() => {
+            match parse(if input.is_empty() { default } else { &input }) {
+                Err(failure) if attempts.next().is_some() => {
                     self.context.output.warn(&escape::lines(failure.message()))
                 }
                 parsed => return parsed,
@@ -99,7 +104,7 @@ mod tests {
         let console = Scripted::answering(answers);
         let person =
             SetupPrompter { uses_defaults: is_absent, context: &console.context(Default::default(), &[]) };
-        (person.hook_type("https://example.org/in", None).ok(), console.said().len())
+        (person.webhook_type("https://example.org/in", None).ok(), console.said().len())
     }
 
     #[test]

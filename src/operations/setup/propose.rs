@@ -28,7 +28,7 @@ use crate::setup::{SetupOptions, rules};
 pub(crate) const FILES_JOB: &str = "files";
 /// From this size on, loading a dump takes minutes.
 const LARGE_CLUSTER_BYTES: u64 = 10 << 30;
-const DEFAULT_WINDOW: &str = "14d";
+const DEFAULT_RECOVERY_WINDOW: &str = "14d";
 
 /// TOML tables to append to a configuration.
 #[derive(Default)]
@@ -37,7 +37,7 @@ pub(crate) struct JobProposal {
     /// The jobs that it adds, or adds to.
     pub jobs: BTreeSet<String>,
     /// Whether a server gets `point_in_time`.
-    pub archives: bool,
+    pub enables_archiving: bool,
 }
 
 /// What a proposal starts from.
@@ -58,7 +58,7 @@ pub(crate) struct JobProposer<'a> {
 impl JobProposer<'_> {
     pub(crate) fn propose(&self) -> Result<JobProposal, Failure> {
         let coverages = self.jobs.evaluate(self.inventory);
-        let open = || {
+        let uncovered = || {
             coverages
                 .iter()
                 .filter(|(_, coverage)| matches!(coverage, BackupCoverage::Missing(_)))
@@ -66,7 +66,7 @@ impl JobProposer<'_> {
         };
         let (mut proposal, mut paused) = (JobProposal::default(), Vec::new());
         let mut projects = String::new();
-        for data_source in open() {
+        for data_source in uncovered() {
             let DataSource::Project(record) = data_source else { continue };
             if self.can_save(record)
                 && self.should_include(
@@ -75,21 +75,21 @@ impl JobProposer<'_> {
                 )?
             {
                 let name = self.name_for(record, &proposal);
-                projects.push_str(&self.project(&name, record)?);
+                projects.push_str(&self.project_job_text(&name, record)?);
                 proposal.jobs.insert(name);
                 paused.push(&record.name);
             }
         }
         let mut names = self.databases.clone().unwrap_or_default();
-        for data_source in open().filter(|_| self.databases.is_some()) {
+        for data_source in uncovered().filter(|_| self.databases.is_some()) {
             let DataSource::Server(running) = data_source else { continue };
             if project_of(running, self.inventory).is_some_and(|record| paused.contains(&&record.name)) {
                 continue;
             }
             let Some(running) = self.server_to_dump(data_source, running)? else { continue };
-            let window = self.window_for(data_source, &running)?;
+            let window = self.recovery_window_for(data_source, &running)?;
             proposal.text.push_str(&database_table(FILES_JOB, &running, window, &mut names));
-            proposal.archives |= window.is_some();
+            proposal.enables_archiving |= window.is_some();
             proposal.jobs.insert(FILES_JOB.into());
         }
         for path in self.busy_files() {
@@ -105,14 +105,14 @@ impl JobProposer<'_> {
 
     /// The SQLite files in the sources that need a dump, and can get one. Only root can drill it.
     fn busy_files(&self) -> BTreeSet<PathBuf> {
-        let is_open = |path: &Path| {
+        let needs_dump = |path: &Path| {
             let mut dumped =
                 self.jobs.jobs.iter().flat_map(|job| &job.dumps).filter_map(|dump| dump.path.as_ref());
             self.context.environment.is_root
-                && self.jobs.of_path(path, self.inventory) == BackupCoverage::Saved(FILES_JOB.into())
+                && self.jobs.path_coverage(path, self.inventory) == BackupCoverage::Saved(FILES_JOB.into())
                 && !dumped.any(|dumped| dumped.canonicalize().is_ok_and(|dumped| dumped == path))
         };
-        let mut files = busy::files(is_open);
+        let mut files = busy::files(needs_dump);
         files.retain(|path| {
             let Err(why) = busy::ensure_readable(path) else { return true };
             self.context
@@ -135,8 +135,8 @@ impl JobProposer<'_> {
         if self.request.yes {
             return Ok(self.lies_in_sources(data_source) && !self.declined.contains(&data_source.title()));
         }
-        let typed = self.context.output.prompt(&format!("{question}? [Y/n] "), "--yes answers this")?;
-        Ok(!["n", "no"].contains(&typed.to_ascii_lowercase().as_str()))
+        let input = self.context.output.prompt(&format!("{question}? [Y/n] "), "--yes answers this")?;
+        Ok(!["n", "no"].contains(&input.to_ascii_lowercase().as_str()))
     }
 
     /// A stopped project may have been abandoned, and a rescue would start it.
@@ -149,17 +149,19 @@ impl JobProposer<'_> {
         let is_taken = |name: &String| {
             proposal.jobs.contains(name) || self.jobs.jobs.iter().any(|job| job.name == *name)
         };
-        let plain = record.name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
-        let mut names = [plain.clone()].into_iter().chain((2..).map(|number| format!("{plain}-{number}")));
-        names.find(|name| !is_taken(name)).unwrap_or(plain)
+        let base_name =
+            record.name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
+        let mut names =
+            [base_name.clone()].into_iter().chain((2..).map(|number| format!("{base_name}-{number}")));
+        names.find(|name| !is_taken(name)).unwrap_or(base_name)
     }
 
     /// The job `name` for the project `record`, with a dump of each of its SQL servers that accepts a login.
-    fn project(&self, name: &str, record: &ProjectRecord) -> Result<String, Failure> {
+    fn project_job_text(&self, name: &str, record: &ProjectRecord) -> Result<String, Failure> {
         let mut excludes = ExcludeArgs {
             exclude_caches: true,
             one_file_system: false,
-            ..rules::checked(&self.request.excludes, self.context)?
+            ..rules::validate_excludes(&self.request.excludes, self.context)?
         };
         // A network share has backups of its own, and may be far larger than this machine.
         let is_remote = |path: &&PathBuf| {
@@ -167,9 +169,11 @@ impl JobProposer<'_> {
             mounts.max_by_key(|mount| mount.target.len()).map(CapturedMount::class)
                 == Some(MountClass::Remote)
         };
-        let own = record.data_paths();
-        let shared =
-            record.paths.iter().filter(|path| !own.contains(path) && record.directory.as_ref() != Some(path));
+        let data_paths = record.data_paths();
+        let shared = record
+            .paths
+            .iter()
+            .filter(|path| !data_paths.contains(path) && record.directory.as_ref() != Some(path));
         for path in shared.filter(is_remote) {
             self.context
                 .output
@@ -185,9 +189,12 @@ impl JobProposer<'_> {
         let mut names = Vec::new();
         for data_source in &self.inventory.data_sources {
             let DataSource::Server(running) = data_source else { continue };
-            let is_own = project_of(running, self.inventory).is_some_and(|own| own.name == record.name);
+            let is_in_project =
+                project_of(running, self.inventory).is_some_and(|own| own.name == record.name);
             // Other engines are covered by the project's files, unless the container has no volume for their data.
-            if is_own && (ServerFamily::of_engine(running.engine).is_some() || running.directory.is_none()) {
+            if is_in_project
+                && (ServerFamily::of_engine(running.engine).is_some() || running.directory.is_none())
+            {
                 text.extend(
                     with_working_user(running)
                         .map(|running| database_table(name, &running, None, &mut names)),
@@ -198,7 +205,11 @@ impl JobProposer<'_> {
     }
 
     /// The `point_in_time` of `running`, if it is to have one. That requires a restart, so `--yes` does not choose it.
-    fn window_for(&self, data_source: &DataSource, running: &RunningServer) -> Result<Option<&str>, Failure> {
+    fn recovery_window_for(
+        &self,
+        data_source: &DataSource,
+        running: &RunningServer,
+    ) -> Result<Option<&str>, Failure> {
         if !has_wal(running) || running.server.container.is_some() {
             return Ok(None);
         }
@@ -214,15 +225,15 @@ impl JobProposer<'_> {
         let how = "its files and its WAL instead, for recovery to any point in time";
         if self.request.yes {
             self.context.output.note(&format!(
-                "{why}; `--point-in-time {DEFAULT_WINDOW}` saves {how}: see `lifeboat man point-in-time`"
+                "{why}; `--point-in-time {DEFAULT_RECOVERY_WINDOW}` saves {how}: see `lifeboat man point-in-time`"
             ));
             return Ok(None);
         }
-        let typed = self
-            .context
-            .output
-            .prompt(&format!("{why}. Save {how}? This restarts the server once. [y/N] "), "--yes answers this")?;
-        Ok(["y", "yes"].contains(&typed.to_ascii_lowercase().as_str()).then_some(DEFAULT_WINDOW))
+        let input = self.context.output.prompt(
+            &format!("{why}. Save {how}? This restarts the server once. [y/N] "),
+            "--yes answers this",
+        )?;
+        Ok(["y", "yes"].contains(&input.to_ascii_lowercase().as_str()).then_some(DEFAULT_RECOVERY_WINDOW))
     }
 
     /// `running` with a user that can log in, if it is to be dumped.
@@ -231,20 +242,23 @@ impl JobProposer<'_> {
         data_source: &DataSource,
         running: &RunningServer,
     ) -> Result<Option<RunningServer>, Failure> {
-        let (what, output) = (format!("the database server {}", data_source.title()), &self.context.output);
+        let (description, output) =
+            (format!("the database server {}", data_source.title()), &self.context.output);
         let Some(running) = with_working_user(running) else {
             output.warning(&format!(
-                "{what} requires a password or does not respond, so it is not dumped; add it manually: `lifeboat man databases`"
+                "{description} requires a password or does not respond, so it is not dumped; add it manually: `lifeboat man databases`"
             ));
             return Ok(None);
         };
-        let is_asked =
+        let is_requested =
             self.request.dump_databases || self.request.point_in_time.is_some() && has_wal(&running);
-        if is_asked || self.should_include(data_source, &format!("Dump {what} with each backup"))? {
+        if is_requested
+            || self.should_include(data_source, &format!("Dump {description} with each backup"))?
+        {
             return Ok(Some(running));
         }
         if self.request.yes {
-            output.warning(&format!("{what} is not dumped; --dump-databases adds it"));
+            output.warning(&format!("{description} is not dumped; --dump-databases adds it"));
         }
         Ok(None)
     }
@@ -257,9 +271,13 @@ fn has_wal(running: &RunningServer) -> bool {
 
 /// The size of the tables and indexes of the cluster in `data`.
 fn cluster_bytes(data: &Path) -> u64 {
-    let below = |dir: PathBuf| dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
-    let spaces = below(data.join("pg_tblspc")).flat_map(below).chain([data.join("base")]);
-    spaces.flat_map(below).flat_map(below).filter_map(|file| Some(file.metadata().ok()?.len())).sum()
+    let children = |dir: PathBuf| dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    let tablespaces = children(data.join("pg_tblspc")).flat_map(children).chain([data.join("base")]);
+    tablespaces
+        .flat_map(children)
+        .flat_map(children)
+        .filter_map(|file| Some(file.metadata().ok()?.len()))
+        .sum()
 }
 
 fn with_working_user(running: &RunningServer) -> Option<RunningServer> {
@@ -269,8 +287,9 @@ fn with_working_user(running: &RunningServer) -> Option<RunningServer> {
 
 /// Returns a name for a database of `engine` that is not in `names`, and adds it to `names`.
 fn unique_name(engine: &str, names: &mut Vec<String>) -> String {
-    let mut free = [engine.to_owned()].into_iter().chain((2..).map(|number| format!("{engine}-{number}")));
-    let name = free.find(|name| !names.contains(name)).unwrap_or_default();
+    let mut candidates =
+        [engine.to_owned()].into_iter().chain((2..).map(|number| format!("{engine}-{number}")));
+    let name = candidates.find(|name| !names.contains(name)).unwrap_or_default();
     names.push(name.clone());
     name
 }
@@ -310,7 +329,7 @@ pub(crate) fn coverage_table(jobs: &JobScopes, inventory: &Inventory, context: &
     let (mut table, coverages) =
         (TextTable::from_header("HOLDS DATA  WHAT  BACKUP"), jobs.evaluate(inventory));
     for (data_source, coverage) in &coverages {
-        table.row([data_source.title(), data_source.detail(), coverage.describe()]);
+        table.add_row([data_source.title(), data_source.detail(), coverage.describe()]);
     }
     if coverages.is_empty() { String::new() } else { table.render(None, context.output.style) }
 }

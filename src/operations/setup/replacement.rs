@@ -23,7 +23,7 @@ use engine::text::escape;
 const FILES_MAX: usize = 100_000;
 
 /// Fails if a source has fewer than half as many files as in this host's newest snapshot of the job.
-pub(crate) fn expect_restored(name: &str, context: &Context) -> Result<(), Failure> {
+pub(crate) fn ensure_restored(name: &str, context: &Context) -> Result<(), Failure> {
     let settings = context.settings()?;
     let Some(job) = settings.job.get(name).filter(|job| !job.sources.is_empty()) else { return Ok(()) };
     let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
@@ -37,19 +37,19 @@ pub(crate) fn expect_restored(name: &str, context: &Context) -> Result<(), Failu
     };
     // Otherwise only the second context would notice a signal, and `setup` would continue.
     context.interrupt()?;
-    let configured = context.with_global_args(global);
-    let opened = match BrowseSession::new(&configured, Role::Restorer, "reading snapshots") {
+    let job_context = context.with_global_args(global);
+    let session = match BrowseSession::new(&job_context, Role::Restorer, "reading snapshots") {
         // A writer's key cannot read snapshots. The backup itself reports a wrong key.
         Err(failure) if failure.kind() == ErrorKind::Key => return Ok(()),
         opened => opened?,
     };
-    let newest = opened.newest_of_each()?;
-    opened.finish();
+    let newest = session.newest_of_each()?;
+    session.finish();
     let is_own = |one: &&Snapshot| one.host == host && one.job.as_deref() == Some(name);
     let Some(snapshot) = newest.iter().find(is_own) else { return Ok(()) };
     for source in &snapshot.source_paths() {
         let count = count_files(source);
-        if count < FILES_MAX && has_more_files(&opened, snapshot, source, 2 * count)? {
+        if count < FILES_MAX && has_more_files(&session, snapshot, source, 2 * count)? {
             let (source, host, name) = (escape::path(source), escape::shell(&host), escape::shell(name));
             let text = format!("{source} lacks most of the files in the last backup of {host}");
             return Err(Failure::new(ErrorKind::Failed, text).hint(format!(
@@ -76,7 +76,7 @@ fn count_files(source: &Path) -> usize {
 
 /// True if `snapshot` has more than `limit` files below `source`.
 fn has_more_files(
-    opened: &BrowseSession<'_>,
+    session: &BrowseSession<'_>,
     snapshot: &Snapshot,
     source: &Path,
     limit: usize,
@@ -87,7 +87,7 @@ fn has_more_files(
         // Abort the listing once the answer is known.
         if count > limit { Err(BrowseError::Output(io::ErrorKind::Other.into())) } else { Ok(()) }
     };
-    match ls::list(&opened.browse_context()?, snapshot, &path_of(Some(source))?, true, &mut visit) {
+    match ls::list(&session.browse_context()?, snapshot, &path_of(Some(source))?, true, &mut visit) {
         Ok(_) | Err(BrowseError::Output(_) | BrowseError::NotFound { .. }) => Ok(count > limit),
         Err(error) => Err(error.into()),
     }

@@ -22,7 +22,7 @@ use crate::setup::SetupOptions;
 use crate::setup::action::{SetupAction, SetupStep};
 
 /// File in the state directory, with restic's address, until the import has succeeded.
-pub(crate) const UNFINISHED: &str = "unfinished-import";
+pub(crate) const UNFINISHED_MARKER: &str = "unfinished-import";
 /// Paths that restic has not saved for this long, while it saved others, count as abandoned. Monthly jobs still count.
 const ABANDONED_AFTER_SECONDS: i64 = 35 * 86_400;
 /// Maximum number of paths listed in one warning.
@@ -45,19 +45,20 @@ pub(crate) struct ResticSelection {
 impl ResticMigration {
     /// Opens the repository of `--from-restic`, or that of an import which an earlier run has not finished.
     pub(crate) fn open(request: &SetupOptions, context: &Context) -> Result<Option<Self>, Failure> {
-        let marker = context.state_dir()?.join(UNFINISHED);
+        let marker = context.state_dir()?.join(UNFINISHED_MARKER);
         let Some(from) = request.from_restic.clone().or_else(|| read_text(&marker, 1 << 16).ok()) else {
             return Ok(None);
         };
-        let given = import::ResticSourceOptions {
+        let source_options = import::ResticSourceOptions {
             from: Some(from),
             password_file: request.restic_password_file.clone(),
             ..import::ResticSourceOptions::default()
         };
         let open = || {
-            let (url, locked) = import::find(&given, context)?;
+            let (url, locked) = import::find(&source_options, context)?;
             let hint = "pass restic's password in RESTIC_PASSWORD, or with --restic-password-file";
-            let password = import::password(&given, context).map_err(|failure| failure.hint(hint))?;
+            let password =
+                import::password(&source_options, context).map_err(|failure| failure.hint(hint))?;
             let listing = ResticSnapshots::read(&locked.open(&password)?)?;
             let url = directory_of(&url)
                 .map_or(url, |directory| absolute(directory).to_string_lossy().into_owned());
@@ -85,28 +86,32 @@ impl ResticMigration {
     }
 
     pub(crate) fn step(&self) -> SetupStep {
-        let count = format::counted(self.listing.snapshots.len() as u64, "snapshot", "snapshots");
+        let count = format::pluralize(self.listing.snapshots.len() as u64, "snapshot", "snapshots");
         SetupStep {
             description: format!("import {count} from restic"),
             action: SetupAction::Import(self.url.clone(), self.password.clone()),
         }
     }
 
-    /// The sources and excludes of this machine's recent snapshots. If sources were `named`, only the excludes are
+    /// The sources and excludes of this machine's recent snapshots. If sources were `has_explicit_sources`, only the excludes are
     /// returned.
-    pub(crate) fn selection(&self, named: bool, context: &Context) -> Result<ResticSelection, Failure> {
-        let own = match self.own_snapshots(context) {
-            Err(_) if named => Vec::new(),
+    pub(crate) fn selection(
+        &self,
+        has_explicit_sources: bool,
+        context: &Context,
+    ) -> Result<ResticSelection, Failure> {
+        let local_snapshots = match self.own_snapshots(context) {
+            Err(_) if has_explicit_sources => Vec::new(),
             own => own?,
         };
-        let here = own_host(context)?;
-        if let Some(other) = own.last().filter(|one| one.host != here) {
+        let local_host = own_host(context)?;
+        if let Some(other) = local_snapshots.last().filter(|one| one.host != local_host) {
             context.output.note(&format!("restic's host {} is assumed to be this machine", other.host));
         }
-        let (recent, old) = last_of_each(&own);
+        let (recent, old) = last_of_each(&local_snapshots);
         let mut selection =
             ResticSelection { excludes: common_excludes(&recent, context), ..ResticSelection::default() };
-        if named {
+        if has_explicit_sources {
             return Ok(selection);
         }
         selection.sources =
@@ -116,7 +121,7 @@ impl ResticMigration {
             let path = escape::path(path);
             context.output.warning(&format!("skipping {path}: restic stopped saving it over a month ago"));
         }
-        for (host, snapshots) in self.successors(&own) {
+        for (host, snapshots) in self.successors(&local_snapshots) {
             let others = Vec::from_iter(
                 paths(&snapshots).into_iter().filter(|path| path.exists() && !is_covered(path)),
             );
@@ -140,63 +145,66 @@ impl ResticMigration {
     }
 
     /// Warns of what restic saves and the jobs do not. Returns false if that is a whole source, and the user has not
-    /// `named` others.
-    pub(crate) fn is_taken_over(&self, named: bool, context: &Context) -> Result<bool, Failure> {
+    /// `has_explicit_sources` others.
+    pub(crate) fn is_taken_over(
+        &self,
+        has_explicit_sources: bool,
+        context: &Context,
+    ) -> Result<bool, Failure> {
         let (recent, _) = last_of_each(&self.own_snapshots(context).unwrap_or_default());
         let has_files = gaps::check_files(&recent, context)?;
-        Ok((gaps::check_sources(&recent, context)? || named) && has_files)
+        Ok((gaps::check_sources(&recent, context)? || has_explicit_sources) && has_files)
     }
 
     /// This machine's snapshots, oldest first. If there is only one host, its snapshots count whatever its name: restic
     /// may run with --host.
     fn own_snapshots(&self, context: &Context) -> Result<Vec<&ResticSnapshot>, Failure> {
-        let (here, all) = (own_host(context)?, &self.listing.snapshots);
+        let (local_host, all) = (own_host(context)?, &self.listing.snapshots);
         let hosts = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|one| one.host.as_str())));
         let extends = |long: &str, short: &str| {
             format!("{long}.").to_lowercase().starts_with(&format!("{short}.").to_lowercase())
         };
-        let own = Vec::from_iter(
-            all.iter()
-                .filter(|one| hosts.len() == 1 || extends(&one.host, &here) || extends(&here, &one.host)),
-        );
+        let local_snapshots = Vec::from_iter(all.iter().filter(|one| {
+            hosts.len() == 1 || extends(&one.host, &local_host) || extends(&local_host, &one.host)
+        }));
         // Old snapshots under this name say little: the machine may have another one in restic by now.
-        if own
+        if local_snapshots
             .last()
             .zip(all.last())
             .is_some_and(|(own, any)| any.time.seconds - own.time.seconds < ABANDONED_AFTER_SECONDS)
         {
-            return Ok(own);
+            return Ok(local_snapshots);
         }
         let others = if hosts.is_empty() {
             String::new()
         } else {
             format!("; its hosts are {}", format_paths(&hosts))
         };
-        Err(Failure::usage(format!("restic has no recent snapshots of this machine, {here}{others}"))
+        Err(Failure::usage(format!("restic has no recent snapshots of this machine, {local_host}{others}"))
             .hint(NAME_SOURCES_HINT))
     }
 
-    /// The hosts that began after the last of `own`, as this machine would under a new name.
-    fn successors(&self, own: &[&ResticSnapshot]) -> BTreeMap<&str, Vec<&ResticSnapshot>> {
+    /// The hosts that began after the last of `local_snapshots`, as this machine would under a new name.
+    fn successors(&self, local_snapshots: &[&ResticSnapshot]) -> BTreeMap<&str, Vec<&ResticSnapshot>> {
         let mut hosts = BTreeMap::<&str, Vec<&ResticSnapshot>>::new();
         self.listing.snapshots.iter().for_each(|one| hosts.entry(&one.host).or_default().push(one));
-        hosts.retain(|_, snapshots| own.last().is_some_and(|last| snapshots[0].time > last.time));
+        hosts.retain(|_, snapshots| local_snapshots.last().is_some_and(|last| snapshots[0].time > last.time));
         hosts
     }
 }
 
 /// The last snapshot of each set of paths: the recent ones, and the abandoned ones.
-fn last_of_each<'a>(own: &[&'a ResticSnapshot]) -> (Vec<&'a ResticSnapshot>, Vec<&'a ResticSnapshot>) {
-    let newest = own.last().map_or(0, |one| one.time.seconds);
+fn last_of_each<'a>(snapshots: &[&'a ResticSnapshot]) -> (Vec<&'a ResticSnapshot>, Vec<&'a ResticSnapshot>) {
+    let newest = snapshots.last().map_or(0, |one| one.time.seconds);
     // Jobs with the same paths may differ in their excludes.
-    let series = BTreeMap::from_iter(own.iter().map(|one| ((&one.paths, &one.excludes), *one)));
+    let series = BTreeMap::from_iter(snapshots.iter().map(|one| ((&one.paths, &one.excludes), *one)));
     series.into_values().partition(|one| newest - one.time.seconds < ABANDONED_AFTER_SECONDS)
 }
 
 /// Warns of sources that look like an expanded wildcard or file list: restic records only the expansion.
 fn warn_of_expanded_globs(sources: &[PathBuf], context: &Context) {
     let (all, mut parents) = (BTreeSet::from_iter(sources.iter().map(PathBuf::as_path)), BTreeSet::new());
-    let shared = sources.iter().filter_map(|path| {
+    let glob_parents = sources.iter().filter_map(|path| {
         let parent = path.parent().filter(|parent| {
             parent.parent().is_some() && !parent.ancestors().any(|above| all.contains(above))
         })?;
@@ -204,11 +212,14 @@ fn warn_of_expanded_globs(sources: &[PathBuf], context: &Context) {
         let has_namesake = !parents.insert(Path::new(path.file_name()?));
         (!parents.insert(parent) || has_namesake || path.is_file()).then_some(parent)
     });
-    let shared = Vec::from_iter(BTreeSet::from_iter(shared));
-    if !shared.is_empty() {
-        context.output.warning(&format!("the sources in {} are a fixed list, and new paths next to them will not be backed up; \
+    let glob_parents = Vec::from_iter(BTreeSet::from_iter(glob_parents));
+    if !glob_parents.is_empty() {
+        context.output.warning(&format!(
+            "the sources in {} are a fixed list, and new paths next to them will not be backed up; \
             if restic got \
-             them from a wildcard or --files-from, make their parent directory the source", format_paths(&shared)));
+             them from a wildcard or --files-from, make their parent directory the source",
+            format_paths(&glob_parents)
+        ));
     }
 }
 
@@ -229,13 +240,13 @@ fn paths(snapshots: &[&ResticSnapshot]) -> BTreeSet<PathBuf> {
 /// backs up, so every negated pattern is kept.
 fn common_excludes(snapshots: &[&ResticSnapshot], context: &Context) -> Vec<String> {
     let (mut kept, mut dropped) = (Vec::new(), BTreeSet::new());
-    for (at, one) in snapshots.iter().enumerate() {
-        for pattern in &one.excludes {
+    for (index, snapshot) in snapshots.iter().enumerate() {
+        for pattern in &snapshot.excludes {
             let is_exception = pattern.starts_with('!');
             let is_common = snapshots.iter().all(|other| other.excludes.contains(pattern));
             if check_pattern(pattern).is_err() || !is_common && !is_exception {
                 dropped.insert(pattern);
-            } else if at == 0 || is_exception && one.excludes != snapshots[0].excludes {
+            } else if index == 0 || is_exception && snapshot.excludes != snapshots[0].excludes {
                 kept.push(pattern.clone());
             }
         }

@@ -13,7 +13,7 @@ use engine::maintain::retention::interval::KeepRule;
 use engine::sys::file::absolute;
 use serde_json::{Value, json};
 
-const ITEMS_IN_A_LINE: usize = 6;
+const ITEMS_PER_LINE: usize = 6;
 const DEFAULT_RETENTION: &str = "retention = { keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }\n";
 
 /// Quotes a string for TOML, which accepts JSON's escapes, and needs one more character escaped.
@@ -21,65 +21,65 @@ pub(crate) fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
 }
 
-/// `given`, with absolute paths, once its patterns and files are known to be usable.
-pub(crate) fn checked(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Failure> {
-    let mut checked = given.clone();
-    for pattern in given.exclude.iter().chain(&given.iexclude) {
-        check_pattern(pattern).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
+/// `excludes`, with absolute paths, once its patterns and files are known to be usable.
+pub(crate) fn validate_excludes(excludes: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Failure> {
+    let mut checked = excludes.clone();
+    for pattern in excludes.exclude.iter().chain(&excludes.iexclude) {
+        check_pattern(pattern).map_err(|error| Failure::from_error(ErrorKind::Usage, &error))?;
     }
     for file in &mut checked.exclude_file {
         *file = absolute(context.environment.home().resolve_argument(file));
-        read_exclude_file(file).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
+        read_exclude_file(file).map_err(|error| Failure::from_error(ErrorKind::Usage, &error))?;
     }
     Ok(checked)
 }
 
-/// The patterns of `given`, which `checked` has returned.
-pub(crate) fn compiled(given: &ExcludeArgs, context: &Context) -> Result<ExcludeRules, Failure> {
-    let ExcludeArgs { exclude, iexclude, exclude_file: exclude_files, .. } = given.clone();
+/// The patterns of `excludes`, which `checked` has returned.
+pub(crate) fn compile_excludes(excludes: &ExcludeArgs, context: &Context) -> Result<ExcludeRules, Failure> {
+    let ExcludeArgs { exclude, iexclude, exclude_file: exclude_files, .. } = excludes.clone();
     let job = JobSettings { exclude, iexclude, exclude_files, ..JobSettings::default() };
-    job.rules(&context.environment.home()).map_err(Failure::usage)
+    job.exclude_rules(&context.environment.home()).map_err(Failure::usage)
 }
 
-pub(crate) fn exclude_lines(given: &ExcludeArgs) -> String {
+pub(crate) fn exclude_lines(excludes: &ExcludeArgs) -> String {
     let keys = [
-        ("exclude", json!(given.exclude)),
-        ("iexclude", json!(given.iexclude)),
-        ("exclude_files", json!(texts(&given.exclude_file))),
-        ("exclude_caches", json!(given.exclude_caches)),
-        ("exclude_if_present", json!(texts(&given.exclude_if_present))),
-        ("exclude_larger_than", json!(given.exclude_larger_than.map(|bytes| format!("{bytes}B")))),
-        ("exclude_xattrs", json!(texts(&given.exclude_xattr))),
-        ("nodump", json!(given.nodump)),
-        ("one_file_system", json!(given.one_file_system)),
+        ("exclude", json!(excludes.exclude)),
+        ("iexclude", json!(excludes.iexclude)),
+        ("exclude_files", json!(to_strings(&excludes.exclude_file))),
+        ("exclude_caches", json!(excludes.exclude_caches)),
+        ("exclude_if_present", json!(to_strings(&excludes.exclude_if_present))),
+        ("exclude_larger_than", json!(excludes.exclude_larger_than.map(|bytes| format!("{bytes}B")))),
+        ("exclude_xattrs", json!(to_strings(&excludes.exclude_xattr))),
+        ("nodump", json!(excludes.nodump)),
+        ("one_file_system", json!(excludes.one_file_system)),
     ];
     assignments(keys).map(|line| line + "\n").collect()
 }
 
 /// Whether `job` excludes everything that `given` does.
-pub(crate) fn has_excludes(job: &JobSettings, given: &ExcludeArgs) -> bool {
+pub(crate) fn has_excludes(job: &JobSettings, excludes: &ExcludeArgs) -> bool {
     let lists = [
-        (job.exclude.clone(), given.exclude.clone()),
-        (job.iexclude.clone(), given.iexclude.clone()),
-        (texts(&job.exclude_files), texts(&given.exclude_file)),
-        (job.exclude_if_present.clone(), texts(&given.exclude_if_present)),
-        (job.exclude_xattrs.clone(), texts(&given.exclude_xattr)),
+        (job.exclude.clone(), excludes.exclude.clone()),
+        (job.iexclude.clone(), excludes.iexclude.clone()),
+        (to_strings(&job.exclude_files), to_strings(&excludes.exclude_file)),
+        (job.exclude_if_present.clone(), to_strings(&excludes.exclude_if_present)),
+        (job.exclude_xattrs.clone(), to_strings(&excludes.exclude_xattr)),
     ];
     let flags = [
-        (job.exclude_caches, given.exclude_caches),
-        (job.nodump, given.nodump),
-        (job.one_file_system, given.one_file_system),
+        (job.exclude_caches, excludes.exclude_caches),
+        (job.nodump, excludes.nodump),
+        (job.one_file_system, excludes.one_file_system),
     ];
     lists.iter().all(|(own, given)| given.iter().all(|one| own.contains(one)))
         && flags.iter().all(|(own, given)| !given || *own == Some(true))
-        && given.exclude_larger_than.is_none_or(|bytes| job.exclude_larger_than == Some(bytes))
+        && excludes.exclude_larger_than.is_none_or(|bytes| job.exclude_larger_than == Some(bytes))
 }
 
-pub(crate) fn retention_line(given: &RetentionSettings) -> Result<String, Failure> {
-    if *given == RetentionSettings::default() {
+pub(crate) fn retention_line(retention: &RetentionSettings) -> Result<String, Failure> {
+    if *retention == RetentionSettings::default() {
         return Ok(DEFAULT_RETENTION.into());
     }
-    let policy = given.policy();
+    let policy = retention.policy();
     if policy.is_empty() {
         return Err(
             Failure::usage("this retention policy keeps nothing").hint("pass a rule such as --keep-daily 14")
@@ -91,22 +91,22 @@ pub(crate) fn retention_line(given: &RetentionSettings) -> Result<String, Failur
         None => Value::Null,
     };
     let keys = [
-        ("keep_last", json!(given.keep_last)),
+        ("keep_last", json!(retention.keep_last)),
         ("keep_within", keep(policy.within.map(KeepRule::Within))),
-        ("keep_hourly", keep(given.keep_hourly)),
-        ("keep_daily", keep(given.keep_daily)),
-        ("keep_weekly", keep(given.keep_weekly)),
-        ("keep_monthly", keep(given.keep_monthly)),
-        ("keep_quarterly", keep(given.keep_quarterly)),
-        ("keep_yearly", keep(given.keep_yearly)),
-        ("keep_tags", json!(given.keep_tags)),
-        ("time_zone", json!(given.time_zone)),
-        ("max_forget", json!(given.max_forget.map(|percent| format!("{percent}%")))),
+        ("keep_hourly", keep(retention.keep_hourly)),
+        ("keep_daily", keep(retention.keep_daily)),
+        ("keep_weekly", keep(retention.keep_weekly)),
+        ("keep_monthly", keep(retention.keep_monthly)),
+        ("keep_quarterly", keep(retention.keep_quarterly)),
+        ("keep_yearly", keep(retention.keep_yearly)),
+        ("keep_tags", json!(retention.keep_tags)),
+        ("time_zone", json!(retention.time_zone)),
+        ("max_forget", json!(retention.max_forget.map(|percent| format!("{percent}%")))),
     ];
     Ok(format!("retention = {{ {} }}\n", Vec::from_iter(assignments(keys)).join(", ")))
 }
 
-fn texts(names: &[impl AsRef<OsStr>]) -> Vec<String> {
+fn to_strings(names: &[impl AsRef<OsStr>]) -> Vec<String> {
     names.iter().map(|name| name.as_ref().to_string_lossy().into_owned()).collect()
 }
 
@@ -115,7 +115,7 @@ fn assignments<const N: usize>(keys: [(&'static str, Value); N]) -> impl Iterato
     keys.into_iter().filter_map(|(key, value)| match value {
         Value::Null | Value::Bool(false) => None,
         Value::Array(items) if items.is_empty() => None,
-        Value::Array(items) if items.len() > ITEMS_IN_A_LINE => Some(format!(
+        Value::Array(items) if items.len() > ITEMS_PER_LINE => Some(format!(
             "{key} = [\n    {},\n]",
             Vec::from_iter(items.iter().map(Value::to_string)).join(",\n    ")
         )),

@@ -7,7 +7,7 @@ use config::repository::RepositorySettings;
 use context::Context;
 use context::exit::Failure;
 use context::opening;
-use context::published::RECOVERED;
+use context::published::RECOVERED_MARKER;
 use context::secrets::OtherKeys;
 use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
@@ -22,25 +22,25 @@ use engine::sys::file::{atomic_write, create_private, create_private_dir};
 use engine::text::escape;
 use monitoring::health::record::TaskHistoryStore;
 
-use crate::bootstrap::destination;
+use crate::bootstrap::config_destination;
 use crate::schedule;
 use crate::schedule::trial::{self, TrialOutcome};
 use crate::setup::action::{LocalKeyFile, SetupAction, SetupStep};
 use crate::setup::addition::ConfigAddition;
-use crate::setup::answers::{NEVER, SetupAnswers, replacement_hook};
+use crate::setup::answers::{NEVER, SetupAnswers, replacement_webhook_file};
 use crate::setup::invoke::run_self;
 use crate::setup::key::{self, recipient};
 use crate::setup::propose::FILES_JOB;
 use crate::setup::restic::{self, ResticMigration};
 use crate::setup::{
-    SetupOptions, bucket, expect_secrets, join, kit, point_in_time, replacement, test_restore,
+    SetupOptions, bucket, ensure_secrets_exist, join, kit, point_in_time, replacement, test_restore,
 };
 use crate::status::host_report::has_key;
 
 /// Marker file in the state directory, written once a test message has been delivered.
-const FIRST_MESSAGE: &str = "first-message";
+const FIRST_MESSAGE_MARKER: &str = "first-message";
 /// Marker file in the state directory, present until the schedule has been tested.
-const UNTESTED_SCHEDULE: &str = "untried-schedule";
+const UNTESTED_SCHEDULE_MARKER: &str = "untried-schedule";
 /// Exit statuses of a backup that is usable but incomplete.
 const PARTIAL_STATUSES: [i32; 2] = [3, 6];
 
@@ -62,29 +62,30 @@ pub(crate) fn missing_steps(
         None => {
             // Create repositories only before the first backup. Later, a missing repository was lost or is
             // not mounted, and creating a new one would hide that.
-            let is_first = settings.job.keys().all(|job| is_new(&job));
-            let (mut steps, mut new) = (Vec::new(), Vec::new());
-            for (name, repository) in settings.repository.iter().filter(|_| is_first) {
+            let is_first_run = settings.job.keys().all(|job| is_new(&job));
+            let (mut steps, mut new_repositories) = (Vec::new(), Vec::new());
+            for (name, repository) in settings.repository.iter().filter(|_| is_first_run) {
                 let needed = steps_for_configured(name, repository, context)?;
-                new.extend((!needed.is_empty()).then_some(name));
+                new_repositories.extend((!needed.is_empty()).then_some(name));
                 steps.extend(needed);
             }
-            [key::missing_steps(&new, context)?, steps].concat()
+            [key::missing_steps(&new_repositories, context)?, steps].concat()
         }
     };
-    let mut kit = if request.join.is_some() {
+    let mut kit_step = if request.join.is_some() {
         None
     } else {
         kit::missing_step(request, answers, addition.is_some(), context)?
     };
-    let mut compares = !test_restore::is_done(&state) && (answers.is_some() || !settings.job.is_empty());
-    let is_weak = || {
+    let mut needs_restore_test =
+        !test_restore::is_done(&state) && (answers.is_some() || !settings.job.is_empty());
+    let cannot_restore = || {
         answers.map_or_else(
             || join::cannot_restore(context),
             |answers| answers.permissions.role < Role::Restorer,
         )
     };
-    if request.join.is_some() || (compares || kit.is_some()) && is_weak() {
+    if request.join.is_some() || (needs_restore_test || kit_step.is_some()) && cannot_restore() {
         if request.kit.is_some() {
             return Err(Failure::new(
                 ErrorKind::Key,
@@ -92,13 +93,16 @@ pub(crate) fn missing_steps(
             )
             .hint("omit --kit, and create the kit on the machine that maintains the repository"));
         }
-        (kit, compares) = (None, false);
+        (kit_step, needs_restore_test) = (None, false);
     }
     let mut add = |what: String, work: SetupAction| steps.push(SetupStep { description: what, action: work });
     if let Some(answers) = answers {
         // The configuration comes last: the next run takes it as a sign that this step is done.
-        let files =
-            answers.hook().into_iter().chain([(answers.path.clone(), answers.configuration())]).collect();
+        let files = answers
+            .webhook_file()
+            .into_iter()
+            .chain([(answers.path.clone(), answers.config_text())])
+            .collect();
         add(format!("write {}", escape::path(&answers.path)), SetupAction::WriteFiles(files));
     }
     if let Some(ConfigAddition { path, text, .. }) = addition {
@@ -107,29 +111,31 @@ pub(crate) fn missing_steps(
             SetupAction::WriteFiles(vec![(path.clone(), text.clone())]),
         );
     }
-    let hook = replacement_hook(request, settings);
-    let is_untested = hook.is_some() || !state.join(FIRST_MESSAGE).exists();
-    if let Some(hook) = hook {
-        add(format!("write {}", escape::path(&hook.0)), SetupAction::WriteFiles(vec![hook]));
+    let webhook_file = replacement_webhook_file(request, settings);
+    let is_notification_untested = webhook_file.is_some() || !state.join(FIRST_MESSAGE_MARKER).exists();
+    if let Some(webhook_file) = webhook_file {
+        add(format!("write {}", escape::path(&webhook_file.0)), SetupAction::WriteFiles(vec![webhook_file]));
     }
     if let Some(SetupStep { description: what, action: work }) = restic.map(ResticMigration::step) {
         add(what, work);
     }
     let proposal = answers.map(|answers| &answers.proposal).or(addition.map(|addition| &addition.proposal));
-    let mut planned: Vec<String> = settings.job.keys().filter(is_new).cloned().collect();
+    let mut jobs_to_back_up: Vec<String> = settings.job.keys().filter(is_new).cloned().collect();
     for job in answers
         .map(|_| FILES_JOB)
         .into_iter()
         .chain(proposal.iter().flat_map(|it| &it.jobs).map(String::as_str))
     {
-        planned.extend((!planned.iter().any(|known| known == job)).then(|| job.to_owned()));
+        jobs_to_back_up.extend((!jobs_to_back_up.iter().any(|known| known == job)).then(|| job.to_owned()));
     }
     // Restart a server only if the user asked for point-in-time recovery, or after a recovery.
-    let may_restart = request.point_in_time.is_some() || state.join(RECOVERED).exists();
-    for job in planned {
+    let may_restart = request.point_in_time.is_some() || state.join(RECOVERED_MARKER).exists();
+    for job in jobs_to_back_up {
         let has_wal =
             settings.job.get(&job).is_some_and(|job| job.database.iter().any(point_in_time::needs_archiving));
-        if may_restart && has_wal || job == FILES_JOB && proposal.is_some_and(|proposal| proposal.archives) {
+        if may_restart && has_wal
+            || job == FILES_JOB && proposal.is_some_and(|proposal| proposal.enables_archiving)
+        {
             add(
                 "enable WAL archiving in PostgreSQL, and restart it if necessary".into(),
                 SetupAction::EnableArchiving(job.clone()),
@@ -137,7 +143,7 @@ pub(crate) fn missing_steps(
         }
         add(format!("back up {job}"), SetupAction::Backup(job));
     }
-    if compares {
+    if needs_restore_test {
         add("restore some files and compare them with their sources".into(), SetupAction::TestRestore);
     }
     let is_scheduled = match answers {
@@ -149,7 +155,7 @@ pub(crate) fn missing_steps(
         }
     };
     if is_scheduled {
-        if let Some(file) = bucket::credentials(answers.map(|answers| &answers.url), context) {
+        if let Some(file) = bucket::credentials_file(answers.map(|answers| &answers.url), context) {
             add(
                 format!("save this shell's S3 access key as the default in {}", escape::path(&file.0)),
                 SetupAction::WriteFiles(vec![file]),
@@ -157,16 +163,16 @@ pub(crate) fn missing_steps(
         }
         add("schedule the backups".into(), SetupAction::Schedule);
     }
-    let has_operator = context.is_made_by_setup()
+    let has_operator = context.is_created_by_setup()
         && (settings.channel.contains_key("operator") || settings.contact.contains_key("operator"));
-    if answers.map_or(has_operator && is_untested, SetupAnswers::has_recipients) {
+    if answers.map_or(has_operator && is_notification_untested, SetupAnswers::has_recipients) {
         add("send a test message".into(), SetupAction::TestNotification);
     }
-    steps.extend(kit);
-    let is_untried = state.join(UNTESTED_SCHEDULE).exists()
+    steps.extend(kit_step);
+    let is_schedule_untested = state.join(UNTESTED_SCHEDULE_MARKER).exists()
         && request.schedule.as_deref() != Some(NEVER)
-        && schedule::has_any(context);
-    if is_scheduled || is_untried {
+        && schedule::has_any_task(context);
+    if is_scheduled || is_schedule_untested {
         steps.push(SetupStep {
             description: "run the scheduled backups as the scheduler will".into(),
             action: SetupAction::TestSchedule,
@@ -184,9 +190,9 @@ fn steps_for_configured(
     if repository.fingerprint.is_some() || has_repository(name, context)? {
         return Ok(Vec::new());
     }
-    if context.state_dir()?.join(RECOVERED).exists() {
+    if context.state_dir()?.join(RECOVERED_MARKER).exists() {
         let is_used = key::repositories_in_use(context.settings()?).any(|(used, _)| used == name);
-        let (url, path) = (escape::shell(&repository.url), escape::path(destination(context)?));
+        let (url, path) = (escape::shell(&repository.url), escape::path(config_destination(context)?));
         let text = format!("the repository {name} of the recovered machine is not at {url}");
         let failure = Failure::new(ErrorKind::NoRepository, text).hint(format!(
             "mount its disk, or correct its `url` in {path}\n\
@@ -210,36 +216,36 @@ fn repository_steps(
     key: Option<&LocalKeyFile>,
     context: &Context,
 ) -> Result<Vec<SetupStep>, Failure> {
-    let no_key = key.map(LocalKeyFile::path).filter(|path| !path.exists());
+    let missing_key_file = key.map(LocalKeyFile::path).filter(|path| !path.exists());
     let has_repository = has_repository(url, context)?;
-    if no_key.is_some() && has_repository {
-        if let Some(own @ LocalKeyFile::Identity(path)) = key
+    if missing_key_file.is_some() && has_repository {
+        if let Some(identity_key @ LocalKeyFile::Identity(path)) = key
             && (context.output.console.is_interactive()
                 || has_key(&context.other_repository(url, &OtherKeys::default())?))
         {
-            let what = format!(
+            let message = format!(
                 "open {url} with its passphrase, and add a key for this machine in {}",
                 escape::path(path)
             );
             return Ok(vec![SetupStep {
-                description: what,
-                action: SetupAction::AddKey(own.clone(), vec![url.to_owned()]),
+                description: message,
+                action: SetupAction::AddKey(identity_key.clone(), vec![url.to_owned()]),
             }]);
         }
         let text = format!("there is already a repository at {}, and no key for it", escape::text(url));
         return Err(Failure::usage(text)
             .hint("pass its passphrase with --passphrase-file FILE, or its key with --identity FILE"));
     }
-    let new_key = no_key.map(|path| SetupStep {
+    let key_step = missing_key_file.map(|path| SetupStep {
         description: format!("create a key in {}", escape::path(path)),
         action: SetupAction::CreateKey(path.clone()),
     });
-    let place = context.settings()?.repository.get(url).map_or(url, |named| &named.url);
-    let new_repository = (!has_repository).then(|| SetupStep {
-        description: format!("create a repository at {place}"),
+    let location = context.settings()?.repository.get(url).map_or(url, |named| &named.url);
+    let init_step = (!has_repository).then(|| SetupStep {
+        description: format!("create a repository at {location}"),
         action: SetupAction::InitRepository(url.to_owned(), key.cloned()),
     });
-    Ok(new_key.into_iter().chain(new_repository).collect())
+    Ok(key_step.into_iter().chain(init_step).collect())
 }
 
 fn has_repository(url: &str, context: &Context) -> Result<bool, Failure> {
@@ -251,7 +257,7 @@ fn has_repository(url: &str, context: &Context) -> Result<bool, Failure> {
     match config {
         Ok(_) => Ok(true),
         Err(error @ (ConfigError::Foreign { .. } | ConfigError::Occupied { .. })) => {
-            Err(Failure::of(ErrorKind::Usage, &error))
+            Err(Failure::from_error(ErrorKind::Usage, &error))
         }
         Err(error) if error.kind() == ErrorKind::NoRepository => Ok(false),
         // An interrupted `init` can be repeated.
@@ -290,7 +296,7 @@ impl SetupStep {
             }
             SetupAction::AddKey(own, repositories) => key::replace(own, repositories, context)?,
             SetupAction::Import(url, password) => {
-                let marker = write_marker(restic::UNFINISHED, url, context)?;
+                let marker = write_marker(restic::UNFINISHED_MARKER, url, context)?;
                 let mut arguments: Vec<OsString> = ["import", "restic", url].map(Into::into).to_vec();
                 // A file cannot preserve surrounding whitespace; such a password comes from a variable or another prompt.
                 if !password.is_empty() && password.trim_ascii() == &password[..] {
@@ -302,23 +308,23 @@ impl SetupStep {
                 return Ok(is_complete);
             }
             SetupAction::TestSchedule => {
-                bucket::expect_access(context)?;
+                bucket::ensure_access(context)?;
                 let trial = trial::run(context)?;
                 if trial != TrialOutcome::Postponed {
-                    remove_if_present(&context.state_dir()?.join(UNTESTED_SCHEDULE))?;
+                    remove_if_present(&context.state_dir()?.join(UNTESTED_SCHEDULE_MARKER))?;
                 }
                 return Ok(trial == TrialOutcome::Complete);
             }
             SetupAction::Schedule => {
-                write_marker(UNTESTED_SCHEDULE, "", context)?;
+                write_marker(UNTESTED_SCHEDULE_MARKER, "", context)?;
                 let installed = run_quietly(&["schedule", "install"], context);
                 return installed.map_err(|failure| failure.hint("`--schedule never` skips this step"));
             }
             SetupAction::TestNotification => {
-                expect_secrets(context)?;
+                ensure_secrets_exist(context)?;
                 run_quietly(&["notify", "test", "operator"], context)
                     .map_err(|failure| failure.hint("check the channel in the configuration"))?;
-                atomic_write(&context.state_dir()?.join(FIRST_MESSAGE), b"")?;
+                atomic_write(&context.state_dir()?.join(FIRST_MESSAGE_MARKER), b"")?;
             }
             SetupAction::WriteFiles(files) => {
                 for (path, text) in files {
@@ -328,13 +334,13 @@ impl SetupStep {
             }
             SetupAction::EnableArchiving(job) => point_in_time::enable_archiving(job, context)?,
             SetupAction::Backup(job) => {
-                replacement::expect_restored(job, context)?;
+                replacement::ensure_restored(job, context)?;
                 return run(["backup", job].map(Into::into).to_vec(), ChildInput::Nothing, context);
             }
-            SetupAction::Kit(arguments) => {
+            SetupAction::CreateKit(arguments) => {
                 kit::prepare_output_dir(arguments, context)?;
-                let typed = passphrase.map_or("", SecretText::expose);
-                return run(arguments.clone(), ChildInput::Bytes(typed.as_bytes()), context);
+                let input = passphrase.map_or("", SecretText::expose);
+                return run(arguments.clone(), ChildInput::Bytes(input.as_bytes()), context);
             }
             SetupAction::TestRestore => test_restore::compare(context)?,
         }
@@ -354,10 +360,10 @@ fn write_marker(name: &str, text: &str, context: &Context) -> Result<PathBuf, Fa
 fn init(mut arguments: Vec<OsString>, context: &Context) -> Result<(), Failure> {
     announce(&arguments, context);
     arguments.push("--no-next".into());
-    let finished =
-        test_restore::expect_success(run_self(arguments, ChildInput::Nothing, false, context)?, "init")?;
+    let output =
+        test_restore::ensure_success(run_self(arguments, ChildInput::Nothing, false, context)?, "init")?;
     let printed =
-        if context.output.verbose > 0 { finished.text() } else { String::new() } + &finished.stderr_tail;
+        if context.output.verbose > 0 { output.text() } else { String::new() } + &output.stderr_tail;
     printed.lines().filter(|line| !line.is_empty()).for_each(|line| context.output.note(line));
     Ok(())
 }
@@ -369,24 +375,24 @@ fn announce(arguments: &[OsString], context: &Context) {
 
 /// Like `run`, but without `--verbose` it shows only warnings.
 fn run_quietly(arguments: &[&str], context: &Context) -> Result<bool, Failure> {
-    let all = arguments.iter().map(OsString::from);
+    let args = arguments.iter().map(OsString::from);
     if context.output.verbose > 0 {
-        return run(all.collect(), ChildInput::Nothing, context);
+        return run(args.collect(), ChildInput::Nothing, context);
     }
-    let finished = test_restore::expect_success(
-        run_self(all.chain(["--quiet".into()]).collect(), ChildInput::Nothing, false, context)?,
+    let output = test_restore::ensure_success(
+        run_self(args.chain(["--quiet".into()]).collect(), ChildInput::Nothing, false, context)?,
         arguments[0],
     )?;
-    finished.stderr_tail.lines().for_each(|line| context.output.log(line));
+    output.stderr_tail.lines().for_each(|line| context.output.log(line));
     Ok(true)
 }
 
 fn run(arguments: Vec<OsString>, input: ChildInput<'_>, context: &Context) -> Result<bool, Failure> {
     announce(&arguments, context);
     let verb = escape::path(&arguments[0]);
-    let finished = run_self(arguments, input, !context.output.json, context)?;
-    match finished.exit {
+    let output = run_self(arguments, input, !context.output.json, context)?;
+    match output.exit {
         ExitReason::Exited(status) if PARTIAL_STATUSES.contains(&status) => Ok(false),
-        _ => test_restore::expect_success(finished, &verb).map(|_| true),
+        _ => test_restore::ensure_success(output, &verb).map(|_| true),
     }
 }

@@ -43,13 +43,13 @@ pub(crate) fn is_done(state: &Path) -> bool {
 
 pub(crate) fn compare(context: &Context) -> Result<(), Failure> {
     let (state, settings) = (context.state_dir()?, context.settings()?);
-    let (mut read, mut same, mut same_prefix) = (0, 0, 0);
+    let (mut read_count, mut same_count, mut same_prefix_count) = (0, 0, 0);
     for (name, job) in &settings.job {
-        let choice = ["--job", name, "--repo", settings.repository_of(job).unwrap_or_default()];
+        let job_args = ["--job", name, "--repo", settings.repository_of(job).unwrap_or_default()];
         let backup = TaskHistoryStore::open(&state).load("backup", name).and_then(|record| record.done);
-        let began = backup.map_or(0, |backup| backup.began.seconds);
-        let (small, large) = sample_files(&choice, context)?;
-        read += (small.len() + large.len()) as u64;
+        let backup_start = backup.map_or(0, |backup| backup.began.seconds);
+        let (small, large) = sample_files(&job_args, context)?;
+        read_count += (small.len() + large.len()) as u64;
         if small.is_empty() && large.is_empty() {
             let result = CheckResult::not_checked("its backup has no file that could be compared");
             context
@@ -57,43 +57,46 @@ pub(crate) fn compare(context: &Context) -> Result<(), Failure> {
                 .warning(&CheckRecord::optional(format!("a restore of {name}"), result).to_string());
         }
         if !small.is_empty() {
-            let scratch = restore(&choice, &small, context)?;
+            let scratch = restore(&job_args, &small, context)?;
             for file in &small {
                 let restored_bytes =
                     read_bounded(&scratch.path.join(file.trim_start_matches('/')), FILE_MAX_BYTES)?;
                 let source = read_bounded(Path::new(file), FILE_MAX_BYTES).ok();
-                same += u64::from(is_same(file, source, &restored_bytes, began)?);
+                same_count += u64::from(is_same(file, source, &restored_bytes, backup_start)?);
             }
         }
         for file in &large {
-            let cat = invocation(arguments(&["cat", &format!("latest:{file}")], &choice), context)?;
+            let cat = invocation(arguments(&["cat", &format!("latest:{file}")], &job_args), context)?;
             let restored_bytes = read_prefix(ChildSession::start_without_stdin(&cat, context.interrupt()?)?);
             let restored_bytes =
                 restored_bytes.map_err(|error| SysError::at("restore", Path::new(file), error))?;
-            same_prefix += u64::from(is_same(
+            same_prefix_count += u64::from(is_same(
                 file,
                 File::open(file).and_then(read_prefix).ok(),
                 &restored_bytes,
-                began,
+                backup_start,
             )?);
         }
     }
-    let files = |count| format::counted(count, "file", "files");
+    let files = |count| format::pluralize(count, "file", "files");
     let compared = "restored and compared with the source: all the same";
-    let text = match (same, same_prefix) {
-        _ if read == 0 => {
+    let text = match (same_count, same_prefix_count) {
+        _ if read_count == 0 => {
             return Err(Failure::new(ErrorKind::Failed, "the backup has no file that could be compared")
                 .hint(
                     "mount the sources, or correct `sources` and `exclude` in lifeboat.toml; then run `lifeboat backup --all` and `lifeboat setup`",
                 ));
         }
         (0, 0) => {
-            format!("{} read back and verified; none has an unchanged source to compare with", files(read))
+            format!(
+                "{} read back and verified; none has an unchanged source to compare with",
+                files(read_count)
+            )
         }
-        (_, 0) => format!("{} {compared}", files(same)),
+        (_, 0) => format!("{} {compared}", files(same_count)),
         _ => format!(
             "{} {compared} (of large files, the first {})",
-            files(same + same_prefix),
+            files(same_count + same_prefix_count),
             format::size(FILE_MAX_BYTES)
         ),
     };
@@ -101,8 +104,8 @@ pub(crate) fn compare(context: &Context) -> Result<(), Failure> {
     Ok(atomic_write(&marker_path(&state), b"")?)
 }
 
-fn arguments(command: &[&str], choice: &[&str]) -> Vec<OsString> {
-    command.iter().chain(choice).map(OsString::from).collect()
+fn arguments(command: &[&str], job_args: &[&str]) -> Vec<OsString> {
+    command.iter().chain(job_args).map(OsString::from).collect()
 }
 
 fn read_prefix(contents: impl Read) -> io::Result<Vec<u8>> {
@@ -110,55 +113,60 @@ fn read_prefix(contents: impl Read) -> io::Result<Vec<u8>> {
     contents.take(FILE_MAX_BYTES).read_to_end(&mut bytes).map(|_| bytes)
 }
 
-fn restore(choice: &[&str], files: &[String], context: &Context) -> Result<ScratchDir, Failure> {
+fn restore(job_args: &[&str], files: &[String], context: &Context) -> Result<ScratchDir, Failure> {
     let scratch = ScratchDir::create(None, "setup", context)?;
-    let mut words = arguments(&["restore", "latest"], choice);
-    words.extend(["--target".into(), scratch.path.clone().into()]);
-    words.extend(files.iter().flat_map(|file| ["--include".into(), escape::glob(file).into()]));
-    let restored = run_self(words, ChildInput::Nothing, false, context)?;
+    let mut args = arguments(&["restore", "latest"], job_args);
+    args.extend(["--target".into(), scratch.path.clone().into()]);
+    args.extend(files.iter().flat_map(|file| ["--include".into(), escape::glob(file).into()]));
+    let restored = run_self(args, ChildInput::Nothing, false, context)?;
     // The scratch directory may not hold every attribute. The contents decide.
     if restored.exit != ExitReason::Exited(ErrorKind::Partial.exit_status().into()) {
-        expect_success(restored, "restore")?;
+        ensure_success(restored, "restore")?;
     }
     Ok(scratch)
 }
 
-/// False for a dump, and for a `file` that may have changed since the backup `began`. Other differences are errors.
-fn is_same(file: &str, source: Option<Vec<u8>>, restored_bytes: &[u8], began: i64) -> Result<bool, Failure> {
+/// False for a dump, and for a `file` that may have changed since the backup `backup_start`. Other differences are errors.
+fn is_same(
+    file: &str,
+    source: Option<Vec<u8>>,
+    restored_bytes: &[u8],
+    backup_start: i64,
+) -> Result<bool, Failure> {
     let is_same = source.as_deref() == Some(restored_bytes);
     // The times of a disk do not show that it was written to.
-    if !is_same && fs::metadata(file).is_ok_and(|now| now.is_file() && now.ctime() < began) {
+    if !is_same && fs::metadata(file).is_ok_and(|now| now.is_file() && now.ctime() < backup_start) {
         let text = format!("{} was restored with different contents", escape::text(file));
         return Err(Failure::new(ErrorKind::Damage, text));
     }
     Ok(is_same)
 }
 
-pub(crate) fn expect_success(finished: CommandOutput, verb: &str) -> Result<CommandOutput, Failure> {
-    if finished.is_success() {
-        Ok(finished)
+pub(crate) fn ensure_success(output: CommandOutput, verb: &str) -> Result<CommandOutput, Failure> {
+    if output.is_success() {
+        Ok(output)
     } else {
-        Err(Failure::new(ErrorKind::Failed, format!("lifeboat {verb} {}", finished.describe())))
+        Err(Failure::new(ErrorKind::Failed, format!("lifeboat {verb} {}", output.describe())))
     }
 }
 
 /// Some small and some large files of the newest backup, evenly spread over the first part of its listing.
-fn sample_files(choice: &[&str], context: &Context) -> Result<(Vec<String>, Vec<String>), Failure> {
-    let words = arguments(&["ls", "latest", "--recursive", "--json"], choice);
-    let listed = expect_success(run_self(words, ChildInput::Nothing, false, context)?, "ls")?.text();
+fn sample_files(job_args: &[&str], context: &Context) -> Result<(Vec<String>, Vec<String>), Failure> {
+    let args = arguments(&["ls", "latest", "--recursive", "--json"], job_args);
+    let listed = ensure_success(run_self(args, ChildInput::Nothing, false, context)?, "ls")?.text();
     let file = |line: &str| {
         // The last line may be incomplete.
         let row: Value = serde_json::from_str(line).ok()?;
-        let is_odd = row["path_base64"].is_string() || row["fault"].is_string();
-        let path = row["path"].as_str().filter(|_| row["type"] == "file" && !is_odd)?;
+        let is_unusable = row["path_base64"].is_string() || row["fault"].is_string();
+        let path = row["path"].as_str().filter(|_| row["type"] == "file" && !is_unusable)?;
         // The system's state is there even if all the sources are missing.
         let path = Some(path).filter(|path| !Path::new(path).starts_with(model::DIRECTORY))?;
         Some((path.to_owned(), row["size"].as_u64()?))
     };
     let (small, large) = listed.lines().filter_map(file).partition(|(_, size)| *size <= FILE_MAX_BYTES);
     let spread = |files: Vec<(String, u64)>, count: usize| {
-        let every = files.len().div_ceil(count).max(1);
-        files.into_iter().step_by(every).map(|(path, _)| path).collect()
+        let stride = files.len().div_ceil(count).max(1);
+        files.into_iter().step_by(stride).map(|(path, _)| path).collect()
     };
     Ok((spread(small, FILES_MAX), spread(large, LARGE_FILES_MAX)))
 }

@@ -11,7 +11,7 @@ use engine::filter::ExcludeRules;
 use engine::restore::options::literal_pattern;
 use engine::store::directory_of;
 use engine::text::escape;
-use machine::capture::contribute::{is_container, lacks_disks};
+use machine::capture::contribute::{has_unlisted_disks, is_container};
 use machine::coverage::{BackupScope, MountCoverage};
 use machine::model::storage::StorageLayout;
 use machine::model::storage::mounts::MountClass;
@@ -30,7 +30,7 @@ const PACKAGE_CACHES: [(&str, &str); 4] = [
     ("/var/cache/pacman/pkg", "*"),
 ];
 /// Where Docker keeps its volumes, also if it is installed later.
-const DOCKER_VOLUMES: &str = "/var/lib/docker/volumes";
+const DOCKER_VOLUMES_DIR: &str = "/var/lib/docker/volumes";
 
 /// The sources of the job, for the repository at `url`; adds its excludes to `rules`.
 ///
@@ -49,7 +49,7 @@ pub(crate) fn whole_machine_sources(
     let root = vec![PathBuf::from("/")];
     let everything = BackupScope {
         sources: root.clone(),
-        rules: rules::compiled(rules, context)?,
+        rules: rules::compile_excludes(rules, context)?,
         ..BackupScope::default()
     };
     let disks =
@@ -59,13 +59,13 @@ pub(crate) fn whole_machine_sources(
     // A subvolume counts as another file system, even if it is not mounted by itself.
     let has_subvolumes = storage.mounts.iter().any(|mount| mount.fs_type == "btrfs");
     if has_subvolumes {
-        let others = storage
+        let non_local_mounts = storage
             .mounts
             .iter()
             .filter(|mount| mount.class() != MountClass::Local && Path::new(&mount.target).is_dir());
-        let others = others.map(|mount| format!("{}/*", literal_pattern(&mount.target)));
+        let mount_patterns = non_local_mounts.map(|mount| format!("{}/*", literal_pattern(&mount.target)));
         exclude.extend(
-            others
+            mount_patterns
                 .chain([".snapshots/*".to_owned()])
                 .filter(|one| !TEMPORARY_PATHS.contains(&one.as_str()) && !one.starts_with("//")),
         );
@@ -88,9 +88,9 @@ pub(crate) fn check_root(storage: &StorageLayout) -> Option<CheckRecord> {
 
 /// Whether the job saves the system's state. If the user has only named paths, it is omitted where it would make
 /// backups partial.
-pub(crate) fn saves_state(is_whole: bool, inventory: &Inventory, context: &Context) -> bool {
+pub(crate) fn saves_state(is_whole_machine: bool, inventory: &Inventory, context: &Context) -> bool {
     let is_root = context.environment.is_root;
-    if is_root && !is_whole && lacks_disks(&inventory.storage, Path::new("/")) {
+    if is_root && !is_whole_machine && has_unlisted_disks(&inventory.storage, Path::new("/")) {
         context.output.note(
             "accounts, packages and services are not saved, because lsblk does not list the disks here",
         );
@@ -124,11 +124,11 @@ impl DiskSelection {
         let is_temporary = |point: &str| {
             TEMPORARY_PATHS.iter().any(|pattern| Path::new(point).starts_with(pattern.trim_end_matches('*')))
         };
-        for (point, coverage) in coverages {
-            let path = Path::new(&point);
+        for (mount_point, coverage) in coverages {
+            let path = Path::new(&mount_point);
             // A disk that is only plugged in, or is there for the backups, is not part of the machine.
-            let is_listed = storage.fstab.iter().any(|entry| entry.target == point)
-                || storage.mounts.iter().any(|mount| mount.target == point && mount.fs_type == "zfs");
+            let is_listed = storage.fstab.iter().any(|entry| entry.target == mount_point)
+                || storage.mounts.iter().any(|mount| mount.target == mount_point && mount.fs_type == "zfs");
             let is_external = ["/mnt", "/media", "/run/media"].iter().any(|dir| path.starts_with(dir))
                 && (!is_listed || repository_mount == Some(path));
             if coverage == MountCoverage::Excluded || rules.excludes_directory(path, Path::new("/")) {
@@ -147,12 +147,11 @@ impl DiskSelection {
                     ));
                 }
                 exclude.push(literal_pattern(path));
-            } else if point != "/"
+            } else if mount_point != "/"
                 && path.is_dir()
-                && storage
-                    .mounts
-                    .iter()
-                    .any(|mount| mount.target == point && (mount.device.is_some() || !is_temporary(&point)))
+                && storage.mounts.iter().any(|mount| {
+                    mount.target == mount_point && (mount.device.is_some() || !is_temporary(&mount_point))
+                })
             {
                 sources.push(path.to_owned());
             }
@@ -168,13 +167,14 @@ pub(crate) fn exclude_caches(sources: &[PathBuf], inventory: &Inventory, rules: 
     let packages =
         PACKAGE_CACHES.iter().filter(|(dir, _)| is_inside(dir.as_ref()) && Path::new(dir).exists());
     exclude.extend(packages.map(|(dir, files)| format!("{dir}/{files}")));
-    let mut stores = inventory.volume_stores.clone();
-    stores.extend(Some(PathBuf::from(DOCKER_VOLUMES)).filter(|usual| !stores.contains(usual)));
+    let mut volume_dirs = inventory.volume_dirs.clone();
+    volume_dirs.extend(Some(PathBuf::from(DOCKER_VOLUMES_DIR)).filter(|usual| !volume_dirs.contains(usual)));
     // Images and the state of containers are of no use as files. A project's job saves the images that it needs.
-    for store in stores.iter().filter(|store| is_inside(store)) {
-        let (top, volumes) = (literal_pattern(store.parent().unwrap_or(store)), literal_pattern(store));
+    for volume_dir in volume_dirs.iter().filter(|store| is_inside(store)) {
+        let (parent, volumes) =
+            (literal_pattern(volume_dir.parent().unwrap_or(volume_dir)), literal_pattern(volume_dir));
         exclude.extend([
-            format!("{top}/*"),
+            format!("{parent}/*"),
             format!("!{volumes}"),
             format!("{volumes}/*"),
             format!("!{volumes}/*/"),

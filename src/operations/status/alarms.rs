@@ -77,12 +77,12 @@ impl<'a> AlarmSync<'a> {
             .try_fold(RaiseResult::NoRecipients, |_, alarm| self.send(alarm, problem.host.is_some()))
     }
 
-    fn send(&self, alarm: &Alarm, is_of_other_host: bool) -> Result<RaiseResult, Failure> {
+    fn send(&self, alarm: &Alarm, is_other_host: bool) -> Result<RaiseResult, Failure> {
         let (job, repository) = (alarm.event.job.as_ref(), alarm.repository.as_ref());
-        let of = |job| notify::rules(self.context, self.notifications, job, repository);
+        let rules_for = |job| notify::rules(self.context, self.notifications, job, repository);
         // The rules of a job with the same name are the last resort: they may feed this machine's heartbeat.
-        let general = of(None)?;
-        let rules = if is_of_other_host && !general.is_empty() { general } else { of(job)? };
+        let general_rules = rules_for(None)?;
+        let rules = if is_other_host && !general_rules.is_empty() { general_rules } else { rules_for(job)? };
         let mut event = NotifyEvent {
             id: EventId::random(),
             time: self.notifier.now(),
@@ -98,13 +98,13 @@ impl<'a> AlarmSync<'a> {
 pub fn raise(context: &Context, kind: ProblemKind) {
     let raised = Notifications::open(context).and_then(|notifications| {
         if !notifications.config.channels.is_empty() {
-            let channels = AlarmSync::open(context, &notifications)?;
+            let alarms = AlarmSync::open(context, &notifications)?;
             for problem in health::health_report(context, false)?
                 .problems
                 .iter()
                 .filter(|it| it.kind == kind && it.host.is_none())
             {
-                notify::await_delivery(context, channels.raise(problem));
+                notify::await_delivery(context, alarms.raise(problem));
             }
         }
         Ok(())

@@ -19,7 +19,7 @@ use engine::store::ssh::ServerCapabilities;
 use engine::sys::file::{read_json, remove_if_present, write_json};
 use monitoring::health::exposure::DeleteProtection;
 
-const FILE: &str = "powers";
+const PERMISSIONS_FILE: &str = "powers";
 
 /// Tests in each bucket of `choice` whether this machine's access key can replace and delete objects, and records the
 /// result.
@@ -31,7 +31,7 @@ pub(crate) fn probe_buckets(
     for options in choice.urls().filter_map(location::bucket).flatten() {
         let lock =
             options.lock.into_iter().chain(repository.config().lock_policy()).map(|lock| lock.mode).max();
-        let file = LocationPin::of(&context.state_dir()?, &options.location()).file(FILE);
+        let file = LocationPin::of(&context.state_dir()?, &options.location()).file(PERMISSIONS_FILE);
         let store = Arc::new(S3Store::new(choice.store_options.apply_to(options), false));
         let client = Client::new(store.clone())?.with_interrupt(context.interrupt_flag());
         match client
@@ -52,12 +52,12 @@ pub(crate) fn probe_buckets(
 /// With replicas, the weakest store counts. `None` while a server that has not responded could change the result.
 pub(crate) fn evaluate(state: &Path, repository: &Repository) -> Option<DeleteProtection> {
     let servers = repository.client().servers();
-    let guards: Vec<Option<DeleteProtection>> =
+    let protections: Vec<Option<DeleteProtection>> =
         servers.iter().map(|(location, server)| evaluate_store(state, location, server.as_ref())).collect();
     let weak = [Some(DeleteProtection::Nothing), Some(DeleteProtection::Overwrites)];
     if let Some(lock) = repository.client().weakest_lock_policy() {
-        let is_open = weak.iter().any(|guard| guards.contains(guard));
-        return Some(if is_open {
+        let has_weak_store = weak.iter().any(|guard| protections.contains(guard));
+        return Some(if has_weak_store {
             DeleteProtection::Bypassed
         } else {
             DeleteProtection::Locks(lock.duration.as_secs())
@@ -65,7 +65,7 @@ pub(crate) fn evaluate(state: &Path, repository: &Repository) -> Option<DeletePr
     }
     let mut weakest_first =
         weak.into_iter().chain([None, Some(DeleteProtection::Unknown), Some(DeleteProtection::Versions)]);
-    weakest_first.find(|guard| guards.contains(guard)).unwrap_or(Some(DeleteProtection::Refusal))
+    weakest_first.find(|guard| protections.contains(guard)).unwrap_or(Some(DeleteProtection::Refusal))
 }
 
 /// What the store at `location` does with a delete. `lifeboat serve` reports the roles to which it restricts this
@@ -78,15 +78,19 @@ fn evaluate_store(
     match (server.and_then(|server| server.roles.as_ref()), Scheme::of(location)) {
         (Some(roles), _) if roles.iter().all(|role| *role == Role::Writer) => Some(DeleteProtection::Refusal),
         (None, Scheme::Serve) if server.is_none() => None,
-        (None, Scheme::S3) => Some(match read_json(&LocationPin::of(state, location).file(FILE), 4096) {
-            None => DeleteProtection::Unknown,
-            Some(EffectivePermissions { destroys: true, replaces: true, deletes: false }) => {
-                DeleteProtection::Overwrites
-            }
-            Some(EffectivePermissions { destroys: true, .. }) => DeleteProtection::Nothing,
-            Some(EffectivePermissions { replaces: false, deletes: false, .. }) => DeleteProtection::Refusal,
-            Some(_) => DeleteProtection::Versions,
-        }),
+        (None, Scheme::S3) => {
+            Some(match read_json(&LocationPin::of(state, location).file(PERMISSIONS_FILE), 4096) {
+                None => DeleteProtection::Unknown,
+                Some(EffectivePermissions { destroys: true, replaces: true, deletes: false }) => {
+                    DeleteProtection::Overwrites
+                }
+                Some(EffectivePermissions { destroys: true, .. }) => DeleteProtection::Nothing,
+                Some(EffectivePermissions { replaces: false, deletes: false, .. }) => {
+                    DeleteProtection::Refusal
+                }
+                Some(_) => DeleteProtection::Versions,
+            })
+        }
         _ => Some(DeleteProtection::Nothing),
     }
 }

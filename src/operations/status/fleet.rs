@@ -12,8 +12,10 @@ use monitoring::health::objectives::Objectives;
 
 /// Whether `choice` is the configured repository `name`, however it was named. Without a name, any is.
 pub(crate) fn is_same_repository(settings: &Settings, name: Option<&str>, choice: &RepositoryChoice) -> bool {
-    let Some(own) = name.and_then(|name| settings.repository.get(name)) else { return true };
-    choice.name.as_deref() == name || own.url == choice.url || location::is_same(&own.url, &choice.url)
+    let Some(repository) = name.and_then(|name| settings.repository.get(name)) else { return true };
+    choice.name.as_deref() == name
+        || repository.url == choice.url
+        || location::is_same(&repository.url, &choice.url)
 }
 
 /// The title that records use for the configured repository `name`. An option or variable changes the title only if it
@@ -30,14 +32,14 @@ pub(crate) fn title_of(context: &Context, name: Option<&str>) -> Result<String, 
 /// The `retention_hosts` of jobs, and the tables `[fleet.NAME]`.
 pub fn policies(context: &Context) -> Result<Vec<FleetPolicy>, Failure> {
     let settings = context.settings()?;
-    let some =
+    let without_wildcard =
         |names: &[String]| if names.iter().any(|name| name == "*") { Vec::new() } else { names.to_vec() };
     let mut policies = Vec::new();
     for (name, job) in settings.job.iter().filter(|(_, job)| !job.retention_hosts.is_empty()) {
         policies.push(FleetPolicy {
             name: name.clone(),
             repository: title_of(context, settings.repository_of(job))?,
-            hosts: some(&job.retention_hosts),
+            hosts: without_wildcard(&job.retention_hosts),
             jobs: vec![name.clone()],
             has_retention: !job.retention.policy().is_empty(),
             objectives: Objectives::default(),
@@ -48,8 +50,8 @@ pub fn policies(context: &Context) -> Result<Vec<FleetPolicy>, Failure> {
         policies.push(FleetPolicy {
             name: name.clone(),
             repository: title_of(context, settings.repository_of_fleet(fleet))?,
-            hosts: some(&fleet.hosts),
-            jobs: some(&fleet.jobs),
+            hosts: without_wildcard(&fleet.hosts),
+            jobs: without_wildcard(&fleet.jobs),
             has_retention: !fleet.retention.policy().is_empty(),
             objectives: fleet.objectives.clone(),
             is_fleet: true,
@@ -60,10 +62,11 @@ pub fn policies(context: &Context) -> Result<Vec<FleetPolicy>, Failure> {
 
 /// The titles of the repositories that `watch` queries: those of jobs and fleets, and the default one. Others hold
 /// copies, and may be offline.
-pub(crate) fn watched(context: &Context) -> Result<Vec<String>, Failure> {
-    let (settings, any) = (context.settings()?, JobSettings::default());
-    let of_jobs = settings.job.values().chain([&any]).map(|job| settings.repository_of(job));
-    let names = of_jobs.chain(settings.fleet.values().map(|fleet| settings.repository_of_fleet(fleet)));
+pub(crate) fn watched_repositories(context: &Context) -> Result<Vec<String>, Failure> {
+    let (settings, default_job) = (context.settings()?, JobSettings::default());
+    let job_repositories = settings.job.values().chain([&default_job]).map(|job| settings.repository_of(job));
+    let names =
+        job_repositories.chain(settings.fleet.values().map(|fleet| settings.repository_of_fleet(fleet)));
     let mut titles = BTreeSet::new();
     for name in names.filter(|name| name.is_some() || settings.repository.is_empty()) {
         titles.insert(title_of(context, name)?);

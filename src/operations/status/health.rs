@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use config::model::{JobSettings, Settings};
-use config::{HOOK_FILE, deprecated};
+use config::{WEBHOOK_FILE, deprecated};
 use context::exit::Failure;
 use context::rotation;
 use context::secrets::OtherKeys;
@@ -29,7 +29,7 @@ use monitoring::health::acknowledged::AcknowledgedProblems;
 use monitoring::health::change::history::LossHistory;
 use monitoring::health::exposure::Exposure;
 use monitoring::health::host_list::ExpectedJob;
-use monitoring::health::inputs::{ConfiguredJob, FLEET, HealthInputs};
+use monitoring::health::inputs::{ConfiguredJob, FLEET_KIND, HealthInputs};
 use monitoring::health::kind::ProblemKind;
 use monitoring::health::record::TaskHistoryStore;
 use monitoring::health::report;
@@ -51,25 +51,25 @@ use crate::notify::config_id;
 use crate::status::{fleet, host_report, wal};
 
 /// A repository with more snapshots or bytes than this has its packs listed only once a day, for its size.
-const LARGE_REPOSITORY: (u64, u64) = (1000, 32 << 30);
+const LARGE_REPOSITORY_THRESHOLD: (u64, u64) = (1000, 32 << 30);
 const DAY_SECONDS: i64 = 86_400;
 
-/// Computes health from local files. With `expects`, jobs that have never run are expected from now on.
-pub fn health_report(context: &Context, expects: bool) -> Result<HealthReport, Failure> {
-    Ok(HealthReport::new(&collect_inputs(context, expects)?))
+/// Computes health from local files. With `expect_new_jobs`, jobs that have never run are expected from now on.
+pub fn health_report(context: &Context, expect_new_jobs: bool) -> Result<HealthReport, Failure> {
+    Ok(HealthReport::new(&collect_inputs(context, expect_new_jobs)?))
 }
 
 /// Collects the inputs of [`health_report`].
-pub fn collect_inputs(context: &Context, expects: bool) -> Result<HealthInputs, Failure> {
+pub fn collect_inputs(context: &Context, expect_new_jobs: bool) -> Result<HealthInputs, Failure> {
     let settings = context.settings()?;
     let state = context.state_dir()?;
     let records = TaskHistoryStore::open(&state);
     let jobs = jobs(context)?;
-    let expectations = deprecated::expectations(settings);
-    let (policies, watched) = (fleet::policies(context)?, fleet::watched(context)?);
-    if expects {
+    let expectations = deprecated::expected_tasks(settings);
+    let (policies, watched) = (fleet::policies(context)?, fleet::watched_repositories(context)?);
+    if expect_new_jobs {
         for policy in policies.iter().filter(|policy| policy.is_fleet) {
-            records.load_or_create(FLEET, &policy.repository, context.clock.now())?;
+            records.load_or_create(FLEET_KIND, &policy.repository, context.clock.now())?;
         }
         for task in &expectations {
             records.load_or_create(&task.kind, &task.name, context.clock.now())?;
@@ -79,16 +79,17 @@ pub fn collect_inputs(context: &Context, expects: bool) -> Result<HealthInputs, 
         }
     }
     let loss = |job: &ConfiguredJob| Some((job.name.clone(), LossHistory::load(&state, &job.name).open?));
-    let is_away =
-        |url: &str| expects && directory_of(url).is_some_and(|dir| disks::is_disk_unmounted(context, &dir));
-    let undelivered = undelivered(&state).map_err(|why| {
+    let is_unmounted = |url: &str| {
+        expect_new_jobs && directory_of(url).is_some_and(|dir| disks::is_disk_unmounted(context, &dir))
+    };
+    let undelivered = undelivered_count(&state).map_err(|why| {
         CheckRecord::optional("whether all messages were delivered", CheckResult::not_checked(why))
     });
     Ok(HealthInputs {
         unmounted: settings
             .repository
             .iter()
-            .filter(|(_, one)| is_away(&one.url))
+            .filter(|(_, one)| is_unmounted(&one.url))
             .map(|(name, _)| name.clone())
             .collect(),
         rotations: repositories(context)?
@@ -96,19 +97,19 @@ pub fn collect_inputs(context: &Context, expects: bool) -> Result<HealthInputs, 
             .flat_map(|choice| rotation::rotations(context, choice))
             .filter(RotationStatus::is_rotating)
             .collect(),
-        in_buckets: repositories(context)?
+        bucket_repositories: repositories(context)?
             .iter()
             .filter(|choice| choice.stores().are_buckets())
             .map(RepositoryChoice::title)
             .collect(),
         losses: jobs.iter().filter_map(loss).collect(),
         is_backing_up: jobs.iter().any(|job| records.is_running("backup", &job.name)),
-        wake_history: if expects { WakeHistory::update } else { WakeHistory::read }(
+        wake_history: if expect_new_jobs { WakeHistory::update } else { WakeHistory::read }(
             &state,
             context.clock.now(),
         ),
         acknowledged: AcknowledgedProblems::load(&state),
-        reported: reported_failures(context, &state)?,
+        reported_failures: reported_failures(context, &state)?,
         now: context.clock.now(),
         host: selection::event_host(context),
         jobs,
@@ -118,14 +119,14 @@ pub fn collect_inputs(context: &Context, expects: bool) -> Result<HealthInputs, 
             .into_iter()
             .filter(|one| settings.repository.contains_key(&one.repository))
             .collect(),
-        watched,
-        logs: wal::wal_health(context)?,
+        watched_repositories: watched,
+        wal_health: wal::wal_health(context)?,
         expectations,
-        records: records.as_of(context.clock.now()),
+        records: records.list_as_of(context.clock.now()),
         views: cached_views(context, &state)?,
-        wear: repair_log::load_all(context)?,
+        repair_logs: repair_log::load_all(context)?,
         not_checked: Vec::from_iter(undelivered.clone().err()),
-        undelivered: undelivered.unwrap_or_default(),
+        undelivered_count: undelivered.unwrap_or_default(),
         other_problems: [
             unfinished_runbooks(&RunStore::of(&state)),
             interrupted_restores(&state),
@@ -138,14 +139,14 @@ pub fn collect_inputs(context: &Context, expects: bool) -> Result<HealthInputs, 
 
 /// What runs have reported of the jobs and repositories that this machine still has, under its present name.
 fn reported_failures(context: &Context, state: &Path) -> Result<Vec<ReportedFailure>, Failure> {
-    let (settings, mut all) =
+    let (settings, mut failures) =
         (context.settings()?, ReportedFailures::open(state, &config_id(context)).list());
-    all.retain(|ReportedFailure { event, about, repository, .. }| {
+    failures.retain(|ReportedFailure { event, about, repository, .. }| {
         event.host == selection::event_host(context)
             && repository.as_ref().is_none_or(|name| settings.repository.contains_key(name))
             && (event.job.as_ref() != Some(about) || settings.job.contains_key(about))
     });
-    Ok(all)
+    Ok(failures)
 }
 
 /// The cached view of each repository in use, under its current name. Titles are not unique: one repository may have
@@ -153,21 +154,21 @@ fn reported_failures(context: &Context, state: &Path) -> Result<Vec<ReportedFail
 fn cached_views(context: &Context, state: &Path) -> Result<Vec<RepositoryView>, Failure> {
     let (is_configured, in_use) = (!context.settings()?.repository.is_empty(), repositories(context)?);
     let configured = |name: &String| context.other_repository(name, &OtherKeys::default());
-    let named: Vec<RepositoryChoice> = context.settings()?.repository.keys().flat_map(configured).collect();
-    let mut all = RepositoryView::list(state);
-    all.sort_by_key(|view| std::cmp::Reverse(view.asked));
+    let choices: Vec<RepositoryChoice> = context.settings()?.repository.keys().flat_map(configured).collect();
+    let mut views = RepositoryView::list(state);
+    views.sort_by_key(|view| std::cmp::Reverse(view.asked));
     let mut kept: Vec<RepositoryView> = Vec::new();
-    for mut view in all {
-        let is_at = |choice: &&RepositoryChoice| match &view.source {
+    for mut view in views {
+        let matches_view = |choice: &&RepositoryChoice| match &view.source {
             Some(source) => choice.urls().any(|url| url == source.url || location::is_same(url, &source.url)),
             None => {
                 choice.title() == view.repository || choice.url.split('?').next() == Some(&view.repository)
             }
         };
-        let there = || named.iter().chain(&in_use).filter(is_at);
-        match there()
+        let matching_choices = || choices.iter().chain(&in_use).filter(matches_view);
+        match matching_choices()
             .find(|choice| choice.title() == view.repository && choice.name.is_some())
-            .or(there().next())
+            .or(matching_choices().next())
         {
             Some(choice) => view.repository = choice.title(),
             None if is_configured => continue,
@@ -189,36 +190,36 @@ fn cached_views(context: &Context, state: &Path) -> Result<Vec<RepositoryView>, 
 /// The configured jobs; if there are none, everything that was backed up by hand.
 fn jobs(context: &Context) -> Result<Vec<ConfiguredJob>, Failure> {
     let settings = context.settings()?;
-    let here = selection::event_host(context);
-    let fact = |(name, job): (&String, &JobSettings)| {
+    let local_host = selection::event_host(context);
+    let configured_job = |(name, job): (&String, &JobSettings)| {
         Ok::<_, Failure>(ConfiguredJob {
             name: name.clone(),
-            host: job.host.clone().unwrap_or_else(|| here.clone()),
+            host: job.host.clone().unwrap_or_else(|| local_host.clone()),
             repository: fleet::title_of(context, settings.repository_of(job))?,
             objectives: job.objectives.or(&settings.objectives),
         })
     };
     if !settings.job.is_empty() {
-        return settings.job.iter().map(fact).collect();
+        return settings.job.iter().map(configured_job).collect();
     }
     let records = TaskHistoryStore::open(&context.state_dir()?).list();
-    let typed = records.into_iter().filter_map(|record| {
+    let ad_hoc_jobs = records.into_iter().filter_map(|record| {
         let repository = record.name.strip_suffix('/').filter(|_| record.kind == "backup")?.to_owned();
         Some(ConfiguredJob {
             name: record.name,
-            host: here.clone(),
+            host: local_host.clone(),
             repository,
             objectives: settings.objectives.clone(),
         })
     });
-    Ok(typed.collect())
+    Ok(ad_hoc_jobs.collect())
 }
 
 /// Channels that cannot send because a secret file is missing, as on a recovered machine.
 pub(crate) fn missing_secret_problems(settings: &Settings) -> Vec<HealthProblem> {
     let problem = |(channel, file): (String, PathBuf)| {
         let path = shell(&file.to_string_lossy());
-        let command = if file.ends_with(HOOK_FILE) {
+        let command = if file.ends_with(WEBHOOK_FILE) {
             "lifeboat setup --notify URL".into()
         } else {
             format!("(umask 077; cat > {path})")
@@ -229,14 +230,15 @@ pub(crate) fn missing_secret_problems(settings: &Settings) -> Vec<HealthProblem>
     settings.missing_secret_files().into_iter().map(problem).collect()
 }
 
-fn undelivered(state: &Path) -> Result<u64, String> {
+fn undelivered_count(state: &Path) -> Result<u64, String> {
     if !state.join("notify").is_dir() {
         return Ok(0);
     }
-    let found = Outbox::open(state).and_then(|outbox| outbox.list()).map_err(|error| chain(&error))?;
-    let is_open = |state| matches!(state, DeliveryState::Pending | DeliveryState::Failed);
-    let deliveries = found.entries.iter().filter(|entry| entry.is_open()).flat_map(|entry| &entry.deliveries);
-    Ok(deliveries.filter(|delivery| is_open(delivery.state)).count() as u64)
+    let listing = Outbox::open(state).and_then(|outbox| outbox.list()).map_err(|error| chain(&error))?;
+    let is_undelivered = |state| matches!(state, DeliveryState::Pending | DeliveryState::Failed);
+    let deliveries =
+        listing.entries.iter().filter(|entry| entry.is_open()).flat_map(|entry| &entry.deliveries);
+    Ok(deliveries.filter(|delivery| is_undelivered(delivery.state)).count() as u64)
 }
 
 /// Runbook runs that are unfinished but not currently executing.
@@ -251,12 +253,13 @@ fn unfinished_runbooks(runs: &RunStore) -> Vec<HealthProblem> {
 
 /// Interrupted rescues and plans.
 fn interrupted_restores(state: &Path) -> Vec<HealthProblem> {
-    let rescues = rescues::unfinished(state);
-    let is_part = |run: &InterruptedRun| rescues.iter().any(|rescue| rescue.plans.contains(&run.plan));
-    let plans = interrupted_runs(state).into_iter().filter(|run| !is_part(run)).map(|run| {
+    let rescues = rescues::unfinished_rescues(state);
+    let is_part_of_rescue =
+        |run: &InterruptedRun| rescues.iter().any(|rescue| rescue.plans.contains(&run.plan));
+    let plans = interrupted_runs(state).into_iter().filter(|run| !is_part_of_rescue(run)).map(|run| {
         let text =
             format!("this restore was interrupted; {} of {} steps are done", run.steps_done, run.steps);
-        HealthProblem::new(&run.name, text, run.command()).of_kind(ProblemKind::RunUnfinished)
+        HealthProblem::new(&run.name, text, run.resume_command()).of_kind(ProblemKind::RunUnfinished)
     });
     let describe = |rescue: &RescueState| {
         let target = shell(&rescue.target.to_string_lossy());
@@ -302,15 +305,16 @@ pub fn refresh(context: &Context) -> Result<Option<ErrorKind>, Failure> {
 /// key allows that. Only a machine that monitors other hosts warns about failures, because cron mails all output.
 pub fn sync_watched(context: &Context) -> Result<(), Failure> {
     let inputs = collect_inputs(context, false)?;
-    let is_watched =
-        |choice: &RepositoryChoice| inputs.watched.contains(&choice.title()) && host_report::has_key(choice);
+    let is_watched = |choice: &RepositoryChoice| {
+        inputs.watched_repositories.contains(&choice.title()) && host_report::has_key(choice)
+    };
     for choice in repositories(context)?.into_iter().filter(is_watched) {
         let title = choice.title();
         let has_others = has_other_hosts(&inputs, &title);
         // To find a key slot with more permissions than a writer's, a host would have to try the slots of all other hosts.
         let role = if has_others { Role::Maintainer } else { Role::Writer };
         let opened = opening::open_choice(context, &host_report::fail_fast(&choice), role);
-        let asked = opened.and_then(|repository| {
+        let result = opened.and_then(|repository| {
             // If this fails, the next backup reports it.
             let _ = host_report::report_all(context, &choice, &repository);
             // A machine that is alone in its repository relies on its own records.
@@ -324,7 +328,7 @@ pub fn sync_watched(context: &Context) -> Result<(), Failure> {
                 wal::update_records(context, (&repository, &title), None)
             }
         });
-        if let Some(failure) = asked.err().filter(|_| has_others) {
+        if let Some(failure) = result.err().filter(|_| has_others) {
             context.output.warning(&format!("{title} cannot be queried: {}", failure.message()));
         }
     }
@@ -362,18 +366,18 @@ pub fn query_view(repository: &Repository, title: &str) -> Result<(RepositoryVie
     query_view_with(repository, title, |_| ())
 }
 
-/// Like [`query_view`], and passes the snapshots to `also`.
+/// Like [`query_view`], and passes the snapshots to `on_snapshots`.
 fn query_view_with(
     repository: &Repository,
     title: &str,
-    also: impl FnOnce(&[Snapshot]),
+    on_snapshots: impl FnOnce(&[Snapshot]),
 ) -> Result<(RepositoryView, bool), Failure> {
     // Date the view from the start of the query, because a backup may end while the listing is under way.
-    let asked = SystemClock.now();
-    let overview = hosts::overview(repository, asked)?;
-    also(&overview.snapshots);
+    let queried_at = SystemClock.now();
+    let overview = hosts::overview(repository, queried_at)?;
+    on_snapshots(&overview.snapshots);
     let has_loss = overview.has_loss;
-    Ok((build_view(repository, title, overview, asked), has_loss))
+    Ok((build_view(repository, title, overview, queried_at), has_loss))
 }
 
 /// Like [`query_view`], but reads no further records if `list` has left some out. Its counts are then too low.
@@ -397,10 +401,11 @@ fn build_view(
     repository: &Repository,
     title: &str,
     overview: hosts::HostsOverview,
-    asked: Timestamp,
+    queried_at: Timestamp,
 ) -> RepositoryView {
-    let view = RepositoryView::new(title, &overview.snapshots, 0, repository.machine_id().as_deref(), asked);
-    RepositoryView { members: overview.members, ..view }
+    let view =
+        RepositoryView::new(title, &overview.snapshots, 0, repository.machine_id().as_deref(), queried_at);
+    RepositoryView { members: overview.hosts, ..view }
 }
 
 /// Like [`query_view`], and caches the result for `status`.
@@ -409,15 +414,18 @@ pub fn update_view(
     repository: &Repository,
     title: &str,
 ) -> Result<(RepositoryView, bool), Failure> {
-    let note_logs = |snapshots: &[Snapshot]| {
+    let update_wal_records = |snapshots: &[Snapshot]| {
         if let Err(failure) = wal::update_records(context, (repository, title), Some(snapshots)) {
-            context.output.warning(&format!("cannot determine the WAL status of a database: {}", failure.message()));
+            context
+                .output
+                .warning(&format!("cannot determine the WAL status of a database: {}", failure.message()));
         }
     };
     let ((mut view, has_loss), state) =
-        (query_view_with(repository, title, note_logs)?, context.state_dir()?);
-    let is_large =
-        |last: &RepositoryView| last.snapshots > LARGE_REPOSITORY.0 || last.stored_bytes > LARGE_REPOSITORY.1;
+        (query_view_with(repository, title, update_wal_records)?, context.state_dir()?);
+    let is_large = |last: &RepositoryView| {
+        last.snapshots > LARGE_REPOSITORY_THRESHOLD.0 || last.stored_bytes > LARGE_REPOSITORY_THRESHOLD.1
+    };
     let is_recent =
         |last: &RepositoryView| (0..DAY_SECONDS).contains(&(view.asked.seconds - last.sized.seconds));
     match RepositoryView::load(&state, title).filter(|last| is_large(last) && is_recent(last)) {
@@ -429,8 +437,8 @@ pub fn update_view(
     }
     let configured =
         context.other_repository(title, &OtherKeys::default()).ok().filter(|one| one.name.is_some());
-    let typed = context.repository(None).ok().filter(|one| one.title() == title);
-    let url = configured.or(typed).map_or_else(|| repository.client().location(), |choice| choice.url);
+    let selected = context.repository(None).ok().filter(|one| one.title() == title);
+    let url = configured.or(selected).map_or_else(|| repository.client().location(), |choice| choice.url);
     let url = directory_of(&url).map_or(url, |path| absolute(&path).to_string_lossy().into_owned());
     let mut repaired = damage::load(repository).mended;
     repaired.merge(&repair_log::pending_repairs(context, &url));

@@ -17,20 +17,21 @@ use engine::sys::process::host_name;
 const FILE_MAX_BYTES: u64 = 64 << 10;
 const NAMES_MAX: usize = 100;
 
-fn file(repository: &Repository) -> PathBuf {
+fn record_path(repository: &Repository) -> PathBuf {
     repository.history_dir().join("host-names")
 }
 
 /// The host names under which this machine has run jobs, newest first.
-pub(crate) fn names(repository: &Repository) -> Vec<String> {
-    read_json(&file(repository), FILE_MAX_BYTES).unwrap_or_default()
+pub(crate) fn past_host_names(repository: &Repository) -> Vec<String> {
+    read_json(&record_path(repository), FILE_MAX_BYTES).unwrap_or_default()
 }
 
 /// Records that this machine runs the jobs of `host`.
-pub(crate) fn remember(repository: &Repository, host: &str) {
-    let all: Vec<String> = [host.to_owned()].into_iter().chain(names(repository)).take(NAMES_MAX).collect();
+pub(crate) fn record_host_name(repository: &Repository, host: &str) {
+    let all: Vec<String> =
+        [host.to_owned()].into_iter().chain(past_host_names(repository)).take(NAMES_MAX).collect();
     // If this fails, a former name stays overdue until `host retire`.
-    let _ = write_json(&file(repository), &all);
+    let _ = write_json(&record_path(repository), &all);
 }
 
 /// Call this before writing the host report for `host`. A host name set in the configuration says nothing about the
@@ -42,7 +43,7 @@ pub(super) fn retire_former_name(
     job_reports: &[JobReport],
 ) -> Result<(), Failure> {
     let (client, keyring, now) = (repository.client(), repository.keyring(), context.clock.now());
-    let former = names(repository).into_iter().next();
+    let former = past_host_names(repository).into_iter().next();
     if host != host_for_key(&host_name()) || former.as_deref() == Some(host) {
         return Ok(());
     }
@@ -59,6 +60,6 @@ pub(super) fn retire_former_name(
             now,
         )?;
     }
-    remember(repository, host);
+    record_host_name(repository, host);
     Ok(())
 }

@@ -57,9 +57,9 @@ pub(crate) fn has_key(choice: &RepositoryChoice) -> bool {
 /// `choice` with few retries and no retry notices, for work that the next run repeats anyway.
 pub(crate) fn fail_fast(choice: &RepositoryChoice) -> RepositoryChoice {
     let mut quick = replicas::with_short_timeout(choice);
-    quick.store_options.attempts = quick.store_options.attempts.min(3);
+    quick.store_options.attempts_max = quick.store_options.attempts_max.min(3);
     quick.store_options.retry_deadline = quick.store_options.retry_deadline.min(Duration::from_secs(30));
-    quick.store_options.notice = None;
+    quick.store_options.on_notice = None;
     quick
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn fail_fast(choice: &RepositoryChoice) -> RepositoryChoice {
 pub(crate) fn after_backup(
     context: &Context,
     job: NamedJob<'_>,
-    typed: Option<&String>,
+    host_override: Option<&String>,
     access: RepositoryAccess,
     has_failed: bool,
 ) {
@@ -75,7 +75,7 @@ pub(crate) fn after_backup(
         let choice = context.repository(Some(job.1))?;
         let repository = match access {
             RepositoryAccess::Open(repository) if !has_failed => *repository,
-            RepositoryAccess::Open(open) if lacks_quorum(&open) => return Ok(()),
+            RepositoryAccess::Open(open) if would_miss_quorum(&open) => return Ok(()),
             // The store itself may be what has failed.
             RepositoryAccess::Open(open) => {
                 let client = opening::store(context, &fail_fast(&choice), ExpectedContents::Repository)?;
@@ -99,7 +99,7 @@ pub(crate) fn after_backup(
             kit::check_access_keys(context, &choice, repository.client());
         }
         let host = host_of(context, job.1);
-        match typed.filter(|typed| **typed != host) {
+        match host_override.filter(|typed| **typed != host) {
             Some(typed) => write_report(context, &repository, (typed, job.0), &[job]),
             None => write_report(context, &repository, (&host, ""), &jobs_of(context, &choice, &host)?),
         }
@@ -116,9 +116,9 @@ pub(crate) fn after_backup(
 }
 
 /// Whether a host report would miss the write quorum, and so only make the replicas diverge.
-fn lacks_quorum(repository: &Repository) -> bool {
+fn would_miss_quorum(repository: &Repository) -> bool {
     repository.client().store().replicas().is_some_and(|replicas| {
-        let state = replicas.set().state();
+        let state = replicas.replica_set().state();
         let is_up = |one: &&ReplicaState| one.is_reachable && one.role == "required";
         state.replicas.iter().filter(is_up).count() < state.write_quorum
     })
@@ -149,11 +149,16 @@ fn jobs_of<'a>(
     host: &str,
 ) -> Result<Vec<NamedJob<'a>>, Failure> {
     let settings = context.settings()?;
-    let is_its = |job: &JobSettings| {
+    let matches_host_and_repository = |job: &JobSettings| {
         host_of(context, job) == host
             && fleet::is_same_repository(settings, settings.repository_of(job), choice)
     };
-    Ok(settings.job.iter().filter(|(_, job)| is_its(job)).map(|(name, job)| (name.as_str(), job)).collect())
+    Ok(settings
+        .job
+        .iter()
+        .filter(|(_, job)| matches_host_and_repository(job))
+        .map(|(name, job)| (name.as_str(), job))
+        .collect())
 }
 
 /// Writes the report of `jobs` for `host`. Other jobs that were reported earlier under the same `scope` are marked as
@@ -169,24 +174,28 @@ fn write_report(
     let configuration = config::locate(context.global.config.as_deref(), &context.environment).map(absolute);
     let name = blake3::hash(format!("{configuration:?} {host:?} {scope:?}").as_bytes()).to_hex();
     let file = repository.history_dir().join(format!("stated-{}", &name[..16]));
-    let before: LastHostReport = read_json(&file, FILE_MAX_BYTES).unwrap_or_default();
+    let previous_report: LastHostReport = read_json(&file, FILE_MAX_BYTES).unwrap_or_default();
     let state = context.state_dir()?;
-    let (records, awake) = (TaskHistoryStore::open(&state).as_of(now), WakeHistory::read(&state, now));
-    let mut job_reports: Vec<JobReport> =
-        jobs.iter().map(|job| build_job_report(*job, (&state, &records, &awake), keyring.role())).collect();
+    let (records, wake_history) =
+        (TaskHistoryStore::open(&state).list_as_of(now), WakeHistory::read(&state, now));
+    let mut job_reports: Vec<JobReport> = jobs
+        .iter()
+        .map(|job| build_job_report(*job, (&state, &records, &wake_history), keyring.role()))
+        .collect();
     for job_report in &mut job_reports {
-        let known = before.jobs.iter().find(|old| old.name == job_report.name && old.dropped.is_none());
-        job_report.since = known.and_then(|old| old.since).or(Some(now));
+        let previous_job =
+            previous_report.jobs.iter().find(|old| old.name == job_report.name && old.dropped.is_none());
+        job_report.since = previous_job.and_then(|old| old.since).or(Some(now));
         // A job's retention policy does not apply to a host that is only named on the command line.
         job_report.has_retention &= scope.is_empty();
     }
-    job_reports.extend(dropped_jobs(&before.jobs, &job_reports, now));
+    job_reports.extend(dropped_jobs(&previous_report.jobs, &job_reports, now));
     if job_reports.is_empty() {
         return Ok(());
     }
     host_rename::retire_former_name(context, repository, host, &job_reports)?;
     let listed = notes::list(client, Some(host))?;
-    if job_reports == before.jobs && listed.iter().any(|key| key.as_str() == before.key) {
+    if job_reports == previous_report.jobs && listed.iter().any(|key| key.as_str() == previous_report.key) {
         return Ok(());
     }
     let key = notes::write(
@@ -215,7 +224,7 @@ fn build_job_report(
     };
     let last = record.and_then(|record| if is_paused(record) { &record.done } else { &record.last }.as_ref());
     let suspicion = LossHistory::load(state, name).open.map(|open| open.text);
-    let bad = last.filter(|last| {
+    let failed_run = last.filter(|last| {
         !matches!(last.outcome, EventOutcome::Ok | EventOutcome::Degraded) || suspicion.is_some()
     });
     let job_report = JobReport {
@@ -226,7 +235,7 @@ fn build_job_report(
         scheduled_seconds: job.calendar().map(|calendar| calendar.overdue_hours() * 3600),
         has_retention: role >= Role::Maintainer && !job.retention.policy().is_empty(),
         dropped: None,
-        trouble: bad.map(|last| RunProblem {
+        trouble: failed_run.map(|last| RunProblem {
             began: last.began,
             ended: last.ended,
             exit_status: last.exit_status,
@@ -237,19 +246,24 @@ fn build_job_report(
     job_report.truncated()
 }
 
-fn dropped_jobs(before: &[JobReport], job_reports: &[JobReport], now: Timestamp) -> Vec<JobReport> {
-    let gone = before.iter().filter(|old| job_reports.iter().all(|job_report| job_report.name != old.name));
-    gone.map(|old| JobReport { dropped: old.dropped.or(Some(now)), trouble: None, ..old.clone() }).collect()
+fn dropped_jobs(previous_reports: &[JobReport], job_reports: &[JobReport], now: Timestamp) -> Vec<JobReport> {
+    let dropped = previous_reports
+        .iter()
+        .filter(|old| job_reports.iter().all(|job_report| job_report.name != old.name));
+    dropped
+        .map(|old| JobReport { dropped: old.dropped.or(Some(now)), trouble: None, ..old.clone() })
+        .collect()
 }
 
 /// Records what an attacker could do with the key that has opened `repository`, if that key is kept here.
 pub(crate) fn record_exposure(context: &Context, choice: &RepositoryChoice, repository: &Repository) {
     let configured = context.settings().ok().and_then(|all| all.repository.get(choice.name.as_ref()?));
-    let is_kept = configured.is_some_and(|own| match (choice.identity_files.first(), &choice.passphrase) {
-        (Some(file), _) => own.identity_file.contains(file),
-        (None, source) => source.is_some() && *source == PassphraseSource::of_settings(own),
-    });
-    if let Some(state) = context.state_dir().ok().filter(|_| is_kept)
+    let is_stored_locally =
+        configured.is_some_and(|own| match (choice.identity_files.first(), &choice.passphrase) {
+            (Some(file), _) => own.identity_file.contains(file),
+            (None, source) => source.is_some() && *source == PassphraseSource::from_settings(own),
+        });
+    if let Some(state) = context.state_dir().ok().filter(|_| is_stored_locally)
         && let Some(guard) = delete_protection::evaluate(&state, repository)
     {
         // An unusable state directory is reported with the record of the run.

@@ -48,19 +48,19 @@ impl ReportedUncovered {
 }
 
 /// What the jobs of `settings` save.
-pub(crate) fn jobs(settings: &Settings, context: &Context) -> JobScopes {
+pub(crate) fn job_scopes(settings: &Settings, context: &Context) -> JobScopes {
     let scope = |(name, job): (&String, &JobSettings)| {
         let sources =
             job.sources.iter().flat_map(|source| [Some(source.clone()), source.canonicalize().ok()]);
         let sources = BTreeSet::from_iter(sources.flatten()).into_iter().collect();
         // A job with a faulty pattern fails, and says so itself.
-        let rules = job.rules(&context.environment.home()).unwrap_or_default();
+        let rules = job.exclude_rules(&context.environment.home()).unwrap_or_default();
         JobScope {
             name: name.clone(),
             files: BackupScope { sources, rules, empty_mounts: Vec::new() },
             compose: job.compose.clone(),
             is_quiesced: job.pause == Some(true) || job.snapshot.is_some(),
-            dumps: job.database.iter().filter_map(server).collect(),
+            dumps: job.database.iter().filter_map(dumped_server).collect(),
         }
     };
     let urls =
@@ -69,19 +69,19 @@ pub(crate) fn jobs(settings: &Settings, context: &Context) -> JobScopes {
     JobScopes { jobs: settings.job.iter().map(scope).collect(), stores: stores.collect() }
 }
 
-pub(crate) fn server(database: &DatabaseSettings) -> Option<DumpedServer> {
+pub(crate) fn dumped_server(database: &DatabaseSettings) -> Option<DumpedServer> {
     let DatabaseSettings { container, host, socket, port, path, .. } = database.clone();
     Some(DumpedServer { engine: database.engine()?, container, host, socket, port, path })
 }
 
-/// The problem that lists data that has appeared since `setup` and that no job covers. With `is_read`, a person sees
+/// The problem that lists data that has appeared since `setup` and that no job covers. With `mark_reported`, a person sees
 /// the result, so the items are not reported again.
-pub fn newly_uncovered(context: &Context, is_read: bool) -> Option<HealthProblem> {
+pub fn newly_uncovered(context: &Context, mark_reported: bool) -> Option<HealthProblem> {
     let settings = context.settings().ok()?;
     // The `setup` of earlier releases left no record, and did not report what it skipped.
     let reported = ReportedUncovered::read(context)
-        .or_else(|| context.is_made_by_setup().then(ReportedUncovered::default))?;
-    let (jobs, inventory) = (jobs(settings, context), list(context.interrupt_flag()));
+        .or_else(|| context.is_created_by_setup().then(ReportedUncovered::default))?;
+    let (jobs, inventory) = (job_scopes(settings, context), list(context.interrupt_flag()));
     let missing = jobs.missing(&inventory);
     let is_new = |title: &String| !reported.accepted.contains(title) && !reported.named.contains(title);
     let lines: Vec<&str> =
@@ -98,7 +98,7 @@ pub fn newly_uncovered(context: &Context, is_read: bool) -> Option<HealthProblem
         inventory.data_sources.iter().filter(|holder| is_proposed(holder)).map(DataSource::title);
     let setup_helps = proposed.any(|title| is_new(&title) && missing.iter().any(|(own, _)| *own == title));
     let command = if setup_helps { "lifeboat setup" } else { "lifeboat man scheduling" };
-    if is_read {
+    if mark_reported {
         let named = missing.iter().map(|(title, _)| title.clone()).chain(reported.named).collect();
         warnings::record(
             ReportedUncovered { named, ..reported }

@@ -35,10 +35,10 @@ pub fn ensure_mounted(context: &Context, url: &str) -> Result<(), Failure> {
 
 /// This machine's saved keys for the repository that is pinned at the location of `choice`.
 pub fn load_saved_keys(context: &Context, choice: &RepositoryChoice) -> Result<DiskKeyCache, Failure> {
-    let known = LocationPin::of(&context.state_dir()?, &location::parse(&choice.url)?.location());
-    let (carried, pinned) = (DiskKeyCache::load(&known), choice.fingerprint.clone().or(known.pinned()?));
-    match carried.config().zip(pinned) {
-        Some((config, pinned)) if config.fingerprint().check_pinned(&pinned, "").is_ok() => Ok(carried),
+    let pin = LocationPin::of(&context.state_dir()?, &location::parse(&choice.url)?.location());
+    let (key_cache, pinned) = (DiskKeyCache::load(&pin), choice.fingerprint.clone().or(pin.pinned()?));
+    match key_cache.config().zip(pinned) {
+        Some((config, pinned)) if config.fingerprint().check_pinned(&pinned, "").is_ok() => Ok(key_cache),
         _ => Err(Failure::new(ErrorKind::NoRepository, format!("this machine has no saved keys for {}", choice.title()))
             .hint("run this once with a disk that has the repository, and then with the new one; if there is none, `lifeboat \
                    init` creates a new repository")),
@@ -46,27 +46,35 @@ pub fn load_saved_keys(context: &Context, choice: &RepositoryChoice) -> Result<D
 }
 
 /// Initialises the empty location of `choice` as a new disk of the repository that is pinned there.
-pub fn add_empty(
+pub fn add_empty_disk(
     context: &Context,
     choice: &RepositoryChoice,
     name: Option<&String>,
 ) -> Result<Repository, Failure> {
     ensure_mounted(context, &choice.url)?;
-    let (carried, scratch) = (load_saved_keys(context, choice)?, ScratchDir::create(None, "keys", context)?);
-    let keys = Client::new(Arc::new(DirectoryStore::create(scratch.path.join("keys"))?))?;
-    carried.write_to_scratch(&keys)?;
-    let (config, paths) = (Config::load(&keys)?, context.local_paths()?);
-    let apart = LocalPaths { state: scratch.path.join("state"), ..paths.clone() };
-    let model = opening::open_with(keys, config, &Credentials::of(choice)?, Role::Restorer, None, apart)?;
-    model.keyring().require_role(Role::Restorer, "adding a disk")?;
+    let (key_cache, scratch) =
+        (load_saved_keys(context, choice)?, ScratchDir::create(None, "keys", context)?);
+    let key_store = Client::new(Arc::new(DirectoryStore::create(scratch.path.join("keys"))?))?;
+    key_cache.write_to_scratch(&key_store)?;
+    let (config, paths) = (Config::load(&key_store)?, context.local_paths()?);
+    let scratch_paths = LocalPaths { state: scratch.path.join("state"), ..paths.clone() };
+    let template = opening::open_with(
+        key_store,
+        config,
+        &Credentials::load(choice)?,
+        Role::Restorer,
+        None,
+        scratch_paths,
+    )?;
+    template.keyring().require_role(Role::Restorer, "adding a disk")?;
     let client = opening::store(context, choice, ExpectedContents::Nothing)?;
     ensure_unused(&client)?;
-    carried.init_disk(&client, (model.config(), model.keyring()), &label(context, &client, name))?;
-    reopen(context, choice, &model.with_client(client))
+    key_cache.init_disk(&client, (template.config(), template.keyring()), &label(context, &client, name))?;
+    reopen(context, choice, &template.with_client(client))
 }
 
 /// Relabels the cloned disk that holds `repository`, so that it counts as a separate disk.
-pub fn add_copy(
+pub fn add_cloned_disk(
     context: &Context,
     choice: &RepositoryChoice,
     repository: &Repository,
@@ -79,13 +87,18 @@ pub fn add_copy(
 
 fn label(context: &Context, client: &Client, name: Option<&String>) -> DiskLabel {
     DiskLabel::new(
-        name.cloned().unwrap_or_else(|| rotation::load(context, &client.location()).free_name(NAME_PREFIX)),
+        name.cloned()
+            .unwrap_or_else(|| rotation::load(context, &client.location()).next_unused_name(NAME_PREFIX)),
     )
 }
 
 /// Reopens a disk with its newly written config.
-fn reopen(context: &Context, choice: &RepositoryChoice, before: &Repository) -> Result<Repository, Failure> {
-    let (client, keyring, paths) = (before.client(), before.keyring().clone(), context.local_paths()?);
+fn reopen(
+    context: &Context,
+    choice: &RepositoryChoice,
+    previous: &Repository,
+) -> Result<Repository, Failure> {
+    let (client, keyring, paths) = (previous.client(), previous.keyring().clone(), context.local_paths()?);
     let repository = Repository::from_parts(
         client.clone(),
         Config::load(client)?,
@@ -103,19 +116,23 @@ pub fn sync_keys_and_config(
     choice: &RepositoryChoice,
     repository: &Repository,
 ) -> Result<(), Failure> {
-    disks::remember(context, choice);
-    let (disk, carried) =
-        ((repository.client(), repository.config()), rotation::carry_keys(context, repository));
+    disks::record_mounts(context, choice);
+    let (disk, sync_result) = (
+        (repository.client(), repository.config()),
+        rotation::sync_keys_and_revocations(context, repository),
+    );
     // A single disk is always up to date.
-    let [_, .., here] = &rotation::update_disk(context, disk, |_| ()).disks[..] else { return Ok(()) };
-    carried?;
+    let [_, .., connected_disk] = &rotation::update_disk(context, disk, |_| ()).disks[..] else {
+        return Ok(());
+    };
+    sync_result?;
     let path = config::locate(context.global.config.as_deref(), &context.environment);
     if let Some(path) =
         path.filter(|_| choice.name.is_some() && repository.keyring().role() == Role::Restorer)
     {
         let files = SiteFiles::read(&path, context)?;
         let digest = Some(files.digest(&choice.title()));
-        if here.published != digest {
+        if connected_disk.published != digest {
             files.publish(&repository.with_newest_keys()?)?;
             rotation::update_disk(context, disk, |disk| disk.published.clone_from(&digest));
         }
@@ -123,28 +140,28 @@ pub fn sync_keys_and_config(
     Ok(())
 }
 
-/// Records that the connected disks have received a backup or a copy. `complete` has the `HOST/JOB` of a snapshot that
+/// Records that the connected disks have received a backup or a copy. `completed_job` has the `HOST/JOB` of a snapshot that
 /// lacks no source, and its time. Returns false if a disk and the kit may not be enough to restore.
 pub fn record_write(
     context: &Context,
     (choice, repository): (&RepositoryChoice, &Repository),
     replicas: Option<&ReplicaSetState>,
-    complete: Option<(String, Timestamp)>,
+    completed_job: Option<(String, Timestamp)>,
 ) -> bool {
     let disk = (repository.client(), repository.config());
     let is_complete = |name: &str| {
         replicas.iter().flat_map(|set| &set.replicas).any(|one| one.name == name && one.state == "ok")
     };
     let damaged = rotation::record_replicas(context, disk, is_complete);
-    for one in &damaged {
+    for disk_name in &damaged {
         context.output.warning(&format!(
             "the last check of {} found damage; run `lifeboat repair` before you unplug it",
-            one.name
+            disk_name.name
         ));
     }
     rotation::update_disk(context, disk, |disk| {
         disk.backed_up = Some(context.clock.now());
-        disk.newest.extend(complete.clone());
+        disk.newest.extend(completed_job.clone());
     });
     let warn = |failure: Failure| {
         context

@@ -5,12 +5,12 @@ use std::fs;
 
 use context::Context;
 use context::exit::Failure;
-use database::cluster::archiver::{ADDRESSES_FILE, DIRECTORY, address, is_turned_off, missing_store};
+use database::cluster::archiver::{ADDRESSES_FILE, DIRECTORY, is_turned_off, missing_store, store_address};
 use database::manifest::layout::ClusterLayout;
 use engine::repo::open::Repository;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::wal::base::{BackupSpan, BaseBackup};
-use engine::repo::wal::local::system_of;
+use engine::repo::wal::local::system_id_of;
 use monitoring::health::report::WalHealth;
 use monitoring::health::wal::{WalStatusRecord, inspect_wal, new_record};
 
@@ -22,9 +22,10 @@ pub fn update_records(
     snapshots: Option<&[Snapshot]>,
 ) -> Result<(), Failure> {
     let state = context.state_dir()?;
-    let known = WalStatusRecord::list(&state).into_iter().filter(|record| record.health.repository == title);
+    let stored_records =
+        WalStatusRecord::list(&state).into_iter().filter(|record| record.health.repository == title);
     let mut records: BTreeMap<[String; 4], WalStatusRecord> =
-        known.map(|record| (record.key(), record)).collect();
+        stored_records.map(|record| (record.key(), record)).collect();
     if let Some(snapshots) = snapshots {
         records.values_mut().for_each(|record| record.bases.clear());
         for base in BaseBackup::all(snapshots) {
@@ -66,15 +67,17 @@ pub(crate) fn wal_health(context: &Context) -> Result<Vec<WalHealth>, Failure> {
 /// Why the local server does not archive the WAL for its last backup to every store of the job, judging by its files.
 /// In a container the addresses depend on its mounts, so only a backup compares those.
 fn archiver_error(context: &Context, record: &WalStatusRecord) -> Option<String> {
-    let (data, job) = (record.directory.as_ref()?, context.settings().ok()?.job.get(&record.health.job)?);
-    if system_of(data).ok()? != record.bases.last()?.system {
-        return Some("the data directory contains a different cluster from the last backup; run a new backup".into());
+    let (data_dir, job) = (record.directory.as_ref()?, context.settings().ok()?.job.get(&record.health.job)?);
+    if system_id_of(data_dir).ok()? != record.bases.last()?.system {
+        return Some(
+            "the data directory contains a different cluster from the last backup; run a new backup".into(),
+        );
     }
-    if is_turned_off(data) {
+    if is_turned_off(data_dir) {
         return Some("the server does not archive its WAL with Lifeboat".into());
     }
     job.database.iter().find(|one| one.name == record.health.name && one.container.is_none())?;
-    let text = fs::read_to_string(data.join(DIRECTORY).join(ADDRESSES_FILE)).ok()?;
+    let text = fs::read_to_string(data_dir.join(DIRECTORY).join(ADDRESSES_FILE)).ok()?;
     let choice = context.repository(Some(job)).ok()?;
-    missing_store(&text, choice.urls().filter_map(|url| address(url, &ClusterLayout::default())))
+    missing_store(&text, choice.urls().filter_map(|url| store_address(url, &ClusterLayout::default())))
 }

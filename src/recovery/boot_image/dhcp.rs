@@ -13,13 +13,13 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(4);
 const MAGIC_COOKIE: [u8; 4] = [99, 130, 83, 99];
 const OPTIONS_OFFSET: usize = 240;
 /// The options of RFC 2132, followed by the message types.
-const MASK: u8 = 1;
+const SUBNET_MASK: u8 = 1;
 const ROUTER: u8 = 3;
 const NAME_SERVERS: u8 = 6;
 const MTU: u8 = 26;
 const REQUESTED_ADDRESS: u8 = 50;
 const MESSAGE_TYPE: u8 = 53;
-const SERVER: u8 = 54;
+const SERVER_ID: u8 = 54;
 const DISCOVER: u8 = 1;
 const OFFER: u8 = 2;
 const REQUEST: u8 = 3;
@@ -34,28 +34,28 @@ pub fn lease(mac: [u8; 6]) -> io::Result<String> {
     socket.set_broadcast(true)?;
     socket.set_read_timeout(Some(REPLY_TIMEOUT))?;
     let id: [u8; 4] = random_bytes();
-    let ask = |kind: u8, offer: &DhcpOptions, wanted: u8| -> io::Result<DhcpOptions> {
+    let exchange = |kind: u8, offer: &DhcpOptions, reply_kind: u8| -> io::Result<DhcpOptions> {
         socket.send_to(&encode_request(id, mac, kind, offer), (Ipv4Addr::BROADCAST, 67))?;
-        let (mut packet, begun) = ([0; 1500], Instant::now());
-        while begun.elapsed() < REPLY_TIMEOUT {
+        let (mut packet, started) = ([0; 1500], Instant::now());
+        while started.elapsed() < REPLY_TIMEOUT {
             let length = socket.recv(&mut packet)?;
-            if let Some(answer) =
-                parse(&packet[..length], id).filter(|answer| answer.get(&MESSAGE_TYPE) == Some(&vec![wanted]))
+            if let Some(reply) = parse(&packet[..length], id)
+                .filter(|answer| answer.get(&MESSAGE_TYPE) == Some(&vec![reply_kind]))
             {
-                return Ok(answer);
+                return Ok(reply);
             }
         }
         Err(io::ErrorKind::TimedOut.into())
     };
-    Ok(describe(&ask(REQUEST, &ask(DISCOVER, &DhcpOptions::new(), OFFER)?, ACKNOWLEDGE)?))
+    Ok(format_lease(&exchange(REQUEST, &exchange(DISCOVER, &DhcpOptions::new(), OFFER)?, ACKNOWLEDGE)?))
 }
 
 fn encode_request(id: [u8; 4], mac: [u8; 6], kind: u8, offer: &DhcpOptions) -> Vec<u8> {
     // Set the broadcast flag, because the interface has no address yet.
     let mut packet =
         [&[1, 1, 6, 0][..], &id, &[0, 0, 0x80, 0], &[0; 16], &mac, &[0; 202], &MAGIC_COOKIE].concat();
-    packet.extend([MESSAGE_TYPE, 1, kind, 55, 4, MASK, ROUTER, NAME_SERVERS, MTU]);
-    for (code, value) in offer.iter().filter(|(code, _)| [REQUESTED_ADDRESS, SERVER].contains(code)) {
+    packet.extend([MESSAGE_TYPE, 1, kind, 55, 4, SUBNET_MASK, ROUTER, NAME_SERVERS, MTU]);
+    for (code, value) in offer.iter().filter(|(code, _)| [REQUESTED_ADDRESS, SERVER_ID].contains(code)) {
         packet.extend([*code, value.len() as u8].iter().chain(value));
     }
     packet.push(255);
@@ -68,27 +68,27 @@ fn parse(packet: &[u8], id: [u8; 4]) -> Option<DhcpOptions> {
     let (head, mut rest) = packet
         .split_at_checked(OPTIONS_OFFSET)
         .filter(|(head, _)| head[4..8] == id && head.ends_with(&MAGIC_COOKIE))?;
-    let mut answer = DhcpOptions::from([(REQUESTED_ADDRESS, head[16..20].to_vec())]);
+    let mut options = DhcpOptions::from([(REQUESTED_ADDRESS, head[16..20].to_vec())]);
     loop {
         rest = match rest {
-            [] | [_] | [255, ..] => return Some(answer),
+            [] | [_] | [255, ..] => return Some(options),
             [0, rest @ ..] => rest,
             [code, length, rest @ ..] => {
                 let (value, rest) = rest.split_at_checked(usize::from(*length))?;
-                answer.entry(*code).or_insert(value.to_vec());
+                options.entry(*code).or_insert(value.to_vec());
                 rest
             }
         };
     }
 }
 
-fn describe(answer: &DhcpOptions) -> String {
+fn format_lease(options: &DhcpOptions) -> String {
     let addresses = |code: u8, count: usize| {
-        let all = answer.get(&code).into_iter().flat_map(|value| value.chunks_exact(4)).take(count);
+        let all = options.get(&code).into_iter().flat_map(|value| value.chunks_exact(4)).take(count);
         Vec::from_iter(all.map(|one| Ipv4Addr::new(one[0], one[1], one[2], one[3]).to_string())).join(" ")
     };
-    let prefix = answer.get(&MASK).map_or(24, |mask| mask.iter().map(|byte| byte.count_ones()).sum());
-    let mtu = answer.get(&MTU).and_then(|value| value[..].try_into().ok()).map_or(1500, u16::from_be_bytes);
+    let prefix = options.get(&SUBNET_MASK).map_or(24, |mask| mask.iter().map(|byte| byte.count_ones()).sum());
+    let mtu = options.get(&MTU).and_then(|value| value[..].try_into().ok()).map_or(1500, u16::from_be_bytes);
     format!(
         "{}/{prefix},{},{mtu},{}",
         addresses(REQUESTED_ADDRESS, 1),

@@ -56,7 +56,7 @@ impl BootImageError {
 
 /// Builds a rescue system from this machine's kernel and tools.
 pub struct RescueSystemBuilder {
-    pub release: String,
+    pub kernel_release: String,
     kernel: PathBuf,
     installer: &'static str,
 }
@@ -67,55 +67,58 @@ impl RescueSystemBuilder {
         if !cfg!(target_arch = "x86_64") || !process::is_root() {
             return Err(BootImageError::Unsupported("building one requires root and an x86-64 processor"));
         }
-        let running = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+        let running_release = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
         let installed =
             Path::new("/lib/modules").read_dir().into_iter().flatten().flatten().filter_map(|entry| {
                 let release =
                     entry.file_name().into_string().ok().filter(|_| entry.path().join("kernel").exists())?;
-                let places = [format!("/boot/vmlinuz-{release}").into(), entry.path().join("vmlinuz")];
-                let (time, kernel) = places
+                let candidates = [format!("/boot/vmlinuz-{release}").into(), entry.path().join("vmlinuz")];
+                let (time, kernel) = candidates
                     .into_iter()
                     .find_map(|path| Some((path.metadata().ok()?.modified().ok()?, path)))?;
-                Some((release == running.trim(), time, release, kernel))
+                Some((release == running_release.trim(), time, release, kernel))
             });
         let (.., release, kernel) = installed
             .max()
             .ok_or(BootImageError::Unsupported("it has no kernel of its own, as in a container"))?;
         let installer = INSTALLERS.into_iter().find(|path| Path::new(path).exists());
-        let always = ["cpio", "ip", "sfdisk", "wipefs", "partx"]
+        let base_programs = ["cpio", "ip", "sfdisk", "wipefs", "partx"]
             .into_iter()
             .chain(programs.iter().map(String::as_str));
-        let lacking = always
+        let missing = base_programs
             .filter(|program| find_program(program).is_none())
             .chain(installer.is_none().then_some("dracut"));
-        match (installer, Vec::from_iter(lacking.map(str::to_owned))) {
-            (Some(installer), lacking) if lacking.is_empty() => Ok(Self { release, kernel, installer }),
+        match (installer, Vec::from_iter(missing.map(str::to_owned))) {
+            (Some(installer), lacking) if lacking.is_empty() => {
+                Ok(Self { kernel_release: release, kernel, installer })
+            }
             (_, lacking) => Err(BootImageError::MissingPrograms(lacking)),
         }
     }
 
-    /// Writes `KERNEL` and `INITRD` into the directory `place`.
-    pub fn build(&self, place: &Path, interrupt: &Interrupt) -> Result<(), BootImageError> {
+    /// Writes `KERNEL` and `INITRD` into the directory `dir`.
+    pub fn build(&self, dir: &Path, interrupt: &Interrupt) -> Result<(), BootImageError> {
         let script = Invocation::shell(include_str!("system.sh"))
-            .variable("version", &self.release)
-            .variable("kernel", &self.kernel)
-            .variable("installer", self.installer)
-            .variable("program", format!("/proc/{}/exe", std::process::id()))
-            .variable("init", include_str!("init.sh"));
-        run(script, place, interrupt).map(drop)
+            .with_env("version", &self.kernel_release)
+            .with_env("kernel", &self.kernel)
+            .with_env("installer", self.installer)
+            .with_env("program", format!("/proc/{}/exe", std::process::id()))
+            .with_env("init", include_str!("init.sh"));
+        run(script, dir, interrupt).map(drop)
     }
 }
 
-/// Writes the boot image `image` from the rescue system in `place` and `overlay`. Returns a warning for each kind of
+/// Writes the boot image `image` from the rescue system in `rescue_dir` and `overlay`. Returns a warning for each kind of
 /// firmware that cannot boot it.
 pub fn write_image(
-    place: &Path,
+    rescue_dir: &Path,
     overlay: &InitrdOverlay,
     image: &Path,
     interrupt: &Interrupt,
 ) -> Result<Vec<String>, BootImageError> {
-    overlay.append(&place.join(INITRD), &place.join("whole"))?;
-    let output = run(Invocation::shell(include_str!("image.sh")).variable("image", image), place, interrupt)?;
+    overlay.append_to(&rescue_dir.join(INITRD), &rescue_dir.join("whole"))?;
+    let output =
+        run(Invocation::shell(include_str!("image.sh")).with_env("image", image), rescue_dir, interrupt)?;
     Ok(output.lines().map(str::to_owned).collect())
 }
 
@@ -125,9 +128,9 @@ pub fn is_image(path: &Path) -> bool {
     File::open(path).is_ok_and(|file| file.read_exact_at(&mut label, LABEL.0).is_ok()) && label == LABEL.1
 }
 
-fn run(script: Invocation, place: &Path, interrupt: &Interrupt) -> Result<String, BootImageError> {
-    let mut script = script.without_secrets().variable("PATH", PATH).variable("LC_ALL", "C");
-    script.environment.directory = Some(place.to_owned());
+fn run(script: Invocation, dir: &Path, interrupt: &Interrupt) -> Result<String, BootImageError> {
+    let mut script = script.without_secrets().with_env("PATH", PATH).with_env("LC_ALL", "C");
+    script.environment.directory = Some(dir.to_owned());
     match script.run(ChildInput::Nothing, Some(interrupt))? {
         _ if interrupt.is_set() => Err(BootImageError::Interrupted),
         finished if finished.is_success() => Ok(finished.text()),

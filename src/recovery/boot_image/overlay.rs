@@ -21,27 +21,27 @@ impl InitrdOverlay {
     }
 
     /// Adds a file that only root can read and execute. Its directory must exist.
-    pub fn file(&mut self, path: &str, contents: impl AsRef<[u8]>) {
+    pub fn add_file(&mut self, path: &str, contents: impl AsRef<[u8]>) {
         self.add(path, 0o100_700, contents.as_ref());
     }
 
     fn add(&mut self, path: &str, mode: usize, contents: &[u8]) {
         let fields = [0, mode, 0, 0, 1, 0, contents.len(), 0, 0, 0, 0, path.len() + 1, 0];
-        let head = format!("070701{}{path}\0", fields.map(|field| format!("{field:08x}")).concat());
-        for part in [head.as_bytes(), contents] {
+        let header = format!("070701{}{path}\0", fields.map(|field| format!("{field:08x}")).concat());
+        for part in [header.as_bytes(), contents] {
             self.0.extend(part);
             let end = self.0.len().next_multiple_of(ALIGN_BYTES);
             self.0.resize(end, 0);
         }
     }
 
-    /// Writes `initrd`, followed by these files, to `whole`.
-    pub(crate) fn append(&self, initrd: &Path, whole: &Path) -> SysResult<()> {
-        let mut end = Self::default();
-        end.add("TRAILER!!!", 0, b"");
-        atomic_write_with(whole, |file| {
+    /// Writes `initrd`, followed by these files, to `combined`.
+    pub(crate) fn append_to(&self, initrd: &Path, combined: &Path) -> SysResult<()> {
+        let mut trailer = Self::default();
+        trailer.add("TRAILER!!!", 0, b"");
+        atomic_write_with(combined, |file| {
             let length = io::copy(&mut File::open(initrd)?, file)? as usize;
-            [&[0; ALIGN_BYTES][length % ALIGN_BYTES..], &self.0, &end.0]
+            [&[0; ALIGN_BYTES][length % ALIGN_BYTES..], &self.0, &trailer.0]
                 .into_iter()
                 .try_for_each(|part| file.write_all(part))
         })

@@ -18,7 +18,7 @@ pub(crate) struct ComplianceControl {
     pub requirement: &'static str,
     /// The parts of the report that show it.
     pub report_sections: &'static str,
-    needs: &'static [ControlCondition],
+    conditions: &'static [ControlCondition],
 }
 
 pub(crate) const CONTROLS: [ComplianceControl; 4] = [
@@ -26,25 +26,25 @@ pub(crate) const CONTROLS: [ComplianceControl; 4] = [
         name: "SOC 2 A1.3",
         requirement: "recovery procedures are tested, and backups are complete and intact",
         report_sections: "What was recovered; Not compared; Findings",
-        needs: &[ControlCondition::Restored, ControlCondition::NotSampled],
+        conditions: &[ControlCondition::Restored, ControlCondition::NotSampled],
     },
     ComplianceControl {
         name: "ISO 22301 8.5",
         requirement: "an exercise produces a report with recommendations and actions",
         report_sections: "Who and when; Findings with owner and date",
-        needs: &[],
+        conditions: &[],
     },
     ComplianceControl {
         name: "NIST SP 800-34 3.5",
         requirement: "recovery from backup media on another platform is tested, and deficiencies are recorded",
         report_sections: "Who and when; What was recovered; Findings",
-        needs: &[ControlCondition::Restored, ControlCondition::OnOtherMachine],
+        conditions: &[ControlCondition::Restored, ControlCondition::OnOtherMachine],
     },
     ComplianceControl {
         name: "DORA Art. 12",
         requirement: "restoration is tested separately from the source system, against RTO and RPO, with integrity checks",
         report_sections: "Times; What was recovered",
-        needs: &[
+        conditions: &[
             ControlCondition::Restored,
             ControlCondition::NotSampled,
             ControlCondition::OnOtherMachine,
@@ -55,16 +55,16 @@ pub(crate) const CONTROLS: [ComplianceControl; 4] = [
 ];
 
 impl ControlCondition {
-    fn holds(self, one: &JobRecovery, drill: &RecoveryRecord) -> bool {
+    fn holds(self, job: &JobRecovery, drill: &RecoveryRecord) -> bool {
         match self {
-            ControlCondition::Restored => one.verdict() < RecoveryVerdict::Partial,
-            ControlCondition::NotSampled => !one.is_sample,
-            ControlCondition::OnOtherMachine => drill.elsewhere.contains(&one.name),
+            ControlCondition::Restored => job.verdict() < RecoveryVerdict::Partial,
+            ControlCondition::NotSampled => !job.is_sample,
+            ControlCondition::OnOtherMachine => drill.elsewhere.contains(&job.name),
             ControlCondition::HasObjectives => {
-                one.rpo_wanted_seconds.is_some() && one.rto_wanted_seconds.is_some()
+                job.rpo_wanted_seconds.is_some() && job.rto_wanted_seconds.is_some()
             }
             ControlCondition::InTime => {
-                one.findings.iter().all(|found| found.verdict != RecoveryVerdict::ObjectiveMissed)
+                job.findings.iter().all(|found| found.verdict != RecoveryVerdict::ObjectiveMissed)
             }
         }
     }
@@ -84,18 +84,18 @@ impl ControlCondition {
 
 impl ComplianceControl {
     /// Why `drill` does not satisfy this control; empty if it does.
-    pub(crate) fn unmet(&self, drill: &RecoveryRecord) -> Vec<String> {
-        let all = drill.jobs.len();
+    pub(crate) fn unmet_reasons(&self, drill: &RecoveryRecord) -> Vec<String> {
+        let job_count = drill.jobs.len();
         let why = |condition: &ControlCondition| match drill
             .jobs
             .iter()
             .filter(|one| !condition.holds(one, drill))
             .count()
         {
-            short if short == all => Some(condition.unmet_reason().to_owned()),
+            short if short == job_count => Some(condition.unmet_reason().to_owned()),
             0 => None,
-            short => Some(format!("{} ({short} of {all} jobs)", condition.unmet_reason())),
+            short => Some(format!("{} ({short} of {job_count} jobs)", condition.unmet_reason())),
         };
-        self.needs.iter().filter_map(why).collect()
+        self.conditions.iter().filter_map(why).collect()
     }
 }

@@ -15,12 +15,12 @@ pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(90 * 86_400);
 /// The current circumstances, with which a drill is compared.
 pub struct DrillConditions<'a> {
     pub time: Timestamp,
-    pub every: Duration,
+    pub interval: Duration,
     /// The version of lifeboat.
-    pub tool: &'a str,
+    pub tool_version: &'a str,
     pub system: &'a str,
     /// The hash of the plan that a drill would use today, if it is known.
-    pub plan: Option<&'a str>,
+    pub plan_hash: Option<&'a str>,
 }
 
 /// Why a new drill is due; `None` while this one is valid.
@@ -28,13 +28,13 @@ pub fn due(drill: &RecoveryRecord, recovery: &JobRecovery, now: &DrillConditions
     let age = now.time.seconds.saturating_sub(drill.finished.seconds).max(0) as u64;
     if matches!(recovery.verdict(), RecoveryVerdict::Damage | RecoveryVerdict::Partial) {
         Some("it did not pass".into())
-    } else if now.plan.is_some_and(|plan| plan != recovery.plan) {
+    } else if now.plan_hash.is_some_and(|plan| plan != recovery.plan) {
         Some("the scope of the backup has changed".into())
-    } else if drill.tool != now.tool {
+    } else if drill.tool != now.tool_version {
         Some(format!("it ran with lifeboat {}", drill.tool))
     } else if drill.system != now.system {
         Some(format!("it ran on {}", drill.system))
-    } else if age > now.every.as_secs() {
+    } else if age > now.interval.as_secs() {
         Some(format!("it is {} old", format::duration(Duration::from_secs(age))))
     } else {
         None
@@ -60,10 +60,10 @@ mod tests {
         let time = Timestamp { seconds: drill.finished.seconds + 10, nanos: 0 };
         let now = |time, tool, system, plan| DrillConditions {
             time,
-            every: DEFAULT_INTERVAL,
-            tool,
+            interval: DEFAULT_INTERVAL,
+            tool_version: tool,
             system,
-            plan: Some(plan),
+            plan_hash: Some(plan),
         };
         let late = Timestamp { seconds: time.seconds + DEFAULT_INTERVAL.as_secs() as i64, nanos: 0 };
         assert_eq!(due(&drill, &recovery, &now(time, "", "", "p")), None);

@@ -35,7 +35,7 @@ const PREDICATE_TYPE: &str = "https://in-toto.io/attestation/test-result/v0.1";
 /// The evidence category under which the repository stores drills.
 const KIND: &str = "drills";
 /// The DER bytes before the 32 bytes of an Ed25519 public key (RFC 8410).
-const KEY_PREFIX: [u8; 12] = [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
+const ED25519_DER_PREFIX: [u8; 12] = [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
 
 /// A DSSE envelope.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -101,21 +101,21 @@ fn record_digest(repository: &Repository, host: &str, id: &SnapshotId) -> Result
 /// Signs `drill` with the key of the slot that opened `repository`.
 pub fn sign(repository: &Repository, drill: &RecoveryRecord) -> Result<DsseEnvelope, DrillError> {
     let keyring = repository.keyring();
-    let signing = keyring.signing_key();
+    let signing_key = keyring.signing_key();
     let mut subject = Vec::new();
-    for tested in drill.jobs.iter().flat_map(|rehearsal| &rehearsal.snapshots) {
+    for tested in drill.jobs.iter().flat_map(|job| &job.snapshots) {
         let name = snapshot_key(&host_for_key(&tested.host), &tested.id);
         let digest = record_digest(repository, &tested.host, &tested.id).map_err(DrillError::Store)?;
         subject.push(json!({"name": name, "digest": {"sha256": digest}}));
     }
-    let tests = |wanted: &[RecoveryVerdict]| -> Vec<String> {
-        let judged =
+    let checks_with = |verdicts: &[RecoveryVerdict]| -> Vec<String> {
+        let check_verdicts =
             drill.jobs.iter().flat_map(|one| one.check_verdicts().map(move |test| (&one.name, test)));
-        let meant = judged.filter(|(_, (_, verdict))| wanted.contains(verdict));
-        meant.map(|(name, (check, _))| format!("{name}: {check}")).collect()
+        let matching = check_verdicts.filter(|(_, (_, verdict))| verdicts.contains(verdict));
+        matching.map(|(name, (check, _))| format!("{name}: {check}")).collect()
     };
     let signer = SignerIdentity {
-        public_key: pem(&signing.public()),
+        public_key: pem(&signing_key.public()),
         certificate: keyring.certificate().clone(),
         repository: repository.config().public.clone(),
     };
@@ -130,27 +130,27 @@ pub fn sign(repository: &Repository, drill: &RecoveryRecord) -> Result<DsseEnvel
                 RecoveryVerdict::ObjectiveMissed | RecoveryVerdict::Damage => "FAILED",
             },
             "configuration": [{"name": "lifeboat", "uri": format!("pkg:cargo/lifeboat@{}", drill.tool)}],
-            "passedTests": tests(&[RecoveryVerdict::Passed]),
-            "warnedTests": tests(&[RecoveryVerdict::Partial]),
-            "failedTests": tests(&[RecoveryVerdict::ObjectiveMissed, RecoveryVerdict::Damage]),
+            "passedTests": checks_with(&[RecoveryVerdict::Passed]),
+            "warnedTests": checks_with(&[RecoveryVerdict::Partial]),
+            "failedTests": checks_with(&[RecoveryVerdict::ObjectiveMissed, RecoveryVerdict::Damage]),
             "drill": drill,
             "signer": signer,
         },
     });
     let payload = serde_json::to_vec(&statement).map_err(DrillError::Encode)?;
-    let signature = signing.sign_envelope(PAYLOAD_TYPE, &payload);
+    let signature = signing_key.sign_envelope(PAYLOAD_TYPE, &payload);
     Ok(DsseEnvelope {
         payload_type: PAYLOAD_TYPE.into(),
         payload: BASE64.encode(&payload),
         signatures: vec![DsseSignature {
-            keyid: signing.public().to_string(),
+            keyid: signing_key.public().to_string(),
             sig: BASE64.encode(signature),
         }],
     })
 }
 
 fn pem(key: &PublicKey) -> String {
-    let der = [&KEY_PREFIX[..], &key.0].concat();
+    let der = [&ED25519_DER_PREFIX[..], &key.0].concat();
     format!("-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n", BASE64.encode(der))
 }
 
@@ -188,8 +188,8 @@ pub fn publish(
     let keyring = repository.keyring();
     let host = keyring.host_or(&drill.host);
     let key = key(EVIDENCE_PREFIX, &[KIND, &host, &drill.id])?;
-    let new =
+    let new_evidence =
         NewEvidence { key: &key, audience: EvidenceAudience::Maintainers, host: &host, time: drill.finished };
-    put(repository.client(), keyring, &new, envelope)?;
+    put(repository.client(), keyring, &new_evidence, envelope)?;
     Ok(key)
 }

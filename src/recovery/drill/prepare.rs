@@ -22,7 +22,7 @@ use crate::rescue::components::{SnapshotComponents, empty_result, report_incompl
 use crate::rescue::context::{RescueContext, target_root};
 use crate::rescue::error::RescueError;
 use crate::rescue::record::{
-    FILES, FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict, RestoredSnapshot,
+    FILES_CHECK, FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict, RestoredSnapshot,
 };
 
 /// Minimum files in a sample, so that sampling a small snapshot is still meaningful.
@@ -40,30 +40,30 @@ pub struct PreparedDrill {
 impl PreparedDrill {
     /// Checks that there is enough free space, and returns the largest requirement in bytes.
     pub fn ensure_space(&self) -> Result<u64, DrillError> {
-        let mut most = 0;
+        let mut max_bytes = 0;
         for space in self.plan.iter().flat_map(|plan| &plan.forecast.space) {
             if !space.fits {
                 return Err(DrillError::NoSpace { name: self.recovery.name.clone(), space: space.clone() });
             }
-            most = most.max(space.needed_bytes);
+            max_bytes = max_bytes.max(space.needed_bytes);
         }
-        Ok(most)
+        Ok(max_bytes)
     }
 }
 
 /// Prepares the recovery of `snapshot`; `number` makes the name of its directory unique.
-pub fn of_snapshot(
+pub fn prepare_snapshot(
     context: &RescueContext<'_>,
     snapshot: &Snapshot,
     number: usize,
 ) -> Result<PreparedDrill, DrillError> {
     let mut recovery = empty_result(snapshot);
     report_gaps(snapshot, &mut recovery);
-    for one in
+    for attachment in
         snapshot.attachments.iter().filter(|one| ![KIND_DATABASE, KIND_PROJECT].contains(&one.kind.as_str()))
     {
-        let name = if one.name == one.kind { "state" } else { &one.name };
-        let what = format!("{} {name}: stored for a rebuild, not applied by this drill", one.kind);
+        let name = if attachment.name == attachment.kind { "state" } else { &attachment.name };
+        let what = format!("{} {name}: stored for a rebuild, not applied by this drill", attachment.kind);
         recovery.not_compared.push(what);
     }
     let mut file = PlanFile::new("drill", TargetKind::Sandbox, Some(sandbox_dir(context, number)?));
@@ -83,12 +83,14 @@ pub fn of_snapshot(
     }
     let mut databases = None;
     if sample.is_some() {
-        for one in snapshot.attachments.iter().filter(|one| one.kind == KIND_PROJECT) {
-            recovery
-                .skip(format!("the project {} and its databases", one.name), "a sampled drill does not start services");
+        for attachment in snapshot.attachments.iter().filter(|one| one.kind == KIND_PROJECT) {
+            recovery.skip_check(
+                format!("the project {} and its databases", attachment.name),
+                "a sampled drill does not start services",
+            );
         }
     } else if let Some(record) = rescue::project::read(context, snapshot, &mut recovery)? {
-        databases = Some(project::add(context, &mut file, &record, snapshot, &mut recovery));
+        databases = Some(project::add_steps(context, &mut file, &record, snapshot, &mut recovery));
     }
     let plan = match context.plan_best_effort(file, slice::from_mut(&mut recovery)) {
         Ok(plan) => plan,
@@ -99,7 +101,7 @@ pub fn of_snapshot(
             } else {
                 RecoveryVerdict::Partial
             };
-            recovery.report(verdict, FILES, recovery.name.clone(), chain(&error));
+            recovery.report(verdict, FILES_CHECK, recovery.name.clone(), chain(&error));
             None
         }
     };
@@ -119,7 +121,7 @@ pub(crate) fn report_gaps(snapshot: &Snapshot, recovery: &mut JobRecovery) {
 }
 
 /// Prepares the drill of a user-written plan file; `source` is its text.
-pub fn of_plan(
+pub fn prepare_plan(
     context: &RescueContext<'_>,
     mut file: PlanFile,
     source: &str,
@@ -144,13 +146,13 @@ pub fn of_plan(
             host: pinned.host.clone(),
             time: pinned.time,
         });
-        let found = listing::find(repository.client(), repository.keyring(), &pinned.id.to_string());
+        let snapshot = listing::find(repository.client(), repository.keyring(), &pinned.id.to_string());
         let steps = plan.content.steps.iter().filter(|step| step.snapshot == pinned.id);
-        for one in found.map_err(PlanError::Snapshot)?.attachments {
-            if one.kind == KIND_DATABASE
-                && steps.clone().any(|step| step.dump().is_some_and(|dump| dump.name == one.name))
+        for attachment in snapshot.map_err(PlanError::Snapshot)?.attachments {
+            if attachment.kind == KIND_DATABASE
+                && steps.clone().any(|step| step.dump().is_some_and(|dump| dump.name == attachment.name))
             {
-                report_incomplete(&one, &mut recovery);
+                report_incomplete(&attachment, &mut recovery);
             }
         }
     }
@@ -161,8 +163,8 @@ pub fn of_plan(
 fn sample(context: &RescueContext<'_>, snapshot: &Snapshot) -> Option<FileSample> {
     let counts = &snapshot.statistics;
     let files = counts.files_new + counts.files_changed + counts.files_unmodified;
-    let least = (SAMPLE_MIN_FILES * 1_000_000 / files.max(1)).min(1_000_000) as u32;
-    context.sample.map(|sample| FileSample { per_million: sample.per_million.max(least), ..sample })
+    let min_per_million = (SAMPLE_MIN_FILES * 1_000_000 / files.max(1)).min(1_000_000) as u32;
+    context.sample.map(|sample| FileSample { per_million: sample.per_million.max(min_per_million), ..sample })
 }
 
 /// The directory of the sandbox for the recovery with this `number`.

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use engine::base::check::{CheckRecord, CheckResult};
 use engine::base::time::Timestamp;
 use engine::text::figure::{self, Gauge, StatusCard, Tone};
-use engine::text::format::{self, count, counted};
+use engine::text::format::{self, count, pluralize};
 use engine::text::html::escape;
 use engine::text::report::{ReportDocument, SectionBody};
 
@@ -30,67 +30,77 @@ fn format_objective(seconds: Option<u64>) -> String {
 
 /// The result in one sentence, for messages and the head of a report.
 pub fn summary(drill: &RecoveryRecord) -> String {
-    let all = &drill.jobs;
-    let is_short = |one: &&JobRecovery| one.verdict() >= RecoveryVerdict::Partial;
-    let short: Vec<String> = all.iter().filter(is_short).map(|one| one.name.clone()).collect();
-    let jobs = counted(all.len() as u64, "job", "jobs");
-    let back = match short.len() {
-        0 if all.iter().any(|one| !one.in_use.is_empty()) => {
+    let recoveries = &drill.jobs;
+    let is_incomplete = |one: &&JobRecovery| one.verdict() >= RecoveryVerdict::Partial;
+    let incomplete_jobs: Vec<String> =
+        recoveries.iter().filter(is_incomplete).map(|one| one.name.clone()).collect();
+    let jobs = pluralize(recoveries.len() as u64, "job", "jobs");
+    let headline = match incomplete_jobs.len() {
+        0 if recoveries.iter().any(|one| !one.in_use.is_empty()) => {
             format!(
                 "{jobs} restored; databases in use since an earlier rescue were left unchanged; all else matches"
             )
         }
         0 => format!("{jobs} restored, and everything compared matches"),
-        _ if all.iter().flat_map(|one| &one.findings).all(|one| one.check == HARDWARE) => {
+        _ if recoveries.iter().flat_map(|one| &one.findings).all(|one| one.check == HARDWARE) => {
             format!("{jobs} restored, but on this hardware the machine DIFFERS from the original")
         }
         _ if is_only_unchecked(drill) => {
-            format!("NOT everything was restored and checked, but nothing failed: {}", short.join(", "))
+            format!(
+                "NOT everything was restored and checked, but nothing failed: {}",
+                incomplete_jobs.join(", ")
+            )
         }
-        count => format!("NOT everything was restored: {count} of {jobs} failed: {}", short.join(", ")),
+        count => {
+            format!("NOT everything was restored: {count} of {jobs} failed: {}", incomplete_jobs.join(", "))
+        }
     };
     let kept: BTreeSet<String> =
-        all.iter().flat_map(|one| &one.not_restored).map(ToString::to_string).collect();
+        recoveries.iter().flat_map(|one| &one.not_restored).map(ToString::to_string).collect();
     let kept = match Vec::from_iter(kept).join(", ") {
         paths if paths.is_empty() => paths,
         paths => format!(" NOT restored, because the installed system keeps its own: {paths}."),
     };
-    let kept = match all.iter().find(|one| !one.survived.is_empty()) {
+    let kept = match recoveries.iter().find(|one| !one.survived.is_empty()) {
         Some(one) => {
             format!(" KEPT unchanged on the surviving disks: {}.{kept}", one.survived.join(", "))
         }
         None => kept,
     };
-    let lost: BTreeSet<&str> = all.iter().flat_map(|one| &one.not_backed_up).map(String::as_str).collect();
+    let lost: BTreeSet<&str> =
+        recoveries.iter().flat_map(|one| &one.not_backed_up).map(String::as_str).collect();
     let kept = match Vec::from_iter(lost).join(", ") {
         lost if lost.is_empty() => kept,
         lost => format!(" NOT restored, because no job backed it up: {lost}.{kept}"),
     };
-    let sum = |of: fn(&JobRecovery) -> u64| all.iter().map(of).sum::<u64>();
-    let oldest = all.iter().map(|one| one.rpo_seconds).max().unwrap_or_default();
+    let sum = |of: fn(&JobRecovery) -> u64| recoveries.iter().map(of).sum::<u64>();
+    let max_age_seconds = recoveries.iter().map(|one| one.rpo_seconds).max().unwrap_or_default();
     let rows = match sum(|one| one.compared.rows) {
         0 => String::new(),
-        rows => format!(" ({} counted in servers)", counted(rows, "row", "rows")),
+        rows => format!(" ({} counted in servers)", pluralize(rows, "row", "rows")),
     };
-    let points: String =
-        all.iter().flat_map(|one| &one.points_in_time).map(|what| format!(" Database {what}.")).collect();
-    let started = |one: &JobRecovery| {
-        let boot = one.boot.as_ref()?;
+    let points_in_time: String = recoveries
+        .iter()
+        .flat_map(|one| &one.points_in_time)
+        .map(|what| format!(" Database {what}."))
+        .collect();
+    let started = |job: &JobRecovery| {
+        let boot = job.boot.as_ref()?;
         let state = if boot.sign.is_some() { "was up" } else { "was NOT up" };
-        Some(format!(" The machine of {} {state} after {}.", one.name, format::seconds(boot.seconds)))
+        Some(format!(" The machine of {} {state} after {}.", job.name, format::seconds(boot.seconds)))
     };
-    let started: String = all.iter().filter_map(started).collect();
-    let unseen = match not_compared(all) {
+    let started: String = recoveries.iter().filter_map(started).collect();
+    let not_compared_text = match describe_not_compared(recoveries) {
         things if things.is_empty() => things,
         things => format!(" Not compared: {things}."),
     };
-    let (intact, unchecked) = (intact(all), not_checked(all));
+    let (intact, unchecked) = (describe_intact(recoveries), describe_not_checked(recoveries));
     format!(
-        "{back}.{kept}{points}{started} Compared: {}, {}, {}{rows}.{intact} The oldest data is {} old.{unchecked}{unseen}",
-        counted(sum(|one| one.compared.files), "file", "files"),
+        "{headline}.{kept}{points_in_time}{started} Compared: {}, {}, {}{rows}.{intact} The oldest data is {} old.{unchecked}{not_compared_text}",
+        pluralize(sum(|one| one.compared.files), "file", "files"),
         format::size(sum(|one| one.compared.bytes)),
-        counted(sum(|one| one.compared.databases), "database dump", "database dumps"),
-        format::seconds(oldest as f64),
+        pluralize(sum(|one| one.compared.databases), "database dump", "database dumps"),
+        format::seconds(max_age_seconds as f64),
     )
 }
 
@@ -102,8 +112,8 @@ fn is_only_unchecked(drill: &RecoveryRecord) -> bool {
 }
 
 /// A sentence with the databases whose own files were found intact; empty if there are none.
-fn intact(all: &[JobRecovery]) -> String {
-    let mut names: Vec<String> = all.iter().flat_map(|one| one.intact.clone()).collect();
+fn describe_intact(jobs: &[JobRecovery]) -> String {
+    let mut names: Vec<String> = jobs.iter().flat_map(|one| one.intact.clone()).collect();
     if names.len() > INTACT_NAMED_MAX {
         let more = names.split_off(INTACT_NAMED_MAX).len();
         names.push(format!("and {more} more"));
@@ -112,9 +122,9 @@ fn intact(all: &[JobRecovery]) -> String {
 }
 
 /// A sentence with the checks that did not run and are not findings; empty if there are none.
-fn not_checked(all: &[JobRecovery]) -> String {
+fn describe_not_checked(jobs: &[JobRecovery]) -> String {
     let mut by_reason: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for check in all.iter().flat_map(JobRecovery::results).filter(|check| !check.is_required) {
+    for check in jobs.iter().flat_map(JobRecovery::results).filter(|check| !check.is_required) {
         if let CheckResult::NotChecked { why } = check.result {
             by_reason.entry(why).or_default().insert(check.subject);
         }
@@ -127,11 +137,11 @@ fn not_checked(all: &[JobRecovery]) -> String {
 }
 
 /// Everything that was not compared, deduplicated and with long pattern lists abbreviated.
-fn not_compared(all: &[JobRecovery]) -> String {
+fn describe_not_compared(jobs: &[JobRecovery]) -> String {
     let mut seen: Vec<&str> = Vec::new();
-    for one in all {
-        for what in &one.not_compared {
-            let what = one.abridged.get(what).unwrap_or(what).as_str();
+    for job in jobs {
+        for what in &job.not_compared {
+            let what = job.abridged.get(what).unwrap_or(what).as_str();
             if !seen.contains(&what) {
                 seen.push(what);
             }
@@ -151,12 +161,12 @@ pub fn brief(drill: &RecoveryRecord) -> ReportDocument {
         report.continue_section(SectionBody::Text(format!("Passed: {}.", passed.join(", "))));
     }
     if drill.result != RecoveryVerdict::Passed {
-        findings(drill, &mut report);
+        add_findings(drill, &mut report);
     }
-    drill.jobs.iter().for_each(|one| boot(one, &mut report));
-    let left = drill.left.iter().map(|what| format!("LEFT: {what}"));
+    drill.jobs.iter().for_each(|one| add_boot(one, &mut report));
+    let leftovers = drill.left.iter().map(|what| format!("LEFT: {what}"));
     report.continue_section(SectionBody::Lines(
-        left.chain([format!("Full report: lifeboat drill report {}", drill.id)]).collect(),
+        leftovers.chain([format!("Full report: lifeboat drill report {}", drill.id)]).collect(),
     ));
     report
 }
@@ -165,7 +175,7 @@ pub fn brief(drill: &RecoveryRecord) -> ReportDocument {
 pub fn report(drill: &RecoveryRecord, signature: &str) -> ReportDocument {
     let kind = if drill.is_rescue { "Rescue" } else { "Recovery drill" };
     let mut report = ReportDocument::new(format!("{kind} {}: {}", drill.id, drill.result.as_str()));
-    at_a_glance(drill, &mut report);
+    add_overview(drill, &mut report);
     report.continue_section(SectionBody::Text(drill.summary.clone()));
     let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     let scenario = drill.scenario.join("; ");
@@ -196,9 +206,9 @@ pub fn report(drill: &RecoveryRecord, signature: &str) -> ReportDocument {
     let titles = vec!["WHAT", "RPO", "DATA'S AGE", "RTO", "RECOVERY", "MACHINE", "WAITING", "COMPARING"];
     let rows = drill.jobs.iter().map(times_row).collect();
     report.add("Times", SectionBody::Records { titles, rows });
-    findings(drill, &mut report);
-    checks(drill, &mut report);
-    drill.jobs.iter().for_each(|one| boot(one, &mut report));
+    add_findings(drill, &mut report);
+    add_checks(drill, &mut report);
+    drill.jobs.iter().for_each(|one| add_boot(one, &mut report));
     let lines = drill
         .jobs
         .iter()
@@ -207,29 +217,30 @@ pub fn report(drill: &RecoveryRecord, signature: &str) -> ReportDocument {
     if drill.is_rescue {
         return report;
     }
-    let mut gone: Vec<String> = drill.removed.iter().map(|what| format!("gone: {what}")).collect();
-    gone.extend(drill.left.iter().map(|what| format!("LEFT: {what}")));
-    report.add("Clean-up", SectionBody::Lines(gone));
-    controls(drill, &mut report);
+    let mut removal_lines: Vec<String> = drill.removed.iter().map(|what| format!("gone: {what}")).collect();
+    removal_lines.extend(drill.left.iter().map(|what| format!("LEFT: {what}")));
+    report.add("Clean-up", SectionBody::Lines(removal_lines));
+    add_controls(drill, &mut report);
     report
 }
 
 /// The result of every check. The reasons for failures are listed with the findings.
-fn checks(drill: &RecoveryRecord, report: &mut ReportDocument) {
+fn add_checks(drill: &RecoveryRecord, report: &mut ReportDocument) {
     let mut rows = Vec::new();
-    for one in &drill.jobs {
+    for job in &drill.jobs {
         let row = |check: CheckRecord| {
-            let why = check.result.why().filter(|_| !check.prevents_success()).unwrap_or_default().to_owned();
-            vec![check.result.label().to_owned(), one.name.clone(), check.subject, why]
+            let why =
+                check.result.reason().filter(|_| !check.prevents_success()).unwrap_or_default().to_owned();
+            vec![check.result.label().to_owned(), job.name.clone(), check.subject, why]
         };
-        rows.extend(one.results().into_iter().map(row));
+        rows.extend(job.results().into_iter().map(row));
     }
     report.add("Checks", SectionBody::Records { titles: vec!["RESULT", "WHERE", "CHECK", "WHY"], rows });
 }
 
-/// Adds the boot result of `one`, if it was booted.
-fn boot(one: &JobRecovery, report: &mut ReportDocument) {
-    let Some(boot) = &one.boot else { return };
+/// Adds the boot result of `job`, if it was booted.
+fn add_boot(job: &JobRecovery, report: &mut ReportDocument) {
+    let Some(boot) = &job.boot else { return };
     let list = |units: &[String]| if units.is_empty() { "none".to_owned() } else { units.join(", ") };
     let (took, speed) = (format::seconds(boot.seconds), if boot.has_kvm { "with KVM" } else { "emulated" });
     let result = boot
@@ -239,24 +250,25 @@ fn boot(one: &JobRecovery, report: &mut ReportDocument) {
     let mut pairs =
         vec![("result", result), ("machine", format!("QEMU {speed}, {}, no network", boot.firmware))];
     pairs.extend(boot.rebuilt_by.iter().map(|whom| ("disks", format!("rebuilt by {whom}"))));
-    if one.checks.iter().any(|check| check == "units") {
+    if job.checks.iter().any(|check| check == "units") {
         pairs.extend([
             ("failed units", list(&boot.failed_units)),
             ("on the original", list(&boot.failed_before)),
         ]);
     }
-    let checks = one
+    let checks = job
         .check_verdicts()
         .filter_map(|(name, verdict)| Some((verdict.as_str(), name.strip_prefix("check ")?.to_owned())));
     let pairs = pairs.into_iter().chain(checks).map(|(name, value)| (name.to_owned(), value));
-    report.add(format!("Boot of {}", one.name), SectionBody::Pairs(pairs.collect()));
+    report.add(format!("Boot of {}", job.name), SectionBody::Pairs(pairs.collect()));
     if let Some(png) = &boot.screen {
         let html = format!(
             "<img alt=\"The screen\" style=\"max-width:100%\" src=\"data:image/png;base64,{}\">",
             escape(png)
         );
         let text =
-            "The HTML report has a screenshot. The record has the full console output, which ends with:".into();
+            "The HTML report has a screenshot. The record has the full console output, which ends with:"
+                .into();
         report.continue_section(SectionBody::Drawing { html, text });
     }
     let lines: Vec<String> = boot.console.lines().map(str::to_owned).collect();
@@ -272,18 +284,18 @@ fn tone(verdict: RecoveryVerdict) -> Tone {
 }
 
 /// The head of the page: the verdict, the totals, and each recovery against its objectives.
-fn at_a_glance(drill: &RecoveryRecord, report: &mut ReportDocument) {
-    let all = &drill.jobs;
+fn add_overview(drill: &RecoveryRecord, report: &mut ReportDocument) {
+    let jobs = &drill.jobs;
     let headline = match drill.result {
-        RecoveryVerdict::Passed if all.iter().any(|one| one.is_sample) => {
+        RecoveryVerdict::Passed if jobs.iter().any(|one| one.is_sample) => {
             "A sample of the backups was restored"
         }
         RecoveryVerdict::Passed if drill.is_rescue => "The data was restored",
-        RecoveryVerdict::Passed if all.iter().any(|one| one.boot.is_some()) => "The backups boot",
+        RecoveryVerdict::Passed if jobs.iter().any(|one| one.boot.is_some()) => "The backups boot",
         RecoveryVerdict::Passed => "The backups can be restored",
         RecoveryVerdict::ObjectiveMissed => "Restored, but an objective was missed",
         RecoveryVerdict::Partial
-            if all.iter().all(|one| one.verdict() < RecoveryVerdict::Partial) && !drill.left.is_empty() =>
+            if jobs.iter().all(|one| one.verdict() < RecoveryVerdict::Partial) && !drill.left.is_empty() =>
         {
             "Restored, but not cleaned up"
         }
@@ -293,42 +305,42 @@ fn at_a_glance(drill: &RecoveryRecord, report: &mut ReportDocument) {
     };
     let detail =
         format!("Run on {} by {}, on the machine {}.", date(drill.started), drill.ran_by, drill.host);
-    report.verdict(tone(drill.result), headline, &detail);
-    let passed = all.iter().filter(|one| one.verdict() == RecoveryVerdict::Passed).count();
-    let sum = |of: fn(&JobRecovery) -> u64| all.iter().map(of).sum::<u64>();
+    report.add_verdict(tone(drill.result), headline, &detail);
+    let passed = jobs.iter().filter(|one| one.verdict() == RecoveryVerdict::Passed).count();
+    let sum = |of: fn(&JobRecovery) -> u64| jobs.iter().map(of).sum::<u64>();
     let findings = sum(|one| one.findings.len() as u64 + one.more_findings);
     let numbers = [
-        (tone(drill.result), format!("{passed} of {}", all.len()), "recoveries passed"),
+        (tone(drill.result), format!("{passed} of {}", jobs.len()), "recoveries passed"),
         (Tone::Dim, count(sum(|one| one.compared.files)), "files compared"),
         (Tone::Dim, format::size(sum(|one| one.compared.bytes)), "data compared"),
         (tone(drill.result), count(findings), if findings == 1 { "finding" } else { "findings" }),
     ];
-    report.figure(None, &figure::numbers(&numbers));
-    report.figure(None, &figure::cards(all.iter().map(card).collect()));
+    report.add_figure(None, &figure::numbers(&numbers));
+    report.add_figure(None, &figure::cards(jobs.iter().map(status_card).collect()));
 }
 
-fn card(one: &JobRecovery) -> StatusCard {
+fn status_card(job: &JobRecovery) -> StatusCard {
     let gauge = |name: &str, value: f64, limit: Option<u64>| {
-        let value = Some(value).filter(|_| !one.snapshots.is_empty());
+        let value = Some(value).filter(|_| !job.snapshots.is_empty());
         Gauge::new(name, value, limit.map(|limit| limit as f64), figure::time)
     };
-    let recovery = if one.is_sample {
-        gauge("Sample", one.rto_seconds, None)
+    let recovery = if job.is_sample {
+        gauge("Sample", job.rto_seconds, None)
     } else {
-        gauge("Recovery", one.rto_seconds, one.rto_wanted_seconds)
+        gauge("Recovery", job.rto_seconds, job.rto_wanted_seconds)
     };
     StatusCard {
-        tone: tone(one.verdict()),
-        title: one.name.clone(),
-        state: one.verdict().as_str().into(),
-        gauges: vec![gauge("Data age", one.rpo_seconds as f64, one.rpo_wanted_seconds), recovery],
+        tone: tone(job.verdict()),
+        title: job.name.clone(),
+        state: job.verdict().as_str().into(),
+        gauges: vec![gauge("Data age", job.rpo_seconds as f64, job.rpo_wanted_seconds), recovery],
     }
 }
 
-fn controls(drill: &RecoveryRecord, report: &mut ReportDocument) {
+fn add_controls(drill: &RecoveryRecord, report: &mut ReportDocument) {
     let (mut met, mut unmet) = (Vec::new(), Vec::new());
     for control in &CONTROLS {
-        match control.unmet(drill).as_slice() {
+        match control.unmet_reasons(drill).as_slice() {
             [] => met.push(
                 [control.name, control.requirement, control.report_sections].map(str::to_owned).to_vec(),
             ),
@@ -342,41 +354,41 @@ fn controls(drill: &RecoveryRecord, report: &mut ReportDocument) {
     }
 }
 
-fn recovered_row(one: &JobRecovery) -> Vec<String> {
-    let ids: Vec<String> = one.snapshots.iter().map(|tested| tested.id.short()).collect();
-    let oldest = one.snapshots.iter().map(|tested| tested.time).min();
+fn recovered_row(job: &JobRecovery) -> Vec<String> {
+    let ids: Vec<String> = job.snapshots.iter().map(|tested| tested.id.short()).collect();
+    let oldest = job.snapshots.iter().map(|tested| tested.time).min();
     vec![
-        one.verdict().as_str().into(),
-        one.name.clone(),
+        job.verdict().as_str().into(),
+        job.name.clone(),
         ids.join(" "),
         oldest.map(format::utc).unwrap_or_default(),
-        count(one.compared.files),
-        format::size(one.compared.bytes),
-        count(one.compared.databases),
+        count(job.compared.files),
+        format::size(job.compared.bytes),
+        count(job.compared.databases),
     ]
 }
 
-fn times_row(one: &JobRecovery) -> Vec<String> {
+fn times_row(job: &JobRecovery) -> Vec<String> {
     vec![
-        one.name.clone(),
-        format_objective(one.rpo_wanted_seconds),
-        format::seconds(one.rpo_seconds as f64),
-        format_objective(one.rto_wanted_seconds),
-        format::seconds(one.rto_seconds),
-        format::seconds(one.machine_seconds),
-        format::seconds(one.waited_seconds),
-        format::seconds(one.compare_seconds),
+        job.name.clone(),
+        format_objective(job.rpo_wanted_seconds),
+        format::seconds(job.rpo_seconds as f64),
+        format_objective(job.rto_wanted_seconds),
+        format::seconds(job.rto_seconds),
+        format::seconds(job.machine_seconds),
+        format::seconds(job.waited_seconds),
+        format::seconds(job.compare_seconds),
     ]
 }
 
-fn findings(drill: &RecoveryRecord, report: &mut ReportDocument) {
+fn add_findings(drill: &RecoveryRecord, report: &mut ReportDocument) {
     let mut rows = Vec::new();
-    for one in &drill.jobs {
-        rows.extend(one.findings.iter().map(|finding| {
+    for job in &drill.jobs {
+        rows.extend(job.findings.iter().map(|finding| {
             let (what, why) = (finding.what.clone(), finding.why.clone());
             let word =
                 if finding.is_not_checked { "not checked" } else { finding.verdict.as_str() }.to_owned();
-            vec![word, one.name.clone(), what, why, finding.owner.clone(), date(finding.due)]
+            vec![word, job.name.clone(), what, why, finding.owner.clone(), date(finding.due)]
         }));
     }
     if rows.is_empty() {
@@ -386,10 +398,12 @@ fn findings(drill: &RecoveryRecord, report: &mut ReportDocument) {
         "Findings",
         SectionBody::Records { titles: vec!["RESULT", "WHERE", "WHAT", "WHY", "OWNER", "DUE"], rows },
     );
-    let more: u64 = drill.jobs.iter().map(|one| one.more_findings).sum();
-    if more > 0 {
-        report
-            .continue_section(SectionBody::Text(format!("And {} more.", counted(more, "entry", "entries"))));
+    let omitted_count: u64 = drill.jobs.iter().map(|one| one.more_findings).sum();
+    if omitted_count > 0 {
+        report.continue_section(SectionBody::Text(format!(
+            "And {} more.",
+            pluralize(omitted_count, "entry", "entries")
+        )));
     }
 }
 
@@ -397,13 +411,13 @@ fn findings(drill: &RecoveryRecord, report: &mut ReportDocument) {
 pub fn junit(drill: &RecoveryRecord) -> String {
     let mut text =
         String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"lifeboat drill\">\n");
-    for one in &drill.jobs {
-        let judged: Vec<(&str, RecoveryVerdict)> = one.check_verdicts().collect();
-        let failed = judged.iter().filter(|(_, verdict)| *verdict != RecoveryVerdict::Passed).count();
+    for job in &drill.jobs {
+        let verdicts: Vec<(&str, RecoveryVerdict)> = job.check_verdicts().collect();
+        let failed = verdicts.iter().filter(|(_, verdict)| *verdict != RecoveryVerdict::Passed).count();
         // A check that is required and has not run is a failure, so that the pipeline shows why it is red.
-        let mut skipped = one.results();
+        let mut skipped = job.results();
         skipped.retain(|check| check.is_not_checked() && !check.is_required);
-        let (name, tests) = (escape(&one.name), judged.len() + skipped.len());
+        let (name, tests) = (escape(&job.name), verdicts.len() + skipped.len());
         let time = format::utc(drill.started);
         // Writing to a string cannot fail; the same applies below.
         let _ = writeln!(
@@ -411,30 +425,30 @@ pub fn junit(drill: &RecoveryRecord) -> String {
             "<testsuite name=\"{name}\" tests=\"{tests}\" failures=\"{failed}\" errors=\"0\" \
              timestamp=\"{}\" time=\"{:.3}\">",
             time.trim_end_matches('Z'),
-            one.rto_seconds + one.compare_seconds
+            job.rto_seconds + job.compare_seconds
         );
-        for (check, verdict) in judged {
+        for (check, verdict) in verdicts {
             let _ = write!(text, "<testcase classname=\"{name}\" name=\"{}\"", escape(check));
             if verdict == RecoveryVerdict::Passed {
                 text.push_str("/>\n");
                 continue;
             }
-            let own = one.findings.iter().filter(|finding| finding.check == check);
+            let check_findings = job.findings.iter().filter(|finding| finding.check == check);
             let lines: Vec<String> =
-                own.map(|finding| format!("{}: {}", finding.what, finding.why)).collect();
+                check_findings.map(|finding| format!("{}: {}", finding.what, finding.why)).collect();
             let details = escape(&lines.join("\n"));
             let _ =
                 writeln!(text, "><failure message=\"{}\">{details}</failure></testcase>", verdict.as_str());
         }
         for CheckRecord { subject, result, .. } in &skipped {
-            let (subject, why) = (escape(subject), escape(result.why().unwrap_or_default()));
+            let (subject, why) = (escape(subject), escape(result.reason().unwrap_or_default()));
             let _ = writeln!(
                 text,
                 "<testcase classname=\"{name}\" name=\"{subject}\"><skipped message=\"{why}\"/></testcase>"
             );
         }
-        let unseen = escape(&one.not_compared.join("\n"));
-        let _ = writeln!(text, "<system-out>not compared:\n{unseen}</system-out>\n</testsuite>");
+        let not_compared_text = escape(&job.not_compared.join("\n"));
+        let _ = writeln!(text, "<system-out>not compared:\n{not_compared_text}</system-out>\n</testsuite>");
     }
     text.push_str("</testsuites>\n");
     text

@@ -18,7 +18,7 @@ use crate::rescue::error::RescueError;
 use crate::rescue::evaluate::{
     NEVER_COMPARED, apply_plan, compare_restored_files, data_age_seconds, evaluate_run,
 };
-use crate::rescue::record::{FILES, JobRecovery, RecoveryVerdict};
+use crate::rescue::record::{FILES_CHECK, JobRecovery, RecoveryVerdict};
 
 /// Runs one recovery; an error ends the whole drill. Also returns whether all its processes have ended.
 pub fn execute(
@@ -27,15 +27,15 @@ pub fn execute(
 ) -> Result<(JobRecovery, bool), DrillError> {
     let PreparedDrill { mut recovery, plan, mut databases } = prepared;
     recovery.rpo_seconds = data_age_seconds(&recovery, context.clock.now());
-    let (mut has_ended, mut finished) = (true, None);
+    let (mut has_ended, mut run_record) = (true, None);
     if let Some(plan) = &plan {
         recovery.target = plan.content.target.root.clone();
         match apply_and_compare(context, plan, databases.as_mut(), &mut recovery) {
             Ok(record) => {
-                let mark = format!("{RUN_VARIABLE}={}", record.run);
-                has_ended = process::find_by_environment(&[mark]).is_empty();
+                let env_marker = format!("{RUN_VARIABLE}={}", record.run);
+                has_ended = process::find_by_environment(&[env_marker]).is_empty();
                 evaluate_run(plan, &record, &mut recovery);
-                finished = Some(record);
+                run_record = Some(record);
             }
             Err(error) if context.interrupt.is_set() => return Err(error.into()),
             Err(error) => {
@@ -48,11 +48,11 @@ pub fn execute(
                     RescueError::Plan(error) => chain(error),
                     error => chain(error),
                 };
-                recovery.report(verdict, FILES, recovery.name.clone(), why);
+                recovery.report(verdict, FILES_CHECK, recovery.name.clone(), why);
             }
         }
     }
-    databases.iter().for_each(|databases| databases.evaluate(finished.as_ref(), &mut recovery));
+    databases.iter().for_each(|databases| databases.evaluate(run_record.as_ref(), &mut recovery));
     recovery.not_compared.push(NEVER_COMPARED.into());
     Ok((recovery, has_ended))
 }
@@ -65,12 +65,12 @@ fn apply_and_compare(
     recovery: &mut JobRecovery,
 ) -> Result<RunRecord, RescueError> {
     let steps = &plan.content.steps;
-    let last = steps.iter().rposition(|step| matches!(step.work, StepWork::Files(_)));
+    let last_files_step = steps.iter().rposition(|step| matches!(step.work, StepWork::Files(_)));
     let mut options = ApplyOptions { keep_sandbox: true, ..ApplyOptions::default() };
-    if let Some(last) = last {
-        options.until = Some(steps[last].id.clone());
+    if let Some(last_files_step) = last_files_step {
+        options.until = Some(steps[last_files_step].id.clone());
         let record = apply_plan(context, plan, &options)?;
-        let begun = Instant::now();
+        let started = Instant::now();
         for step in steps {
             let StepWork::Files(files) = &step.work else { continue };
             let step_record = record.steps.iter().find(|step_record| step_record.id == step.id);
@@ -82,13 +82,13 @@ fn apply_and_compare(
         }
         if let Some(databases) = databases {
             databases.check_files(context.interrupt, recovery);
-            let is_needless =
-                |step: &&PlanStep| databases.needless_components().any(|name| *name == step.component);
-            options.assume_done.extend(steps.iter().filter(is_needless).map(|step| step.id.clone()));
+            let is_unneeded =
+                |step: &&PlanStep| databases.unneeded_components().any(|name| *name == step.component);
+            options.assume_done.extend(steps.iter().filter(is_unneeded).map(|step| step.id.clone()));
         }
-        recovery.compare_seconds = begun.elapsed().as_secs_f64();
+        recovery.compare_seconds = started.elapsed().as_secs_f64();
         options.until = None;
-        if last + 1 == steps.len() {
+        if last_files_step + 1 == steps.len() {
             return Ok(record);
         }
     }

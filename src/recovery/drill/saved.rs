@@ -36,7 +36,7 @@ pub fn files(state_dir: &Path) -> Vec<PathBuf> {
 }
 
 /// All drills of this machine, oldest first. Files without a valid signature are skipped.
-pub fn all(state_dir: &Path) -> Vec<RecoveryRecord> {
+pub fn load_all(state_dir: &Path) -> Vec<RecoveryRecord> {
     files(state_dir).iter().filter_map(|path| load(path).ok()).collect()
 }
 

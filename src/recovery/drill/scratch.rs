@@ -19,7 +19,7 @@ use crate::plan::artefact::PlanTarget;
 use crate::plan::file::model::TargetKind;
 use crate::plan::sandbox::{self, SandboxRemoval};
 
-const DETACH: &str = include_str!("detach.sh");
+const DETACH_SCRIPT: &str = include_str!("detach.sh");
 /// Maximum size of the file that lists scratch directories.
 const LIST_MAX_BYTES: u64 = 1 << 20;
 
@@ -29,7 +29,7 @@ pub struct DrillDirectory {
     pub dir: PathBuf,
     list_file: PathBuf,
     /// Whether the list file also names earlier directories that could not be removed.
-    has_stuck: bool,
+    has_leftovers: bool,
     _lock: FileLock,
 }
 
@@ -40,10 +40,10 @@ pub struct StaleDrillDirectory {
 }
 
 impl DrillDirectory {
-    /// Removes directories of interrupted drills, and creates a new one for the drill `id` in `above`.
+    /// Removes directories of interrupted drills, and creates a new one for the drill `id` in `parent`.
     pub fn create(
         state_dir: &Path,
-        above: &Path,
+        parent: &Path,
         id: &str,
     ) -> Result<(Self, Vec<StaleDrillDirectory>), DrillError> {
         let drills = saved::directory(state_dir);
@@ -59,19 +59,19 @@ impl DrillDirectory {
         let leftovers: Vec<StaleDrillDirectory> =
             listed.into_iter().filter(|dir| dir.symlink_metadata().is_ok()).map(clear).collect();
         let stuck = leftovers.iter().filter(|one| !one.removal.left.is_empty()).map(|one| one.dir.clone());
-        let dir = above.join(format!("lifeboat-drill-{id}"));
+        let dir = parent.join(format!("lifeboat-drill-{id}"));
         let listed: Vec<PathBuf> = stuck.chain([dir.clone()]).collect();
         atomic_write(&list_file, &serde_json::to_vec(&listed).map_err(DrillError::Encode)?)?;
-        let made = DirBuilder::new().mode(0o700).create(&dir);
-        made.map_err(|error| SysError::at("make", &dir, error))?;
-        Ok((Self { dir, list_file, has_stuck: listed.len() > 1, _lock: lock }, leftovers))
+        let created = DirBuilder::new().mode(0o700).create(&dir);
+        created.map_err(|error| SysError::at("make", &dir, error))?;
+        Ok((Self { dir, list_file, has_leftovers: listed.len() > 1, _lock: lock }, leftovers))
     }
 
-    /// Removes the directory and verifies that it is gone. `ended` says whether all the drill's processes
+    /// Removes the directory and verifies that it is gone. `processes_ended` says whether all the drill's processes
     /// have exited.
-    pub fn remove(self, ended: bool) -> SandboxRemoval {
-        let removal = remove(&self.dir, ended);
-        if removal.left.is_empty() && !self.has_stuck {
+    pub fn remove(self, processes_ended: bool) -> SandboxRemoval {
+        let removal = remove(&self.dir, processes_ended);
+        if removal.left.is_empty() && !self.has_leftovers {
             // An outdated record does no harm.
             let _ = remove_if_present(&self.list_file);
         }
@@ -84,12 +84,12 @@ pub fn release(dir: &Path) {
     remove(dir, true);
 }
 
-fn remove(dir: &Path, ended: bool) -> SandboxRemoval {
+fn remove(dir: &Path, processes_ended: bool) -> SandboxRemoval {
     let is_below = |disk: &DiskInfo| disk.backing_file.as_ref().is_some_and(|file| file.starts_with(dir));
     if disks().is_ok_and(|all| all.iter().any(is_below)) {
-        let words = ["-c".as_ref(), DETACH.as_ref(), "sh".as_ref(), dir.as_os_str()];
+        let args = ["-c".as_ref(), DETACH_SCRIPT.as_ref(), "sh".as_ref(), dir.as_os_str()];
         // Any remaining mounts are detected below.
-        let _ = Invocation::new("sh", words).variable("PATH", PATH).run(ChildInput::Nothing, None);
+        let _ = Invocation::new("sh", args).with_env("PATH", PATH).run(ChildInput::Nothing, None);
     }
     let target = PlanTarget {
         kind: TargetKind::Sandbox,
@@ -99,7 +99,7 @@ fn remove(dir: &Path, ended: bool) -> SandboxRemoval {
         disks: Vec::new(),
         protect: Vec::new(),
     };
-    sandbox::remove(&target, false, Some(ended))
+    sandbox::remove(&target, false, Some(processes_ended))
 }
 
 #[cfg(test)]

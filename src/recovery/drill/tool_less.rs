@@ -20,7 +20,7 @@ use crate::rescue::compare::{RestoredTree, compare};
 use crate::rescue::components::empty_result;
 use crate::rescue::context::RescueContext;
 use crate::rescue::evaluate::{NEVER_COMPARED, data_age_seconds, record_comparison};
-use crate::rescue::record::{FILES, JobRecovery, RecoveryVerdict};
+use crate::rescue::record::{FILES_CHECK, JobRecovery, RecoveryVerdict};
 
 /// The inputs for a recovery without Lifeboat.
 pub struct ScriptInputs<'a> {
@@ -34,7 +34,7 @@ pub struct ScriptInputs<'a> {
 /// Restores and compares `snapshot`; `number` makes the name of its directory unique.
 pub fn run_script_drill(
     context: &RescueContext<'_>,
-    tools: &ScriptInputs<'_>,
+    inputs: &ScriptInputs<'_>,
     snapshot: &Snapshot,
     number: usize,
 ) -> Result<JobRecovery, DrillError> {
@@ -46,16 +46,16 @@ pub fn run_script_drill(
     let mut recovery = empty_result(snapshot);
     recovery.rpo_seconds = data_age_seconds(&recovery, context.clock.now());
     let (script, root) = (context.scratch.join("restore.py"), context.scratch.join(number.to_string()));
-    atomic_write(&script, tools.script.as_bytes())?;
+    atomic_write(&script, inputs.script.as_bytes())?;
     let id = snapshot.id.to_string();
-    let words = [script.as_os_str(), tools.repository.as_os_str(), tools.identity.as_os_str()];
-    let words = ["-B".as_ref()].into_iter().chain(words).chain([id.as_ref(), root.as_os_str()]);
-    let begun = Instant::now();
-    let finished = Invocation::new("python3", words).run(ChildInput::Nothing, Some(context.interrupt))?;
-    recovery.machine_seconds = begun.elapsed().as_secs_f64();
+    let args = [script.as_os_str(), inputs.repository.as_os_str(), inputs.identity.as_os_str()];
+    let args = ["-B".as_ref()].into_iter().chain(args).chain([id.as_ref(), root.as_os_str()]);
+    let started = Instant::now();
+    let output = Invocation::new("python3", args).run(ChildInput::Nothing, Some(context.interrupt))?;
+    recovery.machine_seconds = started.elapsed().as_secs_f64();
     (recovery.rto_seconds, recovery.target) = (recovery.machine_seconds, root.display().to_string());
     if root.is_dir() {
-        let part = RestoredTree {
+        let restored_tree = RestoredTree {
             snapshot,
             from: None,
             paths: &[],
@@ -64,18 +64,22 @@ pub fn run_script_drill(
             sample: None,
             is_root: process::is_root(),
             has_devices: true,
-            withheld: WithheldFeatures::NOTHING,
+            withheld_features: WithheldFeatures::NOTHING,
             owners: OwnerResolver::new(&OwnerPolicy { mode: OwnerMode::Numeric, ..OwnerPolicy::default() }),
         };
         let (monitor, interrupt) = (context.monitor, context.interrupt);
-        let reading =
-            BrowseContext { repository: context.indexed, monitor, interrupt, threads: parallel::workers(0) };
-        let begun = Instant::now();
-        record_comparison(&part, compare(&reading, &part)?, &mut recovery);
-        recovery.compare_seconds = begun.elapsed().as_secs_f64();
+        let browse_context = BrowseContext {
+            repository: context.indexed,
+            monitor,
+            interrupt,
+            threads: parallel::worker_count(0),
+        };
+        let started = Instant::now();
+        record_comparison(&restored_tree, compare(&browse_context, &restored_tree)?, &mut recovery);
+        recovery.compare_seconds = started.elapsed().as_secs_f64();
     }
-    if !finished.is_success() && recovery.findings.is_empty() {
-        recovery.report(RecoveryVerdict::Partial, FILES, "restore.py", finished.describe());
+    if !output.is_success() && recovery.findings.is_empty() {
+        recovery.report(RecoveryVerdict::Partial, FILES_CHECK, "restore.py", output.describe());
     }
     report_gaps(snapshot, &mut recovery);
     for dump in &snapshot.attachments {

@@ -285,8 +285,8 @@ impl PlanContent {
         time: impl Fn(Option<&PlanComponent>) -> (f64, f64),
     ) -> Vec<ObjectiveVerdict> {
         let limit = |rto, rpo| if objective == ObjectiveKind::Rto { rto } else { rpo };
-        let whole = (None, limit(self.rto_seconds, self.rpo_seconds));
-        let parts =
+        let plan_limit = (None, limit(self.rto_seconds, self.rpo_seconds));
+        let component_limits =
             self.components.iter().map(|part| (Some(part), limit(part.rto_seconds, part.rpo_seconds)));
         let evaluate = |(part, limit): (Option<&PlanComponent>, Option<u64>)| {
             let limit_seconds = limit?;
@@ -306,7 +306,7 @@ impl PlanContent {
                 state,
             })
         };
-        std::iter::once(whole).chain(parts).filter_map(evaluate).collect()
+        std::iter::once(plan_limit).chain(component_limits).filter_map(evaluate).collect()
     }
 }
 
@@ -319,17 +319,17 @@ impl BuiltPlan {
     /// Reads a plan, and verifies its id.
     pub fn read(path: &Path) -> Result<Self, PlanError> {
         let text = read_text(path, PLAN_MAX_BYTES).map_err(PlanError::Read)?;
-        let broken = |why: String| PlanError::Invalid { path: path.to_owned(), why };
+        let invalid = |why: String| PlanError::Invalid { path: path.to_owned(), why };
         let plan = match serde_json::from_str::<Self>(&text) {
             Ok(plan) if id_of(&plan.content)? == plan.id => Ok(plan),
             other => legacy::read(text.as_bytes()).map_or(other, Ok),
         };
-        let changed = || broken("it was changed after it was built".into());
+        let changed = || invalid("it was changed after it was built".into());
         let mut plan = plan.map_err(|error| {
-            if legacy::is_changed(text.as_bytes()) { changed() } else { broken(error.to_string()) }
+            if legacy::is_changed(text.as_bytes()) { changed() } else { invalid(error.to_string()) }
         })?;
         if plan.schema != SCHEMA {
-            return Err(broken(format!("its schema is {:?}, not {SCHEMA}", plan.schema)));
+            return Err(invalid(format!("its schema is {:?}, not {SCHEMA}", plan.schema)));
         }
         if plan.as_built.is_none() && id_of(&plan.content)? != plan.id {
             return Err(changed());
@@ -343,7 +343,7 @@ impl BuiltPlan {
     }
 
     pub fn write(&self, path: &Path) -> Result<(), PlanError> {
-        let mut bytes = self.as_built.as_ref().map_or_else(|| canonical(self), canonical)?;
+        let mut bytes = self.as_built.as_ref().map_or_else(|| canonical_json(self), canonical_json)?;
         bytes.push(b'\n');
         atomic_write(path, &bytes).map_err(PlanError::Write)
     }
@@ -380,7 +380,7 @@ impl PlanStep {
     }
 
     /// The existing files that this step overwrites: the first 1,000, plus all databases.
-    pub(crate) fn overwritten(&self) -> Vec<ExactPath> {
+    pub(crate) fn overwritten_paths(&self) -> Vec<ExactPath> {
         match &self.work {
             StepWork::Files(files) => files.overwritten.clone(),
             StepWork::Action(action) if self.amount().replaced > 0 => {
@@ -400,7 +400,7 @@ impl PlanStep {
     }
 
     /// The snapshot files that this step's commands read.
-    pub(crate) fn entries(&self) -> Vec<&str> {
+    pub(crate) fn input_paths(&self) -> Vec<&str> {
         let StepWork::Action(action) = &self.work else { return Vec::new() };
         let commands = match &action.operation {
             ActionOperation::Run { commands } => commands,
@@ -421,11 +421,11 @@ impl PlanStep {
 
 /// The plan's id: the hash of `content`.
 fn id_of(content: &PlanContent) -> Result<String, PlanError> {
-    Ok(hex::encode(blake3::hash(&canonical(content)?).as_bytes()))
+    Ok(hex::encode(blake3::hash(&canonical_json(content)?).as_bytes()))
 }
 
 /// JSON with sorted keys and without spaces.
-fn canonical<T: Serialize>(value: &T) -> Result<Vec<u8>, PlanError> {
+fn canonical_json<T: Serialize>(value: &T) -> Result<Vec<u8>, PlanError> {
     let mut value = serde_json::to_value(value).map_err(PlanError::Encode)?;
     value.sort_all_objects();
     serde_json::to_vec(&value).map_err(PlanError::Encode)

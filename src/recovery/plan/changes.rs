@@ -5,26 +5,26 @@
 
 use std::collections::BTreeMap;
 
-use engine::text::format::{count, counted, size};
+use engine::text::format::{count, pluralize, size};
 use machine::action::RestoreStage;
 
 use crate::plan::artefact::{BuiltPlan, PlanStep, RootState, StepWork};
 use crate::plan::file::model::TargetKind;
 
 /// Maximum overwritten files named in the confirmation.
-const NAMED_MAX: usize = 10;
+const OVERWRITTEN_SHOWN_MAX: usize = 10;
 /// Maximum deleted files named for each step.
-const DELETED_MAX: usize = 3;
+const DELETED_SHOWN_MAX: usize = 3;
 
 /// The changes, one per line; empty if no confirmation is needed.
 pub(crate) fn changes(plan: &BuiltPlan) -> Vec<String> {
     let content = &plan.content;
     let has_actions = content.steps.iter().any(|step| matches!(step.work, StepWork::Action(_)));
-    let loses = |step: &PlanStep| {
+    let is_destructive = |step: &PlanStep| {
         step.amount().replaced > 0 || matches!(&step.work, StepWork::Files(files) if files.delete)
     };
     let is_filled = content.expects.root == RootState::Filled
-        && (content.target.root == "/" || content.steps.iter().any(loses));
+        && (content.target.root == "/" || content.steps.iter().any(is_destructive));
     if content.target.kind != TargetKind::RunningSystem || !(is_filled || has_actions) {
         return Vec::new();
     }
@@ -46,10 +46,10 @@ pub(crate) fn changes(plan: &BuiltPlan) -> Vec<String> {
     let mut lines = Vec::new();
     if entries > 0 {
         let root = &content.target.root;
-        let restored = counted(entries, "entry", "entries");
+        let restored = pluralize(entries, "entry", "entries");
         lines.push(format!("{restored} ({}) restored below {root}", size(bytes)));
     }
-    lines.push(match overwritten(plan) {
+    lines.push(match describe_overwritten(plan) {
         Some(files) => format!("OVERWRITES {files}"),
         None => "overwrites no file".into(),
     });
@@ -58,7 +58,7 @@ pub(crate) fn changes(plan: &BuiltPlan) -> Vec<String> {
     lines.extend(others.into_iter().map(|(what, titles)| match titles.as_slice() {
         [title] => format!("{what}: {title}"),
         [first, rest @ ..] => {
-            format!("{what}: {first}, and {} more", counted(rest.len() as u64, "step", "steps"))
+            format!("{what}: {first}, and {} more", pluralize(rest.len() as u64, "step", "steps"))
         }
         [] => what.to_owned(),
     }));
@@ -66,14 +66,14 @@ pub(crate) fn changes(plan: &BuiltPlan) -> Vec<String> {
 }
 
 /// Names the files that differ and are overwritten, or the first few of them; `None` if there are none.
-pub fn overwritten(plan: &BuiltPlan) -> Option<String> {
+pub fn describe_overwritten(plan: &BuiltPlan) -> Option<String> {
     let steps = &plan.content.steps;
-    let all: u64 = steps.iter().map(|step| step.amount().replaced).sum();
-    let named: Vec<String> =
-        steps.iter().flat_map(PlanStep::overwritten).map(|path| path.to_string()).collect();
-    let shown = &named[..named.len().min(NAMED_MAX)];
-    match all - shown.len() as u64 {
-        _ if all == 0 => None,
+    let replaced_count: u64 = steps.iter().map(|step| step.amount().replaced).sum();
+    let paths: Vec<String> =
+        steps.iter().flat_map(PlanStep::overwritten_paths).map(|path| path.to_string()).collect();
+    let shown = &paths[..paths.len().min(OVERWRITTEN_SHOWN_MAX)];
+    match replaced_count - shown.len() as u64 {
+        _ if replaced_count == 0 => None,
         0 => Some(shown.join(", ")),
         more => Some(format!(
             "{}, and {} more (`lifeboat plan show {} --whole`)",
@@ -88,12 +88,12 @@ pub fn overwritten(plan: &BuiltPlan) -> Option<String> {
 pub fn deletions(plan: &BuiltPlan) -> impl Iterator<Item = String> {
     plan.content.steps.iter().filter_map(|step| {
         let StepWork::Files(files) = &step.work else { return None };
-        let mut named: Vec<String> =
-            files.deleted.iter().take(DELETED_MAX).map(ToString::to_string).collect();
-        if files.deleted.len() > DELETED_MAX {
-            named.push(format!("and more (`lifeboat plan show {} --whole`)", plan.short_id()));
+        let mut paths: Vec<String> =
+            files.deleted.iter().take(DELETED_SHOWN_MAX).map(ToString::to_string).collect();
+        if files.deleted.len() > DELETED_SHOWN_MAX {
+            paths.push(format!("and more (`lifeboat plan show {} --whole`)", plan.short_id()));
         }
-        (!named.is_empty()).then(|| format!("DELETES {}", named.join(", ")))
+        (!paths.is_empty()).then(|| format!("DELETES {}", paths.join(", ")))
     })
 }
 

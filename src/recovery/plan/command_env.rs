@@ -32,14 +32,14 @@ pub(crate) struct JobEnvironment<'a> {
 impl CommandEnvironment for JobEnvironment<'_> {
     fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError> {
         let invocation = self.inner.prepare(command)?;
-        let lacking = self.dump.and_then(|dump| {
+        let missing_password = self.dump.and_then(|dump| {
             let name = engines::properties(dump.engine()?).password_variable?;
             let is_given = invocation.environment.variables.iter().any(|(given, _)| given == name);
             if is_given { None } else { Some((name, self.passwords.password_for(dump)?)) }
         });
-        Ok(lacking
+        Ok(missing_password
             .into_iter()
-            .fold(invocation, |invocation, (name, password)| invocation.variable(name, password.expose())))
+            .fold(invocation, |invocation, (name, password)| invocation.with_env(name, password.expose())))
     }
 }
 
@@ -60,21 +60,21 @@ impl InheritedEnvironment {
 
 impl CommandEnvironment for InheritedEnvironment {
     fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError> {
-        let mut outside = command.to_host_command();
-        if let Some((inside, outside)) = command.container.as_ref().zip(outside.as_mut()) {
-            outside.argv.splice(..0, inside.load_wrapper_argv());
+        let mut host_command = command.to_host_command();
+        if let Some((container_exec, host_command)) = command.container.as_ref().zip(host_command.as_mut()) {
+            host_command.argv.splice(..0, container_exec.load_wrapper_argv());
         }
-        let command = outside.as_ref().unwrap_or(command);
-        let mut words = command.argv.iter();
-        let program = words.next().ok_or_else(|| LoadError::usage("the command is empty"))?;
-        let mut invocation = Invocation::new(program, words).without_secrets();
+        let command = host_command.as_ref().unwrap_or(command);
+        let mut argv = command.argv.iter();
+        let program = argv.next().ok_or_else(|| LoadError::usage("the command is empty"))?;
+        let mut invocation = Invocation::new(program, argv).without_secrets();
         for (name, value) in &command.env {
-            invocation = invocation.variable(name, value);
+            invocation = invocation.with_env(name, value);
         }
         if let Some((name, password)) = &self.password {
-            invocation = invocation.variable(*name, password.expose());
+            invocation = invocation.with_env(*name, password.expose());
         }
-        invocation.time_limit = command.limit_seconds.map(Duration::from_secs);
+        invocation.timeout = command.limit_seconds.map(Duration::from_secs);
         if let Some(name) = &command.user {
             let account = account(name).ok_or_else(|| {
                 LoadError::usage(format!("there is no account {name:?} on this machine"))
@@ -82,7 +82,7 @@ impl CommandEnvironment for InheritedEnvironment {
             })?;
             invocation.user = Some((account.uid, account.gid));
             invocation.environment.directory = Some("/".into());
-            invocation = invocation.variable("HOME", account.home).variable("USER", name);
+            invocation = invocation.with_env("HOME", account.home).with_env("USER", name);
         }
         Ok(invocation)
     }
@@ -105,7 +105,7 @@ mod tests {
         let script = "echo \"$PGPASSWORD ${LIFEBOAT_PASSPHRASE-none}\"";
         let invocation = inherited.prepare(&CommandLine::new(["sh", "-c", script])).unwrap();
         for name in ["LIFEBOAT_PASSPHRASE", "AWS_SECRET_ACCESS_KEY"].map(OsString::from) {
-            assert!(invocation.environment.removed.contains(&name), "{name:?} is passed on");
+            assert!(invocation.environment.removed_variables.contains(&name), "{name:?} is passed on");
         }
         assert_eq!(invocation.run(ChildInput::Nothing, None).unwrap().text(), "theirs none\n");
     }

@@ -9,7 +9,7 @@ use crate::plan::error::PlanError;
 
 const SCHEMA: &str = "lifeboat.plan-diff/1";
 /// Maximum characters of a value to show.
-const SHOWN_MAX: usize = 120;
+const VALUE_MAX_CHARS: usize = 120;
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PlanDiff {
@@ -35,13 +35,13 @@ pub struct PlanChange {
 pub fn diff(old: (&str, &PlanContent), new: (&str, &PlanContent)) -> Result<PlanDiff, PlanError> {
     let mut changes = Vec::new();
     let value = |content: &PlanContent| serde_json::to_value(content).map_err(PlanError::Encode);
-    let (mut one, mut other) = (value(old.1)?, value(new.1)?);
-    for whole in [&mut one, &mut other] {
-        if let Some(map) = whole.as_object_mut() {
+    let (mut old_json, mut new_json) = (value(old.1)?, value(new.1)?);
+    for json in [&mut old_json, &mut new_json] {
+        if let Some(map) = json.as_object_mut() {
             map.remove("steps");
         }
     }
-    compare("", &one, &other, &mut changes);
+    compare("", &old_json, &new_json, &mut changes);
     let find = |content: &'_ PlanContent, id: &str| content.steps.iter().find(|step| step.id == id).cloned();
     for step in &old.1.steps {
         match find(new.1, &step.id) {
@@ -72,16 +72,16 @@ fn compare(path: &str, old: &Value, new: &Value, changes: &mut Vec<PlanChange>) 
     if old == new {
         return;
     }
-    if let (Value::Object(one), Value::Object(other)) = (old, new) {
-        let mut keys: Vec<&String> = one.keys().chain(other.keys()).collect();
+    if let (Value::Object(old_map), Value::Object(new_map)) = (old, new) {
+        let mut keys: Vec<&String> = old_map.keys().chain(new_map.keys()).collect();
         keys.sort();
         keys.dedup();
         for key in keys {
-            let below = if path.is_empty() { key.clone() } else { format!("{path} {key}") };
+            let child_path = if path.is_empty() { key.clone() } else { format!("{path} {key}") };
             compare(
-                &below,
-                one.get(key).unwrap_or(&Value::Null),
-                other.get(key).unwrap_or(&Value::Null),
+                &child_path,
+                old_map.get(key).unwrap_or(&Value::Null),
+                new_map.get(key).unwrap_or(&Value::Null),
                 changes,
             );
         }
@@ -101,5 +101,5 @@ fn display_value(value: &Value) -> Option<String> {
         Value::String(text) => text.clone(),
         other => other.to_string(),
     };
-    Some(truncate(&text, SHOWN_MAX))
+    Some(truncate(&text, VALUE_MAX_CHARS))
 }

@@ -59,18 +59,18 @@ impl DiskToOverwrite {
         }
     }
 
-    /// Whether `typed` names exactly this disk, by device node, kernel name, serial number or WWN.
-    pub fn is_named(&self, typed: &str) -> bool {
-        let typed = typed.trim();
-        let same = |own: &Option<String>, word: &str| {
-            own.as_ref().is_some_and(|own| is_same_serial(own, typed.strip_prefix(word).unwrap_or(typed)))
+    /// Whether `input` names exactly this disk, by device node, kernel name, serial number or WWN.
+    pub fn is_named(&self, input: &str) -> bool {
+        let input = input.trim();
+        let matches = |own: &Option<String>, word: &str| {
+            own.as_ref().is_some_and(|own| is_same_serial(own, input.strip_prefix(word).unwrap_or(input)))
         };
-        !typed.is_empty()
-            && (typed == self.device
-                || typed.strip_prefix("path:").or(typed.strip_prefix("image:")) == Some(&self.device)
-                || !self.is_image && Some(typed) == self.device.strip_prefix("/dev/")
-                || same(&self.identity.serial, "serial:")
-                || same(&self.identity.wwn, "wwn:"))
+        !input.is_empty()
+            && (input == self.device
+                || input.strip_prefix("path:").or(input.strip_prefix("image:")) == Some(&self.device)
+                || !self.is_image && Some(input) == self.device.strip_prefix("/dev/")
+                || matches(&self.identity.serial, "serial:")
+                || matches(&self.identity.wwn, "wwn:"))
     }
 }
 
@@ -84,7 +84,7 @@ pub fn identity_of(disk: &DiskInfo) -> DiskIdentity {
 }
 
 /// Whether `wanted` identifies `disk`. A path may be any symlink to the device node.
-pub(crate) fn is_same(wanted: &DiskIdentity, disk: &DiskInfo) -> bool {
+pub(crate) fn matches_identity(wanted: &DiskIdentity, disk: &DiskInfo) -> bool {
     let node =
         |path: &String| std::fs::canonicalize(path).map_or(path.clone(), |node| node.display().to_string());
     DiskIdentity { path: wanted.path.as_ref().map(node), ..wanted.clone() }.identifies(&identity_of(disk))
@@ -97,67 +97,71 @@ pub(crate) fn find(wanted: &DiskIdentity) -> Result<DiskInfo, PlanError> {
 /// Finds the disk with this identity, and checks that it is the one this run started to overwrite.
 pub(crate) fn find_claimed(
     wanted: &DiskIdentity,
-    begun: Option<&ClaimedDisk>,
+    claim: Option<&ClaimedDisk>,
 ) -> Result<DiskInfo, PlanError> {
     let disk = find(wanted)?;
-    if let Some(begun) = begun {
-        let own = identity_of(&disk);
-        ensure_same_disk(wanted, begun, &own, process::boot_id().as_deref())
-            .map_err(|why| PlanError::Refused { disk: own.to_string(), why })?;
+    if let Some(claim) = claim {
+        let current = identity_of(&disk);
+        ensure_same_disk(wanted, claim, &current, process::boot_id().as_deref())
+            .map_err(|why| PlanError::Refused { disk: current.to_string(), why })?;
     }
     Ok(disk)
 }
 
-/// Picks the disk in `all` with this identity. Fails unless exactly one matches.
-fn pick(wanted: &DiskIdentity, all: &[DiskInfo]) -> Result<DiskInfo, PlanError> {
+/// Picks the disk in `disks` with this identity. Fails unless exactly one matches.
+fn pick(wanted: &DiskIdentity, disks: &[DiskInfo]) -> Result<DiskInfo, PlanError> {
     let refused = |why: String| PlanError::Refused { disk: wanted.to_string(), why };
-    let matches: Vec<&DiskInfo> = all.iter().filter(|disk| is_same(wanted, disk)).collect();
+    let matches: Vec<&DiskInfo> = disks.iter().filter(|disk| matches_identity(wanted, disk)).collect();
     match matches.as_slice() {
         [one] => Ok((*one).clone()),
         [] => {
-            let there: Vec<String> = all.iter().map(|disk| identity_of(disk).to_string()).collect();
-            Err(refused(format!("no disk on this machine has this identity; available disks: {}", there.join("; "))))
+            let available: Vec<String> = disks.iter().map(|disk| identity_of(disk).to_string()).collect();
+            Err(refused(format!(
+                "no disk on this machine has this identity; available disks: {}",
+                available.join("; ")
+            )))
         }
         several => {
             let names: Vec<&str> = several.iter().map(|disk| disk.path.as_str()).collect();
-            Err(refused(format!(
-                "{} all have this identity, so it is ambiguous",
-                names.join(", ")
-            )))
+            Err(refused(format!("{} all have this identity, so it is ambiguous", names.join(", "))))
         }
     }
 }
 
-/// Decides whether the target may be overwritten. `begun` is set if this run has already started to overwrite
-/// it, in which case its contents are the run's own. `is_ours` means that this run attached the image but has
+/// Decides whether the target may be overwritten. `claim` is set if this run has already started to overwrite
+/// it, in which case its contents are the run's own. `was_attached` means that this run attached the image but has
 /// not written to it yet.
 pub(crate) fn check_overwritable(
     content: &PlanContent,
     target: &PlanDisk,
-    holds: &[PathBuf],
-    begun: Option<&ClaimedDisk>,
-    is_ours: bool,
+    protected_paths: &[PathBuf],
+    claim: Option<&ClaimedDisk>,
+    was_attached: bool,
 ) -> Result<DiskToOverwrite, PlanError> {
     match &target.disk.place {
         DiskLocation::Image { path } => {
-            check_image(&content.target.root, target, path, holds, (begun.is_some(), is_ours))
+            check_image(&content.target.root, target, path, protected_paths, (claim.is_some(), was_attached))
         }
-        DiskLocation::Device(identity) => check_device(content, target, identity, holds, begun),
+        DiskLocation::Device(identity) => check_device(content, target, identity, protected_paths, claim),
     }
 }
 
 /// Rejects a target that must not be overwritten even with confirmation: a disk that contains the running
-/// system or a path in `holds`, a disk in use outside `root`, or an image inside `holds`. Used when a plan is
+/// system or a path in `protected_paths`, a disk in use outside `root`, or an image inside `protected_paths`. Used when a plan is
 /// built or shown; `check_overwritable` checks again before anything is written.
-pub fn ensure_unused(place: &DiskLocation, root: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
-    let identity = match place {
-        DiskLocation::Image { path } => return ensure_outside(path, holds),
+pub fn ensure_unused(
+    location: &DiskLocation,
+    root: &str,
+    protected_paths: &[PathBuf],
+) -> Result<(), PlanError> {
+    let identity = match location {
+        DiskLocation::Image { path } => return ensure_outside(path, protected_paths),
         DiskLocation::Device(identity) => identity,
     };
     // A plan may be read on a machine other than its target.
     let Ok(disk) = find(identity) else { return Ok(()) };
     let users: Vec<DiskUse> = disk.uses().into_iter().filter(|user| is_foreign_use(user, root)).collect();
-    let why = match vital_data_on(&disk.name, holds) {
+    let why = match vital_data_on(&disk.name, protected_paths) {
         Some(holder) => format!("it contains {holder}"),
         None if users.is_empty() => return Ok(()),
         None => format!("{}; if this is the right disk, unmount or stop it first", DiskUse::list(&users)),
@@ -166,34 +170,36 @@ pub fn ensure_unused(place: &DiskLocation, root: &str, holds: &[PathBuf]) -> Res
 }
 
 /// Rejects an image path inside the repository or lifeboat's own directories.
-fn ensure_outside(path: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
-    if !holds.iter().any(|held| Path::new(path).starts_with(held)) {
+fn ensure_outside(path: &str, protected_paths: &[PathBuf]) -> Result<(), PlanError> {
+    if !protected_paths.iter().any(|held| Path::new(path).starts_with(held)) {
         return Ok(());
     }
     let why = "it is inside the repository or one of lifeboat's state directories".to_owned();
     Err(PlanError::Refused { disk: format!("the image {path}"), why })
 }
 
-/// Checks that this is still the disk in `begun`, given its current identity `own` and boot id `boot`.
+/// Checks that this is still the disk in `claim`, given its current identity `current` and boot id `boot_id`.
 fn ensure_same_disk(
     wanted: &DiskIdentity,
-    begun: &ClaimedDisk,
-    own: &DiskIdentity,
-    boot: Option<&str>,
+    claim: &ClaimedDisk,
+    current: &DiskIdentity,
+    boot_id: Option<&str>,
 ) -> Result<(), String> {
-    let start_over = "check which disk it is, then start over with --restart";
-    let is_path_alone = wanted.is_anonymous();
-    if is_path_alone && (boot.is_none() || begun.boot.as_deref() != boot) {
+    let restart_hint = "check which disk it is, then start over with --restart";
+    let is_path_only = wanted.is_anonymous();
+    if is_path_only && (boot_id.is_none() || claim.boot.as_deref() != boot_id) {
         return Err(format!(
             "it has no serial number, and the machine was rebooted since the run began, so it may be \
-             a different disk now; {start_over}"
+             a different disk now; {restart_hint}"
         ));
     }
-    let was = &begun.identity;
-    if was.is_unchanged(own) && (!is_path_alone || was.path == own.path) {
+    let claimed_identity = &claim.identity;
+    if claimed_identity.is_unchanged(current) && (!is_path_only || claimed_identity.path == current.path) {
         Ok(())
     } else {
-        Err(format!("it is not the disk that this run began to overwrite ({was}); {start_over}"))
+        Err(format!(
+            "it is not the disk that this run began to overwrite ({claimed_identity}); {restart_hint}"
+        ))
     }
 }
 
@@ -233,16 +239,18 @@ fn check_device(
     content: &PlanContent,
     target: &PlanDisk,
     identity: &DiskIdentity,
-    holds: &[PathBuf],
-    begun: Option<&ClaimedDisk>,
+    protected_paths: &[PathBuf],
+    claim: Option<&ClaimedDisk>,
 ) -> Result<DiskToOverwrite, PlanError> {
-    let disk = find_claimed(identity, begun)?;
-    let own = identity_of(&disk);
-    let refuse = |why: String| PlanError::Refused { disk: own.to_string(), why };
-    if let Some(protected) = content.target.protect.iter().find(|protected| is_same(protected, &disk)) {
+    let disk = find_claimed(identity, claim)?;
+    let current = identity_of(&disk);
+    let refuse = |why: String| PlanError::Refused { disk: current.to_string(), why };
+    if let Some(protected) =
+        content.target.protect.iter().find(|protected| matches_identity(protected, &disk))
+    {
         return Err(refuse(format!("the plan protects it ({protected})")));
     }
-    if let Some(holder) = vital_data_on(&disk.name, holds) {
+    if let Some(holder) = vital_data_on(&disk.name, protected_paths) {
         return Err(refuse(format!("it contains {holder}")));
     }
     if disk.is_read_only {
@@ -256,26 +264,26 @@ fn check_device(
     }
     // This run's own mounts and open devices do not count as use by others.
     let mut users = disk.uses();
-    if begun.is_some() {
+    if claim.is_some() {
         users.retain(|user| is_foreign_use(user, &content.target.root));
     }
-    if !users.is_empty() || begun.is_none() && !disk.is_free().map_err(PlanError::Inspect)? {
+    if !users.is_empty() || claim.is_none() && !disk.is_unused().map_err(PlanError::Inspect)? {
         let users = if users.is_empty() { "it is in use".to_owned() } else { DiskUse::list(&users) };
         return Err(refuse(format!("{users}; if this is the right disk, unmount or stop it first")));
     }
-    let found = if begun.is_some() { Vec::new() } else { signatures(&disk)? };
-    if !target.wipe && !found.is_empty() {
+    let existing_signatures = if claim.is_some() { Vec::new() } else { signatures(&disk)? };
+    if !target.wipe && !existing_signatures.is_empty() {
         return Err(refuse(format!(
             "it contains {}; to overwrite it, set `wipe = true` for this disk in the plan file",
-            found.join(", ")
+            existing_signatures.join(", ")
         )));
     }
     Ok(DiskToOverwrite {
         name: target.disk.name.clone(),
         device: disk.path.clone(),
         size_bytes: disk.size_bytes,
-        identity: own,
-        contents: found,
+        identity: current,
+        contents: existing_signatures,
         is_image: false,
     })
 }
@@ -284,16 +292,16 @@ fn check_image(
     root: &str,
     target: &PlanDisk,
     path: &str,
-    holds: &[PathBuf],
-    (is_begun, is_ours): (bool, bool),
+    protected_paths: &[PathBuf],
+    (is_claimed, was_attached): (bool, bool),
 ) -> Result<DiskToOverwrite, PlanError> {
     let refuse = |why: String| PlanError::Refused { disk: format!("the image {path}"), why };
     let length = disk::image_length(Path::new(path)).map_err(PlanError::Inspect)?;
-    ensure_outside(path, holds)?;
+    ensure_outside(path, protected_paths)?;
     let all = disk::disks().map_err(PlanError::Inspect)?;
     let attached: Vec<&DiskInfo> = all.iter().filter(|disk| disk.is_backed_by(Path::new(path))).collect();
     let nodes: Vec<&str> = attached.iter().map(|disk| disk.path.as_str()).collect();
-    if !attached.is_empty() && !is_begun && !is_ours {
+    if !attached.is_empty() && !is_claimed && !was_attached {
         return Err(refuse(format!("it is already attached to {}", nodes.join(", "))));
     }
     // As with a real disk, somebody may have mounted the image since, through any loop device.
@@ -309,9 +317,10 @@ fn check_image(
         )));
     }
     // If the run was interrupted right after it created the image, the image is still empty.
-    let is_own = is_begun || is_ours && is_all_hole(Path::new(path));
-    let holds = if length.unwrap_or(0) > 0 && !is_own { vec!["an existing file".into()] } else { Vec::new() };
-    if !target.wipe && !holds.is_empty() {
+    let is_run_owned = is_claimed || was_attached && is_fully_sparse(Path::new(path));
+    let contents =
+        if length.unwrap_or(0) > 0 && !is_run_owned { vec!["an existing file".into()] } else { Vec::new() };
+    if !target.wipe && !contents.is_empty() {
         return Err(refuse(
             "it already exists; remove it, or set `wipe = true` for this disk in the plan file".into(),
         ));
@@ -321,49 +330,52 @@ fn check_image(
         device: path.to_owned(),
         identity: DiskIdentity::default(),
         size_bytes: target.disk.size_bytes,
-        contents: holds,
+        contents,
         is_image: true,
     })
 }
 
 /// Whether nothing was ever written to the file.
-fn is_all_hole(file: &Path) -> bool {
+fn is_fully_sparse(file: &Path) -> bool {
     std::fs::metadata(file).is_ok_and(|metadata| metadata.blocks() == 0)
 }
 
-/// Describes any vital data on disk `name`: the running system, or the first match in `holds`.
-fn vital_data_on(name: &str, holds: &[PathBuf]) -> Option<String> {
+/// Describes any vital data on disk `name`: the running system, or the first match in `protected_paths`.
+fn vital_data_on(name: &str, protected_paths: &[PathBuf]) -> Option<String> {
     let system = ["/", "/boot", "/usr", "/var", "/home"].map(PathBuf::from);
     let is_on = |path: &PathBuf| disk::disks_beneath(path).contains(name);
     if system.iter().any(is_on) {
         return Some("the running system".into());
     }
-    holds.iter().find(|path| is_on(path)).map(|path| format!("{}, which lifeboat needs", path.display()))
+    protected_paths
+        .iter()
+        .find(|path| is_on(path))
+        .map(|path| format!("{}, which lifeboat needs", path.display()))
 }
 
 /// Everything found on the disk and its partitions: partition tables, file systems, members of arrays.
 pub fn signatures(disk: &DiskInfo) -> Result<Vec<String>, PlanError> {
-    let mut found: BTreeSet<String> = BTreeSet::new();
-    found.extend(disk.partitions.iter().map(|name| format!("the partition {name}")));
-    let words = ["-p", "-o", "export", "--", disk.path.as_str()];
+    let mut signatures: BTreeSet<String> = BTreeSet::new();
+    signatures.extend(disk.partitions.iter().map(|name| format!("the partition {name}")));
+    let args = ["-p", "-o", "export", "--", disk.path.as_str()];
     // Set `PATH`, because cron's default does not include blkid's directory.
-    let probe = Invocation::new("blkid", words).variable("PATH", PATH).with_timeout(PROBE_TIMEOUT);
+    let probe = Invocation::new("blkid", args).with_env("PATH", PATH).with_timeout(PROBE_TIMEOUT);
     let probe = probe.run(ChildInput::Nothing, None).map_err(PlanError::Inspect)?;
     if probe.kill_reason.is_none() && probe.exit == NOTHING_FOUND && probe.stdout.trim_ascii().is_empty() {
-        return Ok(found.into_iter().collect());
+        return Ok(signatures.into_iter().collect());
     }
     if !probe.is_success() {
         // An ambiguous or failed probe also counts as not empty.
-        found.insert(format!("unidentified data (blkid {})", probe.describe()));
+        signatures.insert(format!("unidentified data (blkid {})", probe.describe()));
     }
     for line in probe.text().lines() {
         match line.split_once('=') {
-            Some(("PTTYPE", kind)) => found.insert(format!("a {kind} partition table")),
-            Some(("TYPE", kind)) => found.insert(format!("{kind} data")),
+            Some(("PTTYPE", kind)) => signatures.insert(format!("a {kind} partition table")),
+            Some(("TYPE", kind)) => signatures.insert(format!("{kind} data")),
             _ => false,
         };
     }
-    Ok(found.into_iter().collect())
+    Ok(signatures.into_iter().collect())
 }
 
 #[cfg(test)]
@@ -481,11 +493,11 @@ mod tests {
             model: None,
             path: path.map(Into::into),
         };
-        assert!(is_same(&wanted(Some("naa.5002"), None, None), &disk));
-        assert!(is_same(&wanted(Some("0x5002"), Some(" s1"), Some("/dev/sda")), &disk));
-        assert!(!is_same(&wanted(Some("0x5002"), Some("S2"), Some("/dev/sdb")), &disk));
-        assert!(is_same(&wanted(None, None, Some("/dev/sdb")), &disk));
-        assert!(!is_same(&wanted(None, None, None), &disk));
+        assert!(matches_identity(&wanted(Some("naa.5002"), None, None), &disk));
+        assert!(matches_identity(&wanted(Some("0x5002"), Some(" s1"), Some("/dev/sda")), &disk));
+        assert!(!matches_identity(&wanted(Some("0x5002"), Some("S2"), Some("/dev/sdb")), &disk));
+        assert!(matches_identity(&wanted(None, None, Some("/dev/sdb")), &disk));
+        assert!(!matches_identity(&wanted(None, None, None), &disk));
         let twin = DiskInfo { name: "sdc".into(), path: "/dev/sdc".into(), ..disk.clone() };
         let error = pick(&wanted(None, Some("S1"), None), &[disk.clone(), twin.clone()]).unwrap_err();
         assert!(error.to_string().contains("/dev/sdb, /dev/sdc all have this identity"), "{error}");
@@ -493,7 +505,7 @@ mod tests {
         assert!(error.to_string().contains("no disk on this machine has this identity"), "{error}");
         // A number that the disk does not tell is none that agrees.
         let silent = DiskInfo { serial: None, ..disk };
-        assert!(!is_same(&wanted(None, Some("S1"), Some("/dev/sdb")), &silent));
+        assert!(!matches_identity(&wanted(None, Some("S1"), Some("/dev/sdb")), &silent));
     }
 
     /// Runs a command of which the failure is this machine's.

@@ -32,7 +32,7 @@ pub(crate) fn major_version(version: &str) -> Option<u32> {
 
 /// The hash of every program that the steps run outside the root; `None` if it is missing.
 pub(crate) fn tool_hashes(steps: &[PlanStep]) -> BTreeMap<String, Option<String>> {
-    let mut found = BTreeMap::new();
+    let mut hashes = BTreeMap::new();
     let mut add = |command: &CommandLine| {
         let mut names: Vec<&str> = Vec::new();
         match (&command.chroot, &command.user) {
@@ -44,7 +44,7 @@ pub(crate) fn tool_hashes(steps: &[PlanStep]) -> BTreeMap<String, Option<String>
             names.extend(command.argv.first().map(String::as_str));
         }
         for name in names {
-            found.entry(name.to_owned()).or_insert_with(|| find_program(name).and_then(|path| hash(&path)));
+            hashes.entry(name.to_owned()).or_insert_with(|| find_program(name).and_then(|path| hash(&path)));
         }
     };
     for step in steps {
@@ -71,7 +71,7 @@ pub(crate) fn tool_hashes(steps: &[PlanStep]) -> BTreeMap<String, Option<String>
             }
         }
     }
-    found
+    hashes
 }
 
 fn hash(path: &Path) -> Option<String> {
@@ -122,44 +122,54 @@ pub(crate) fn space_requirements(content: &PlanContent) -> Result<Vec<SpaceRequi
     let sum = || needs.values().fold((0, 0), |sum, need| (sum.0 + need.0, sum.1 + need.1));
     if let Some(image) = &content.target.image {
         let (bytes, inodes) = sum();
-        let room = (image.size_bytes as f64 * IMAGE_USABLE_FRACTION) as u64;
-        let mut all = vec![space_requirement(image.path.clone(), (bytes, inodes), (room, None))];
+        let capacity_bytes = (image.size_bytes as f64 * IMAGE_USABLE_FRACTION) as u64;
+        let mut requirements =
+            vec![space_requirement(image.path.clone(), (bytes, inodes), (capacity_bytes, None))];
         // The image file grows as it is filled.
-        let above = nearest_existing_dir(Path::new(&image.path));
-        let free = free(&above).map_err(PlanError::Inspect)?;
-        all.push(space_requirement(
-            above.display().to_string(),
+        let existing_dir = nearest_existing_dir(Path::new(&image.path));
+        let free = free(&existing_dir).map_err(PlanError::Inspect)?;
+        requirements.push(space_requirement(
+            existing_dir.display().to_string(),
             (bytes.min(image.size_bytes), 1),
-            (free.bytes, free.inodes),
+            (free.free_bytes, free.free_inodes),
         ));
-        return Ok(all);
+        return Ok(requirements);
     }
     if !content.target.disks.is_empty() {
-        let room = content.target.disks.iter().map(|disk| disk.disk.size_bytes).sum();
+        let capacity_bytes = content.target.disks.iter().map(|disk| disk.disk.size_bytes).sum();
         // The rebuild has sized its file systems by the files' compressed size on the original machine.
-        let bytes = if content.steps.iter().any(compresses) { sum().0.min(room) } else { sum().0 };
-        let mut all = vec![space_requirement("the target disks".into(), (bytes, 0), (room, None))];
+        let bytes = if content.steps.iter().any(mounts_compressed_fs) {
+            sum().0.min(capacity_bytes)
+        } else {
+            sum().0
+        };
+        let mut requirements =
+            vec![space_requirement("the target disks".into(), (bytes, 0), (capacity_bytes, None))];
         // An image grows as it is filled, and its file systems do not see that the underlying disk is full.
         if let [DiskLocation::Image { path }, ..] =
             Vec::from_iter(content.target.disks.iter().map(|one| &one.disk.place))[..]
         {
-            let above = nearest_existing_dir(Path::new(path));
-            let free = free(&above).map_err(PlanError::Inspect)?;
-            all.push(space_requirement(above.display().to_string(), (bytes, 1), (free.bytes, free.inodes)));
+            let existing_dir = nearest_existing_dir(Path::new(path));
+            let free = free(&existing_dir).map_err(PlanError::Inspect)?;
+            requirements.push(space_requirement(
+                existing_dir.display().to_string(),
+                (bytes, 1),
+                (free.free_bytes, free.free_inodes),
+            ));
         }
-        return Ok(all);
+        return Ok(requirements);
     }
     let mut by_device: BTreeMap<u64, SpaceRequirement> = BTreeMap::new();
     for (directory, (bytes, inodes)) in needs {
         let there = nearest_existing_dir(&directory);
         let free = free(&there).map_err(PlanError::Inspect)?;
-        let found = by_device.entry(free.device).or_insert_with(|| {
-            space_requirement(there.display().to_string(), (0, 0), (free.bytes, free.inodes))
+        let requirement = by_device.entry(free.device).or_insert_with(|| {
+            space_requirement(there.display().to_string(), (0, 0), (free.free_bytes, free.free_inodes))
         });
-        *found = space_requirement(
-            found.place.clone(),
-            (found.needed_bytes + bytes, found.needed_inodes + inodes),
-            (free.bytes, free.inodes),
+        *requirement = space_requirement(
+            requirement.place.clone(),
+            (requirement.needed_bytes + bytes, requirement.needed_inodes + inodes),
+            (free.free_bytes, free.free_inodes),
         );
     }
     Ok(by_device.into_values().collect())
@@ -182,7 +192,7 @@ pub fn nearest_existing_dir(path: &Path) -> PathBuf {
 }
 
 /// Whether `step` mounts a file system that compresses.
-fn compresses(step: &PlanStep) -> bool {
+fn mounts_compressed_fs(step: &PlanStep) -> bool {
     let StepWork::Action(action) = &step.work else { return false };
     matches!(&action.operation, ActionOperation::Run { commands } if commands.iter().flat_map(|one| &one.argv).any(|word| is_compression(word)))
 }

@@ -13,7 +13,7 @@ use engine::store::error::StoreError;
 use engine::sys::error::{SysError, show_path};
 use engine::sys::journal::JournalError;
 use engine::sys::lock::FileLockError;
-use engine::text::format::counted;
+use engine::text::format::pluralize;
 use machine::action::task::FailureCause;
 
 #[derive(Debug, thiserror::Error)]
@@ -43,11 +43,11 @@ pub enum PlanError {
     #[error("cannot examine the target")]
     Inspect(#[source] SysError),
     #[error("cannot write the run's journal")]
-    Journal(#[source] SysError),
+    JournalIo(#[source] SysError),
     #[error("cannot use the run's journal")]
     Log(#[source] JournalError),
     #[error("cannot continue from the journal {}: {why}", show_path(path.as_os_str().as_encoded_bytes()))]
-    PastRun { path: PathBuf, why: String },
+    InvalidJournal { path: PathBuf, why: String },
     #[error(transparent)]
     Evidence(EvidenceError),
     #[error("this plan is already being applied")]
@@ -67,9 +67,9 @@ pub enum PlanError {
     #[error(
         "{} that the plan reads {} in cold storage and cannot be read yet, {} of them already requested; \
          nothing was done",
-        counted(counts.packs, "pack", "packs"), if counts.packs == 1 { "is" } else { "are" }, counts.warming
+        pluralize(counts.packs, "pack", "packs"), if counts.packs == 1 { "is" } else { "are" }, counts.warming
     )]
-    Cold { counts: ColdCounts },
+    ColdStorage { counts: ColdCounts },
     #[error("the plan reads packs in a deep archive class, which cannot be warmed up at the speed {speed}")]
     UnsupportedSpeed { speed: &'static str },
     #[error("interrupted; run the same command again to continue")]
@@ -92,9 +92,9 @@ impl PlanError {
                 ErrorKind::Usage
             }
             PlanError::Invalid { .. } => ErrorKind::Usage,
-            PlanError::Unconfirmed { .. } | PlanError::UnconfirmedSystem { .. } | PlanError::Cold { .. } => {
-                ErrorKind::Waiting
-            }
+            PlanError::Unconfirmed { .. }
+            | PlanError::UnconfirmedSystem { .. }
+            | PlanError::ColdStorage { .. } => ErrorKind::Waiting,
             PlanError::UnsupportedSpeed { .. } => ErrorKind::Usage,
             PlanError::Interrupted => ErrorKind::Interrupted,
             _ => ErrorKind::Failed,
@@ -108,7 +108,7 @@ pub(crate) enum StepError {
     Failed {
         why: String,
         /// Whether the failure needs user intervention.
-        needs_person: bool,
+        needs_operator: bool,
         cause: Option<FailureCause>,
     },
     Interrupted,
@@ -122,11 +122,11 @@ impl<E: std::error::Error> From<E> for StepError {
 
 impl StepError {
     pub(crate) fn failed(why: String) -> Self {
-        StepError::Failed { why, needs_person: false, cause: None }
+        StepError::Failed { why, needs_operator: false, cause: None }
     }
 
     /// An error for a step that is waiting for the user; `why` says what they must do.
     pub(crate) fn waiting(why: String) -> Self {
-        StepError::Failed { why, needs_person: true, cause: None }
+        StepError::Failed { why, needs_operator: true, cause: None }
     }
 }

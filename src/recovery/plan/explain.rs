@@ -17,43 +17,46 @@ use crate::plan::probe::VerifyProbe;
 /// Maximum columns of a command to show, so that the indented line fits on a printed page.
 const COMMAND_COLUMNS_MAX: usize = 90;
 
-/// A report of the entire plan. Long commands are truncated unless `whole` is set.
-pub fn report(plan: &BuiltPlan, whole: bool) -> ReportDocument {
+/// A report of the entire plan. Long commands are truncated unless `full_commands` is set.
+pub fn report(plan: &BuiltPlan, full_commands: bool) -> ReportDocument {
     let (content, forecast) = (&plan.content, &plan.forecast);
     let mut report = ReportDocument::new(format!("Restore plan {}", content.name));
-    let mut facts = vec![("Plan".to_owned(), plan.id.clone())];
-    let mut fact = |name: &str, value: String| facts.push((name.to_owned(), value));
+    let mut fields = vec![("Plan".to_owned(), plan.id.clone())];
+    let mut add_field = |name: &str, value: String| fields.push((name.to_owned(), value));
     for pinned in &content.snapshots {
-        fact("Snapshot", format!("{} of {}, {}", pinned.id, pinned.host, format::utc(pinned.time)));
+        add_field("Snapshot", format!("{} of {}, {}", pinned.id, pinned.host, format::utc(pinned.time)));
     }
     let kind = match content.target.kind {
         TargetKind::BareMetal => "bare metal",
         TargetKind::RunningSystem => "the running system",
         TargetKind::Sandbox => "a sandbox",
     };
-    fact("Target", format!("{kind} at {}", content.target.root));
+    add_field("Target", format!("{kind} at {}", content.target.root));
     for disk in &content.target.disks {
         let (name, place) = (&disk.disk.name, &disk.disk.place);
-        fact("OVERWRITES", format!("{name}: {place}, in place of {}", disk.takes_place_of));
+        add_field("OVERWRITES", format!("{name}: {place}, in place of {}", disk.takes_place_of));
     }
     if !forecast.warm_up.is_empty() {
-        fact("Cold storage", describe_warm_up(forecast));
+        add_field("Cold storage", describe_warm_up(forecast));
     }
-    fact("Expected", estimate(&forecast.total));
-    if !whole {
-        fact(
+    add_field("Expected", format_estimate(&forecast.total));
+    if !full_commands {
+        add_field(
             "Long lines",
             format!("are shortened; `lifeboat plan show {} --whole` shows them in full", plan.short_id()),
         );
     }
-    report.continue_section(SectionBody::Pairs(facts));
+    report.continue_section(SectionBody::Pairs(fields));
     let warnings = forecast.warnings.iter().map(|warning| format!("warning: {warning}"));
     let findings: Vec<String> = verdict_lines(forecast).into_iter().chain(warnings).collect();
     if !findings.is_empty() {
         report.add("Objectives and warnings", SectionBody::Lines(findings));
     }
-    for part in &content.components {
-        report.add(component(part), SectionBody::Lines(tree(plan, part, whole)));
+    for plan_component in &content.components {
+        report.add(
+            component_heading(plan_component),
+            SectionBody::Lines(step_tree(plan, plan_component, full_commands)),
+        );
     }
     if !content.cleanup.is_empty() {
         let commands = content.cleanup.iter().map(|(_, command)| format!("$ {}", command.display()));
@@ -64,10 +67,10 @@ pub fn report(plan: &BuiltPlan, whole: bool) -> ReportDocument {
 }
 
 /// The plan as HTML. For printing, the font is smaller and a component may span several pages.
-pub fn html(plan: &BuiltPlan, whole: bool) -> String {
+pub fn html(plan: &BuiltPlan, full_commands: bool) -> String {
     let style = "pre{overflow-wrap:anywhere;break-inside:auto}h2{break-after:avoid}\
         @media print{pre{font-size:9.5px}table{font-size:11px}}</style>";
-    report(plan, whole).html().replacen("</style>", style, 1)
+    report(plan, full_commands).html().replacen("</style>", style, 1)
 }
 
 /// Start and end of each step, sorted by time.
@@ -79,26 +82,26 @@ pub fn timeline(plan: &BuiltPlan) -> SectionBody {
     SectionBody::Bars(bars)
 }
 
-fn component(part: &PlanComponent) -> String {
-    let needs = part.needs.join(", ");
+fn component_heading(component: &PlanComponent) -> String {
+    let needs = component.needs.join(", ");
     let needs = if needs.is_empty() { needs } else { format!(", needs {needs}") };
-    let group = part.group.as_deref().map(|group| format!(", group {group}")).unwrap_or_default();
-    format!("{} ({}{group}{needs})", part.name, part.kind)
+    let group = component.group.as_deref().map(|group| format!(", group {group}")).unwrap_or_default();
+    format!("{} ({}{group}{needs})", component.name, component.kind)
 }
 
-fn tree(plan: &BuiltPlan, part: &PlanComponent, whole: bool) -> Vec<String> {
+fn step_tree(plan: &BuiltPlan, component: &PlanComponent, full_commands: bool) -> Vec<String> {
     let steps: Vec<&PlanStep> =
-        plan.content.steps.iter().filter(|step| step.component == part.name).collect();
+        plan.content.steps.iter().filter(|step| step.component == component.name).collect();
     let mut text = Vec::new();
     for (number, step) in steps.iter().enumerate() {
         let is_last = number + 1 == steps.len();
-        let (branch, below) = if is_last { ("└─", "  ") } else { ("├─", "│ ") };
-        let time = plan.forecast.steps.get(&step.id).map(estimate).unwrap_or_default();
+        let (branch, indent) = if is_last { ("└─", "  ") } else { ("├─", "│ ") };
+        let time = plan.forecast.steps.get(&step.id).map(format_estimate).unwrap_or_default();
         text.push(format!("{branch} {}", step.title));
-        text.push(format!("{below}    {}, {time}", step.id));
-        let details = lines(step, &plan.content.target.root);
-        let details = details.into_iter().map(|line| if whole { line } else { truncate_line(&line) });
-        text.extend(details.map(|line| format!("{below}    {line}")));
+        text.push(format!("{indent}    {}, {time}", step.id));
+        let details = step_lines(step, &plan.content.target.root);
+        let details = details.into_iter().map(|line| if full_commands { line } else { truncate_line(&line) });
+        text.extend(details.map(|line| format!("{indent}    {line}")));
     }
     text
 }
@@ -109,8 +112,8 @@ fn truncate_line(line: &str) -> String {
     match first.char_indices().nth(COMMAND_COLUMNS_MAX) {
         None if first.len() == line.len() => line.to_owned(),
         cut => {
-            let (kept, all) = (&first[..cut.map_or(first.len(), |(end, _)| end)], line.split_whitespace());
-            format!("{kept}… ({})", format::counted(all.count() as u64, "word", "words"))
+            let (kept, words) = (&first[..cut.map_or(first.len(), |(end, _)| end)], line.split_whitespace());
+            format!("{kept}… ({})", format::pluralize(words.count() as u64, "word", "words"))
         }
     }
 }
@@ -118,7 +121,7 @@ fn truncate_line(line: &str) -> String {
 /// Describes the packs that must be warmed up first, and how long that takes.
 pub fn describe_warm_up(forecast: &Forecast) -> String {
     let bytes = forecast.warm_up.iter().map(|pack| pack.bytes).sum();
-    let packs = format::counted(forecast.warm_up.len() as u64, "pack", "packs");
+    let packs = format::pluralize(forecast.warm_up.len() as u64, "pack", "packs");
     let wait = forecast.warm_up_seconds.map_or(String::new(), |seconds| {
         format!(", which takes up to {}", format::duration(Duration::from_secs(seconds)))
     });
@@ -126,7 +129,7 @@ pub fn describe_warm_up(forecast: &Forecast) -> String {
 }
 
 /// An expected time with its range.
-pub fn estimate(estimate: &Estimate) -> String {
+pub fn format_estimate(estimate: &Estimate) -> String {
     let Estimate { low_seconds, expected_seconds, high_seconds, basis } = estimate;
     let range = if low_seconds < high_seconds {
         format!("{} to {}, ", format::seconds(*low_seconds), format::seconds(*high_seconds))
@@ -138,12 +141,12 @@ pub fn estimate(estimate: &Estimate) -> String {
 
 /// One line for each objective's verdict, and one for each location that lacks space.
 pub fn verdict_lines(forecast: &Forecast) -> Vec<String> {
-    let short = forecast.space.iter().filter(|space| !space.fits);
-    forecast.verdicts.iter().map(verdict).chain(short.map(no_space_line)).collect()
+    let insufficient = forecast.space.iter().filter(|space| !space.fits);
+    forecast.verdicts.iter().map(format_verdict).chain(insufficient.map(no_space_line)).collect()
 }
 
-pub fn verdict(verdict: &ObjectiveVerdict) -> String {
-    let of = verdict.component.as_deref().map(|name| format!(" of {name}")).unwrap_or_default();
+pub fn format_verdict(verdict: &ObjectiveVerdict) -> String {
+    let component_suffix = verdict.component.as_deref().map(|name| format!(" of {name}")).unwrap_or_default();
     let (name, what) = match verdict.objective {
         ObjectiveKind::Rto => ("RTO", "expected"),
         ObjectiveKind::Rpo => ("RPO", "age of the snapshot"),
@@ -155,7 +158,9 @@ pub fn verdict(verdict: &ObjectiveVerdict) -> String {
     };
     let limit = format::seconds(verdict.limit_seconds as f64);
     if verdict.state == VerdictState::Missed && verdict.expected_seconds <= verdict.limit_seconds as f64 {
-        return format!("{name}{of}       {state}: {limit} allowed, but the recovery is incomplete");
+        return format!(
+            "{name}{component_suffix}       {state}: {limit} allowed, but the recovery is incomplete"
+        );
     }
     let at_most = if verdict.high_seconds > verdict.expected_seconds {
         format!(", at most {}", format::seconds(verdict.high_seconds))
@@ -163,7 +168,7 @@ pub fn verdict(verdict: &ObjectiveVerdict) -> String {
         String::new()
     };
     format!(
-        "{name}{of}       {state}: {limit} allowed, {what} {}{at_most}",
+        "{name}{component_suffix}       {state}: {limit} allowed, {what} {}{at_most}",
         format::seconds(verdict.expected_seconds)
     )
 }
@@ -173,18 +178,18 @@ fn no_space_line(space: &SpaceRequirement) -> String {
 }
 
 /// The lines that describe one step; commands begin with `$`.
-pub fn lines(step: &PlanStep, root: &str) -> Vec<String> {
+pub fn step_lines(step: &PlanStep, root: &str) -> Vec<String> {
     match &step.work {
         StepWork::Files(files) => files_lines(files, root),
         StepWork::Action(action) => {
             let mut lines = action_lines(action, &step.snapshot.short());
-            lines.extend(step.overwritten().iter().map(|path| format!("OVERWRITES {path}")));
+            lines.extend(step.overwritten_paths().iter().map(|path| format!("OVERWRITES {path}")));
             lines.extend(step.reads.as_ref().map(|reads| {
                 let (amount, packs) = (reads.amount, reads.packs.len());
                 format!(
                     "reads {} of the snapshot from {}",
                     format::size(amount.bytes),
-                    format::counted(packs as u64, "pack", "packs")
+                    format::pluralize(packs as u64, "pack", "packs")
                 )
             }));
             lines
@@ -213,7 +218,9 @@ pub fn lines(step: &PlanStep, root: &str) -> Vec<String> {
                     .iter()
                     .map(|one| format!("{} must be the same as {} in the snapshot", one.to, one.from))
                     .collect(),
-                VerifyProbe::Port { host, port } => vec![format!("{host} must accept connections on port {port}")],
+                VerifyProbe::Port { host, port } => {
+                    vec![format!("{host} must accept connections on port {port}")]
+                }
             };
             if verify.within_seconds > 0 {
                 lines.push(format!("within {} s", verify.within_seconds));
@@ -241,11 +248,11 @@ fn files_lines(files: &FilesStep, root: &str) -> Vec<String> {
     }
     lines.push(format!(
         "{}, {}; fetches {} in {} from {}",
-        format::counted(amount.entries, "entry", "entries"),
+        format::pluralize(amount.entries, "entry", "entries"),
         format::size(amount.bytes),
         format::size(amount.fetch_bytes),
-        format::counted(amount.requests, "request", "requests"),
-        format::counted(files.packs.len() as u64, "pack", "packs")
+        format::pluralize(amount.requests, "request", "requests"),
+        format::pluralize(files.packs.len() as u64, "pack", "packs")
     ));
     lines
 }
@@ -287,9 +294,11 @@ fn action_lines(action: &PlanAction, snapshot: &str) -> Vec<String> {
         lines.push(format!("instead, if {without} has failed:"));
         lines.extend(commands.iter().map(|command| format!("$ {}", command.display_with(snapshot))));
     }
-    if let Some(way) = &action.other_way {
-        lines.push(format!("instead, if {}:", way.condition));
-        lines.extend(way.commands.iter().map(|command| format!("$ {}", command.display_with(snapshot))));
+    if let Some(alternative) = &action.other_way {
+        lines.push(format!("instead, if {}:", alternative.condition));
+        lines.extend(
+            alternative.commands.iter().map(|command| format!("$ {}", command.display_with(snapshot))),
+        );
     }
     lines.extend(action.release.iter().map(|command| format!("at the end: $ {}", command.display())));
     lines

@@ -33,22 +33,26 @@ const THREADS: usize = 2;
 const OVERWRITTEN_NAMED_MAX: usize = 1000;
 
 /// The context for reading contents from a repository.
-pub fn reading<'a>(indexed: &'a IndexedRepository, interrupt: &'a Interrupt) -> BrowseContext<'a> {
+pub fn new_browse_context<'a>(indexed: &'a IndexedRepository, interrupt: &'a Interrupt) -> BrowseContext<'a> {
     BrowseContext { repository: indexed, monitor: &NullMonitor, interrupt, threads: THREADS }
 }
 
 /// What `snapshot` has at `path`, if that can be read.
-pub(crate) fn entry_at(reading: &BrowseContext<'_>, snapshot: &Snapshot, path: &Path) -> Option<TreeEntry> {
-    look_up(reading, &root_of(snapshot).ok()?, &SnapPath::parse(bytes_of(path)).ok()?).ok()?
+pub(crate) fn entry_at(
+    browse_context: &BrowseContext<'_>,
+    snapshot: &Snapshot,
+    path: &Path,
+) -> Option<TreeEntry> {
+    look_up(browse_context, &root_of(snapshot).ok()?, &SnapPath::parse(bytes_of(path)).ok()?).ok()?
 }
 
 /// The directory below `root` to which `files` are restored.
 pub(crate) fn directory(root: &str, files: &FilesStep) -> PathBuf {
-    below(root, &files.to)
+    path_under_root(root, &files.to)
 }
 
 /// Converts `path`, absolute within `root`, to a path on this machine.
-pub(crate) fn below(root: &str, path: impl AsRef<Path>) -> PathBuf {
+pub(crate) fn path_under_root(root: &str, path: impl AsRef<Path>) -> PathBuf {
     let names = bytes_of(path.as_ref()).split(|byte| *byte == b'/');
     let names: Vec<&[u8]> = names.filter(|name| !name.is_empty() && *name != b".").collect();
     Path::new(root).join(path_of(names.join(&b'/')))
@@ -70,14 +74,14 @@ pub(crate) fn supports_devices(root: &Path) -> SysResult<bool> {
 }
 
 /// Creates the directory below `root` to which `files` are restored, refusing links in its path.
-pub(crate) fn make_directory(root: &str, files: &FilesStep) -> SysResult<()> {
+pub(crate) fn create_destination_dir(root: &str, files: &FilesStep) -> SysResult<()> {
     let names: Vec<&[u8]> =
         files.to.split('/').filter(|name| !name.is_empty() && *name != ".").map(str::as_bytes).collect();
     TargetRoot::create(Path::new(root))?.make_dirs(&names).map(drop)
 }
 
 /// The options for restoring `files` from `indexed`.
-pub(crate) fn options(
+pub(crate) fn restore_options(
     root: &str,
     files: &FilesStep,
     state_dir: &Path,
@@ -110,7 +114,7 @@ pub(crate) fn options(
         sync: files.sample.is_none(),
         ..RestoreOptions::new(directory(root, files), state_dir)
     };
-    match indexed.repository().client().store().blocking() {
+    match indexed.repository().client().store().as_blocking() {
         Some(_) => options,
         None => options.for_remote_store(MemoryBudget::current()),
     }
@@ -118,8 +122,9 @@ pub(crate) fn options(
 
 /// The exclude patterns of `files` that a person wrote, as opposed to those that Lifeboat adds to plans.
 pub(crate) fn user_excludes(files: &FilesStep) -> Vec<String> {
-    let is_ours = |pattern: &str| NEVER_RESTORED.contains(&pattern) || CONVERGE_EXCLUDES.contains(&pattern);
-    files.exclude.iter().filter(|pattern| !is_ours(pattern)).cloned().collect()
+    let is_builtin =
+        |pattern: &str| NEVER_RESTORED.contains(&pattern) || CONVERGE_EXCLUDES.contains(&pattern);
+    files.exclude.iter().filter(|pattern| !is_builtin(pattern)).cloned().collect()
 }
 
 /// Sets the owner policy in `options` to suit the system installed at `root`.
@@ -130,13 +135,17 @@ pub(crate) fn configure_owners(
     options: &mut RestoreOptions,
 ) -> SysResult<()> {
     let path = options.selection.subpath.as_deref();
-    owners_of(root, &mut options.owners, || has_accounts(source, origin, path))
+    map_owners(root, &mut options.owners, || has_accounts(source, origin, path))
 }
 
 /// Maps owners for a system installed at `root` other than the running one. Files go to the accounts with the
 /// same names *in that system*, whose ids may differ. If it has no accounts, the running system's are used,
-/// unless the snapshot contains its own (`brings_accounts`).
-fn owners_of(root: &str, policy: &mut OwnerPolicy, brings_accounts: impl FnOnce() -> bool) -> SysResult<()> {
+/// unless the snapshot contains its own (`restores_accounts`).
+fn map_owners(
+    root: &str,
+    policy: &mut OwnerPolicy,
+    restores_accounts: impl FnOnce() -> bool,
+) -> SysResult<()> {
     if root == "/" || policy.mode != OwnerMode::ByName {
         return Ok(());
     }
@@ -151,7 +160,7 @@ fn owners_of(root: &str, policy: &mut OwnerPolicy, brings_accounts: impl FnOnce(
         }
     };
     let (users, groups) = (rows("/etc/passwd")?, rows("/etc/group")?);
-    if users.is_empty() && !brings_accounts() {
+    if users.is_empty() && !restores_accounts() {
         return Ok(());
     }
     // Names unknown to the target system must not be looked up in the running system.
@@ -168,9 +177,10 @@ fn parse_name_and_id(line: &str) -> Option<(String, String)> {
 
 /// The files that `plan` overwrites: the first `OVERWRITTEN_NAMED_MAX`, plus all databases.
 pub(crate) fn overwritten(plan: &RestorePlan, target: &Path) -> Vec<ExactPath> {
-    let below = |path: Vec<u8>| ExactPath(target.join(path_of(path.strip_prefix(b"/").unwrap_or(&path))));
-    let paths = plan.overwritten().map(below).enumerate();
-    let named = paths.filter(|(at, path)| *at < OVERWRITTEN_NAMED_MAX || is_database(path));
+    let under_target =
+        |path: Vec<u8>| ExactPath(target.join(path_of(path.strip_prefix(b"/").unwrap_or(&path))));
+    let paths = plan.overwritten().map(under_target).enumerate();
+    let named = paths.filter(|(index, path)| *index < OVERWRITTEN_NAMED_MAX || is_database(path));
     named.map(|(_, path)| path).collect()
 }
 
@@ -180,7 +190,7 @@ pub(crate) fn deleted(plan: &RestorePlan) -> Vec<ExactPath> {
 }
 
 /// The amount of work in `plan`, and the packs that it reads.
-pub(crate) fn amount(plan: &RestorePlan) -> (WorkSize, Vec<PackUse>) {
+pub(crate) fn work_size(plan: &RestorePlan) -> (WorkSize, Vec<PackUse>) {
     let counts = plan.counts();
     let amount = WorkSize {
         files: counts.files,
@@ -209,16 +219,16 @@ mod tests {
         std::fs::write(root.path().join("etc/passwd"), "root:x:0:0::/:/bin/sh\napp:x:77:7:::\nbad\n")
             .unwrap();
         let mut policy = OwnerPolicy::default();
-        owners_of(root.path().to_str().unwrap(), &mut policy, || false).unwrap();
+        map_owners(root.path().to_str().unwrap(), &mut policy, || false).unwrap();
         let row = |name: &str, number: &str| (name.to_owned(), number.to_owned());
         assert_eq!(policy.users, [row("root", "0"), row("app", "77")]);
         assert_eq!((policy.groups.len(), policy.mode), (0, OwnerMode::Numeric));
         let mut own = OwnerPolicy::default();
-        owners_of("/", &mut own, || true).unwrap();
+        map_owners("/", &mut own, || true).unwrap();
         assert_eq!(own, OwnerPolicy::default());
         let empty = tempfile::tempdir().unwrap();
         for (brings_accounts, mode) in [(false, OwnerMode::ByName), (true, OwnerMode::Numeric)] {
-            owners_of(empty.path().to_str().unwrap(), &mut own, || brings_accounts).unwrap();
+            map_owners(empty.path().to_str().unwrap(), &mut own, || brings_accounts).unwrap();
             assert_eq!(own.mode, mode);
         }
     }

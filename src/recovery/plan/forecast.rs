@@ -117,7 +117,11 @@ impl SpaceRequirement {
 
     pub(crate) fn describe(&self) -> String {
         let inodes = self.free_inodes.map_or(String::new(), |free| {
-            format!("; it needs {} inodes, and {} are free", format::count(self.needed_inodes), format::count(free))
+            format!(
+                "; it needs {} inodes, and {} are free",
+                format::count(self.needed_inodes),
+                format::count(free)
+            )
         });
         let (needed, free) = (format::size(self.needed_bytes), format::size(self.free_bytes));
         format!("{} needs up to {needed}, and {free} are free{inodes}", self.place)
@@ -137,11 +141,11 @@ pub struct PackWarmUp {
 }
 
 impl Forecast {
-    pub fn is_missed(&self) -> bool {
+    pub fn misses_objective(&self) -> bool {
         self.verdicts.iter().any(|verdict| verdict.state == VerdictState::Missed)
     }
 
-    pub fn fits(&self) -> bool {
+    pub fn has_enough_space(&self) -> bool {
         self.space.iter().all(|space| space.fits)
     }
 }

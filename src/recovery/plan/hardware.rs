@@ -15,7 +15,7 @@ use machine::rebuild::hardware::{TargetInterface, TargetMachine};
 use machine::rebuild::survivors::DeviceSignature;
 
 /// Generous, because a failing disk responds slowly.
-const TIME_LIMIT: Duration = Duration::from_secs(120);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// `nodes` are the device nodes of the disks to overwrite; empty if all targets are images.
 pub(crate) fn detect_hardware(nodes: BTreeMap<String, String>, interrupt: &Interrupt) -> TargetMachine {
@@ -30,7 +30,7 @@ pub(crate) fn detect_hardware(nodes: BTreeMap<String, String>, interrupt: &Inter
         nodes,
         interfaces: network_interfaces(interrupt),
         signatures: contents,
-        overwritten,
+        overwritten_signatures: overwritten,
         has_secure_boot: capture::current_boot(interrupt).secure_boot == Some(true),
         mkfs_help,
     }
@@ -38,8 +38,8 @@ pub(crate) fn detect_hardware(nodes: BTreeMap<String, String>, interrupt: &Inter
 
 fn output(invocation: Invocation) -> String {
     invocation
-        .variable("PATH", PATH)
-        .with_timeout(TIME_LIMIT)
+        .with_env("PATH", PATH)
+        .with_timeout(COMMAND_TIMEOUT)
         .run(ChildInput::Nothing, None)
         .map(|finished| finished.text())
         .unwrap_or_default()
@@ -47,12 +47,12 @@ fn output(invocation: Invocation) -> String {
 
 /// The signatures found on all disks and partitions.
 pub fn signatures() -> Vec<DeviceSignature> {
-    let mut all = Vec::new();
+    let mut signatures = Vec::new();
     for disk in disk::disks().unwrap_or_default() {
         let nodes = [&disk.name].into_iter().chain(&disk.partitions).map(|name| format!("/dev/{name}"));
-        let words = ["-c", "/dev/null", "-o", "export"].map(str::to_owned).into_iter().chain(nodes);
-        let found = parse_blkid(&output(Invocation::new("blkid", words))).into_values();
-        all.extend(found.filter_map(|mut tags| {
+        let args = ["-c", "/dev/null", "-o", "export"].map(str::to_owned).into_iter().chain(nodes);
+        let devices = parse_blkid(&output(Invocation::new("blkid", args))).into_values();
+        signatures.extend(devices.filter_map(|mut tags| {
             Some(DeviceSignature {
                 disk: disk.path.clone(),
                 serial: disk.serial.clone(),
@@ -60,7 +60,7 @@ pub fn signatures() -> Vec<DeviceSignature> {
             })
         }));
     }
-    all
+    signatures
 }
 
 /// The network interfaces in slot order. USB interfaces come last, because a server's management controller appears as
@@ -69,24 +69,24 @@ pub fn network_interfaces(interrupt: &Interrupt) -> Vec<TargetInterface> {
     let network = capture::network_summary(interrupt);
     let interface = |dir: &Path| {
         let read = |name: &str| fs::read_to_string(dir.join(name)).ok().map(|text| text.trim().to_owned());
-        let last = |path: &Path| Some(path.file_name()?.to_str()?.to_owned());
+        let file_name = |path: &Path| Some(path.file_name()?.to_str()?.to_owned());
         let device =
             dir.join("device").canonicalize().ok().filter(|_| read("type").as_deref() == Some("1"))?;
         let interface = TargetInterface {
-            name: last(dir)?,
+            name: file_name(dir)?,
             mac: read("bonding_slave/perm_hwaddr").or_else(|| read("address"))?,
-            driver: device.join("driver").read_link().ok().and_then(|path| last(&path)),
+            driver: device.join("driver").read_link().ok().and_then(|path| file_name(&path)),
             has_link: read("carrier").map(|state| state == "1"),
-            subnets: network.subnets(&last(dir)?),
+            subnets: network.subnets(&file_name(dir)?),
         };
         Some(((device.to_string_lossy().contains("/usb"), device, interface.name.clone()), interface))
     };
-    let mut all: Vec<_> = fs::read_dir("/sys/class/net")
+    let mut interfaces: Vec<_> = fs::read_dir("/sys/class/net")
         .into_iter()
         .flatten()
         .flatten()
         .filter_map(|entry| interface(&entry.path()))
         .collect();
-    all.sort_by(|(one, _), (other, _)| one.cmp(other));
-    all.into_iter().map(|(_, interface)| interface).collect()
+    interfaces.sort_by(|(one, _), (other, _)| one.cmp(other));
+    interfaces.into_iter().map(|(_, interface)| interface).collect()
 }

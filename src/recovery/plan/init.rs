@@ -64,7 +64,7 @@ const HELP: &str = "Every key is described in lifeboat-plan-file(5). Edit this f
   lifeboat plan apply PLAN --dry-run see every command
   lifeboat plan apply PLAN           run the restore";
 
-const OPTIONAL: &str = r#"rto = "4h"         # how long the whole plan may take
+const OPTIONAL_KEYS: &str = r#"rto = "4h"         # how long the whole plan may take
 rpo = "1d"         # how old the snapshot may be
 parallel = 2       # steps that run concurrently
 protect = ["serial:S3Z9NX0M"]   # disks that are never written to"#;
@@ -103,27 +103,27 @@ impl PlanFileDraft {
     }
 }
 
-pub fn write(context: &InitContext<'_>) -> String {
-    let InitContext { name, snapshot_spec: named, snapshot, kind, .. } = *context;
+pub fn generate(context: &InitContext<'_>) -> String {
+    let InitContext { name, snapshot_spec, snapshot, kind, .. } = *context;
     let (id, host) = (snapshot.id.short(), &snapshot.host);
-    let head = format!("A restore plan, generated from snapshot {id} of {host}.\n{HELP}");
+    let header = format!("A restore plan, generated from snapshot {id} of {host}.\n{HELP}");
     let mut draft = PlanFileDraft {
-        file: PlanFile { snapshot: Some(named.to_owned()), ..PlanFile::new(name, kind, None) },
-        layout: PlanLayout { header: head, footer: EXAMPLE.to_owned(), ..PlanLayout::default() },
+        file: PlanFile { snapshot: Some(snapshot_spec.to_owned()), ..PlanFile::new(name, kind, None) },
+        layout: PlanLayout { header, footer: EXAMPLE.to_owned(), ..PlanLayout::default() },
     };
     draft.comment_key(&PlanTable::Top, "snapshot", "an id or id prefix pins one snapshot");
-    draft.comment_table(&PlanTable::Top, OPTIONAL);
+    draft.comment_table(&PlanTable::Top, OPTIONAL_KEYS);
     target(context, &mut draft);
-    machine(context, &mut draft);
+    add_machine(context, &mut draft);
     if !databases::is_databases_only(context) {
-        files(context, &mut draft);
+        add_files(context, &mut draft);
     }
     databases::add(context, &mut draft);
     render(&draft.file, &draft.layout)
 }
 
 fn target(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
-    let what = match context.kind {
+    let comment = match context.kind {
         TargetKind::Sandbox => {
             let root = format!("/var/tmp/lifeboat-{}", context.name);
             let image = quoted(&format!("{root}.img"));
@@ -148,14 +148,14 @@ fn target(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
             "onto empty disks, from a rescue system"
         }
     };
-    draft.comment_key(&PlanTable::Target, "kind", what);
+    draft.comment_key(&PlanTable::Target, "kind", comment);
 }
 
 /// Adds the components that rebuild the machine itself, if its state is known.
-fn machine(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
+fn add_machine(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
     let Some(state) = context.state else { return };
     let components = if context.kind == TargetKind::BareMetal {
-        disks(state, draft);
+        add_disks(state, draft);
         [
             ("disks", None, "partitions, arrays, LUKS, LVM"),
             ("file-systems", Some("disks"), "with their UUIDs, mounted below the root"),
@@ -169,13 +169,13 @@ fn machine(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
             ("services", Some("files"), "units enabled, disabled and masked as they were"),
         ]
     };
-    for (kind, needs, what) in components {
+    for (kind, needs, comment) in components {
         let table = draft.add(kind, ComponentSpec::new(kind, needs));
-        draft.comment_key(&table, "kind", what);
+        draft.comment_key(&table, "kind", comment);
     }
 }
 
-fn disks(state: &SystemState, draft: &mut PlanFileDraft) {
+fn add_disks(state: &SystemState, draft: &mut PlanFileDraft) {
     draft.comment_table(
         &PlanTable::Target,
         "\nMap each old disk to a new one; `lsblk -o NAME,SIZE,SERIAL,WWN` lists them. Only an empty\n\
@@ -204,36 +204,40 @@ pub(crate) fn is_permanent_disk(state: &SystemState, disk: &str) -> bool {
     let is_permanent = |target: &str| !transient.iter().any(|place| target.starts_with(place));
     let mounted =
         storage.mounts.iter().filter(|mount| is_permanent(&mount.target)).map(|mount| &mount.device);
-    let named = storage.fstab.iter().map(|entry| &entry.device).chain(mounted).flatten();
-    named.into_iter().any(|key| storage.disks_below(key).iter().any(|below| below == disk))
+    let device_keys = storage.fstab.iter().map(|entry| &entry.device).chain(mounted).flatten();
+    device_keys.into_iter().any(|key| storage.disks_below(key).iter().any(|below| below == disk))
 }
 
-fn files(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
+fn add_files(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
     let mut paths = context.snapshot.source_paths();
     paths.retain(|path| path.is_absolute());
     paths.extend(paths.is_empty().then(|| "/".into()));
-    let is_known = context.state.is_some();
-    let (needs, kept) = match context.kind {
+    let has_state = context.state.is_some();
+    let (needs, base_excludes) = match context.kind {
         TargetKind::BareMetal => (Some("file-systems"), NEVER_RESTORED),
-        TargetKind::RunningSystem if is_known => (Some("packages"), CONVERGE_EXCLUDES),
+        TargetKind::RunningSystem if has_state => (Some("packages"), CONVERGE_EXCLUDES),
         TargetKind::RunningSystem if !context.snapshot.attachments.is_empty() => (None, &["/.lifeboat"][..]),
         _ => (None, &[][..]),
     };
-    let mut torn = match context.kind {
+    let mut database_excludes = match context.kind {
         TargetKind::BareMetal => databases::rebuild_excludes(context.snapshot),
-        _ if kept.is_empty() => Vec::new(),
+        _ if base_excludes.is_empty() => Vec::new(),
         _ => databases::data_dir_excludes(context.snapshot),
     };
-    torn.extend(torn_files(context.snapshot));
+    database_excludes.extend(torn_files(context.snapshot));
     let mut files = ComponentSpec {
         paths: paths.into_iter().map(ExactPath).collect(),
-        exclude: kept.iter().map(|pattern| (*pattern).to_owned()).chain(torn.clone()).collect(),
-        ..ComponentSpec::new("files", needs.filter(|_| is_known))
+        exclude: base_excludes
+            .iter()
+            .map(|pattern| (*pattern).to_owned())
+            .chain(database_excludes.clone())
+            .collect(),
+        ..ComponentSpec::new("files", needs.filter(|_| has_state))
     };
     let table = PlanTable::Component("files".into());
     if context.kind == TargetKind::BareMetal {
         (files.owners, files.read_back) = (Some("numeric".into()), true);
-        let dumped = if torn.is_empty() { "" } else { "; databases, which have dumps" };
+        let dumped = if database_excludes.is_empty() { "" } else { "; databases, which have dumps" };
         draft.comment_key(&table, "exclude", &format!("created by the kernel{dumped}"));
         draft.comment_key(&table, "owners", "required when restoring a whole machine");
         draft.comment_key(&table, "read_back", "every file is compared with the snapshot");
@@ -245,7 +249,7 @@ fn files(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
             "read back, and compared with the snapshot",
         );
     }
-    if kept.is_empty() {
+    if base_excludes.is_empty() {
         draft.comment_table(&table, "exclude = [\"*.tmp\"]");
     }
     draft.add("files", files);

@@ -47,7 +47,7 @@ impl StepError {
         if error.kind == ErrorKind::Interrupted {
             StepError::Interrupted
         } else {
-            StepError::Failed { why: error.why, needs_person: false, cause: error.cause }
+            StepError::Failed { why: error.message, needs_operator: false, cause: error.cause }
         }
     }
 }
@@ -66,27 +66,31 @@ pub enum LoadOutcome {
 
 /// Executes actions that were made from the dumps of one snapshot.
 pub struct DumpLoader<'a> {
-    reading: BrowseContext<'a>,
+    browse_context: BrowseContext<'a>,
     snapshot: &'a Snapshot,
     safeguards: &'a Safeguards,
     is_trusted: OnceCell<bool>,
     /// Warnings already printed, since several steps may emit the same one.
-    remarks: RefCell<BTreeSet<String>>,
+    printed_warnings: RefCell<BTreeSet<String>>,
     /// What the commands of the present action have printed as `StdoutHandling::Accounts`.
     accounts: RefCell<String>,
 }
 
 impl<'a> DumpLoader<'a> {
-    pub fn new(reading: BrowseContext<'a>, snapshot: &'a Snapshot, safeguards: &'a Safeguards) -> Self {
-        let (remarks, accounts) = Default::default();
-        Self { reading, snapshot, safeguards, is_trusted: OnceCell::new(), remarks, accounts }
+    pub fn new(
+        browse_context: BrowseContext<'a>,
+        snapshot: &'a Snapshot,
+        safeguards: &'a Safeguards,
+    ) -> Self {
+        let (printed_warnings, accounts) = Default::default();
+        Self { browse_context, snapshot, safeguards, is_trusted: OnceCell::new(), printed_warnings, accounts }
     }
 
     /// Refuses an action that must not run. Every action passes this check; callers also run it in advance, so that a
     /// refusal comes before the first change.
     pub fn authorize(&self, action: &PlanAction) -> Result<(), LoadError> {
         let id = self.snapshot.id.short();
-        let trust = self.safeguards.trust(self.reading.repository, self.snapshot);
+        let trust = self.safeguards.trust(self.browse_context.repository, self.snapshot);
         // The snapshot chooses the program, account and paths, and database clients obey commands in a dump.
         if !*self.is_trusted.get_or_init(|| !trust.withheld().is_due_to_key()) {
             return Err(LoadError::usage(format!(
@@ -113,39 +117,40 @@ impl<'a> DumpLoader<'a> {
     pub(crate) fn is_done(
         &self,
         action: &PlanAction,
-        surroundings: &dyn CommandEnvironment,
+        environment: &dyn CommandEnvironment,
     ) -> Result<bool, LoadError> {
         self.authorize(action)?;
         let Some(check) = &action.check else { return Ok(false) };
-        self.is_met(check, &self.with_job_credentials(action, surroundings))
+        self.is_met(check, &self.with_job_credentials(action, environment))
     }
 
     /// The generation marker of the live data that the action would overwrite; `None` if the action cannot query one.
     pub(crate) fn generation(
         &self,
         action: &PlanAction,
-        surroundings: &dyn CommandEnvironment,
+        environment: &dyn CommandEnvironment,
     ) -> Result<Option<String>, LoadError> {
         self.authorize(action)?;
         let command = action.overwrites.as_ref().and_then(|overwrite| overwrite.generation.as_ref());
-        let ask = |command| self.run_checked(command, &self.with_job_credentials(action, surroundings), None);
-        Ok(command.map(ask).transpose()?.map(|finished| finished.text().trim().to_owned()))
+        let query =
+            |command| self.run_checked(command, &self.with_job_credentials(action, environment), None);
+        Ok(command.map(query).transpose()?.map(|finished| finished.text().trim().to_owned()))
     }
 
     /// Runs the action's commands until one fails in a way that is not accepted, unless the action is done.
     pub fn execute(
         &self,
         action: &PlanAction,
-        surroundings: &dyn CommandEnvironment,
+        environment: &dyn CommandEnvironment,
     ) -> Result<LoadOutcome, LoadError> {
         self.authorize(action)?;
-        let surroundings = &self.with_job_credentials(action, surroundings);
+        let environment = &self.with_job_credentials(action, environment);
         let alternative = match &action.other_way {
             // The query must succeed, or this step might use a different method than the previous one.
             Some(alternative)
                 if alternative.question.is_met(&self.run_checked(
                     alternative.question.command(),
-                    surroundings,
+                    environment,
                     None,
                 )?) =>
             {
@@ -154,31 +159,32 @@ impl<'a> DumpLoader<'a> {
             _ => None,
         };
         let check = alternative.map_or(&action.check, |alternative| &alternative.check);
-        if check.as_ref().map_or(Ok(false), |check| self.is_met(check, surroundings))? {
+        if check.as_ref().map_or(Ok(false), |check| self.is_met(check, environment))? {
             return Ok(LoadOutcome::AlreadyDone);
         }
         match &action.operation {
             ActionOperation::Run { commands } => self.run_all(
                 action,
                 alternative.map_or(commands, |alternative| &alternative.commands),
-                surroundings,
+                environment,
             ),
             ActionOperation::Recover(recovery) => match &recovery.snapshot {
                 Some(id) => {
-                    let repository = self.reading.repository.repository();
-                    let earlier = listing::find(repository.client(), repository.keyring(), id);
-                    let earlier = earlier.map_err(|error| LoadError::failed(chain(&error)))?;
-                    let loader = DumpLoader::new(self.reading, &earlier, self.safeguards);
-                    loader.authorize(action).and_then(|()| loader.recover(recovery, surroundings))
+                    let repository = self.browse_context.repository.repository();
+                    let earlier_snapshot = listing::find(repository.client(), repository.keyring(), id);
+                    let earlier_snapshot =
+                        earlier_snapshot.map_err(|error| LoadError::failed(chain(&error)))?;
+                    let loader = DumpLoader::new(self.browse_context, &earlier_snapshot, self.safeguards);
+                    loader.authorize(action).and_then(|()| loader.recover(recovery, environment))
                 }
-                None => self.recover(recovery, surroundings),
+                None => self.recover(recovery, environment),
             },
             _ => Err(LoadError::failed("a step that loads a database must be a command")),
         }
     }
 
-    fn is_met(&self, check: &DoneCheck, surroundings: &dyn CommandEnvironment) -> Result<bool, LoadError> {
-        Ok(check.is_met(&self.run(check.command(), surroundings, None)?))
+    fn is_met(&self, check: &DoneCheck, environment: &dyn CommandEnvironment) -> Result<bool, LoadError> {
+        Ok(check.is_met(&self.run(check.command(), environment, None)?))
     }
 
     fn with_job_credentials<'s>(
@@ -199,12 +205,12 @@ impl<'a> DumpLoader<'a> {
         &self,
         action: &PlanAction,
         commands: &[CommandLine],
-        surroundings: &dyn CommandEnvironment,
+        environment: &dyn CommandEnvironment,
     ) -> Result<LoadOutcome, LoadError> {
-        let (mut accepted, mut comparison) = (Vec::new(), None::<ChecksumComparison>);
+        let (mut tolerated_errors, mut comparison) = (Vec::new(), None::<ChecksumComparison>);
         let mut tolerate = |result: Result<(), LoadError>| match result {
             Err(error) if action.accepts_errors && error.cause.is_some_and(FailureCause::is_acceptable) => {
-                accepted.push(error.why);
+                tolerated_errors.push(error.message);
                 Ok(())
             }
             other => other,
@@ -214,23 +220,23 @@ impl<'a> DumpLoader<'a> {
         while let Some(command) = commands.next() {
             match (command.stdout, &mut comparison) {
                 (StdoutHandling::Ignored, _) => {
-                    tolerate(self.run_checked(command, surroundings, None).map(drop))?
+                    tolerate(self.run_checked(command, environment, None).map(drop))?
                 }
                 (StdoutHandling::Accounts, _) => {
-                    let names = self.run_checked(command, surroundings, None)?.text();
+                    let names = self.run_checked(command, environment, None)?.text();
                     self.accounts.borrow_mut().extend([names.as_str(), "\n"]);
                 }
                 (StdoutHandling::UncheckedSqlite, _) => {
-                    let printed = self.run_checked(command, surroundings, None);
-                    tolerate(printed.and_then(|printed| self.check_sqlite(command, &printed.text())))?;
+                    let output = self.run_checked(command, environment, None);
+                    tolerate(output.and_then(|printed| self.check_sqlite(command, &printed.text())))?;
                 }
                 (StdoutHandling::Dumped(format), slot) => {
-                    let dumped = self.checksum_output(command, format, surroundings)?;
+                    let dumped = self.checksum_output(command, format, environment)?;
                     *slot = Some(ChecksumComparison::new(dumped, &action.recorded));
                 }
-                (StdoutHandling::Loaded(format), Some(open)) if open.has_unmatched() => {
-                    match self.checksum_output(command, format, surroundings) {
-                        Ok(contents) => open.add_reading(&contents),
+                (StdoutHandling::Loaded(format), Some(checksums)) if checksums.has_unmatched() => {
+                    match self.checksum_output(command, format, environment) {
+                        Ok(contents) => checksums.add_pass(&contents),
                         Err(error) => {
                             tolerate(Err(error))?;
                             comparison = None;
@@ -239,25 +245,25 @@ impl<'a> DumpLoader<'a> {
                 }
                 (StdoutHandling::Loaded(_), _) => {}
                 (StdoutHandling::Recorded(format), slot) => {
-                    let sequences = self.checksum_output(command, format, surroundings)?.sequences;
+                    let sequences = self.checksum_output(command, format, environment)?.sequences;
                     *slot = Some(ChecksumComparison::new(
                         DatabaseChecksums { sequences, ..action.recorded.clone() },
                         &action.recorded,
                     ));
                 }
                 (StdoutHandling::SharedRows, _) => {
-                    let shared = self.run_parallel(command, commands.next(), surroundings);
+                    let shared = self.run_parallel(command, commands.next(), environment);
                     if !matches!(shared, Ok(Some(_))) {
                         commands.next();
                     }
                     tolerate(shared.map(drop))?;
                 }
                 (StdoutHandling::SharedQueries, open) => {
-                    let loaded = self.run_parallel(command, commands.next(), surroundings)?;
-                    if let Some((open, loaded)) =
+                    let loaded = self.run_parallel(command, commands.next(), environment)?;
+                    if let Some((checksums, loaded)) =
                         open.as_mut().zip(loaded).filter(|(open, loaded)| open.is_met_by(loaded))
                     {
-                        open.add_reading(&loaded);
+                        checksums.add_pass(&loaded);
                         break;
                     }
                 }
@@ -265,15 +271,16 @@ impl<'a> DumpLoader<'a> {
         }
         if let Some(comparison) = comparison {
             for table in comparison.unparsed_tables() {
-                let text = format!("the values in {table} are not compared: the dump stores them as SQL statements");
-                self.reading.monitor.event(MonitorEvent::Warning(&text));
+                let text =
+                    format!("the values in {table} are not compared: the dump stores them as SQL statements");
+                self.browse_context.monitor.event(MonitorEvent::Warning(&text));
             }
             tolerate(comparison.finish().map_err(|(cause, why)| LoadError::failed(why).with_cause(cause)))?;
         }
-        Ok(if accepted.is_empty() {
+        Ok(if tolerated_errors.is_empty() {
             LoadOutcome::Done
         } else {
-            LoadOutcome::DoneWithErrors(accepted.join("\n"))
+            LoadOutcome::DoneWithErrors(tolerated_errors.join("\n"))
         })
     }
 
@@ -283,7 +290,7 @@ impl<'a> DumpLoader<'a> {
             return Ok(());
         }
         let path = [command.chroot.as_deref().unwrap_or_default(), path].concat();
-        let (why, cause) = match integrity::check_copy(Path::new(&path), self.reading.interrupt) {
+        let (why, cause) = match integrity::check_copy(Path::new(&path), self.browse_context.interrupt) {
             CheckResult::Passed => return Ok(()),
             CheckResult::Failed { why } => {
                 (format!("the copy is damaged: {why}"), FailureCause::StatementsFailed)
@@ -299,19 +306,25 @@ impl<'a> DumpLoader<'a> {
     fn recover(
         &self,
         recovery: &ClusterRecovery,
-        surroundings: &dyn CommandEnvironment,
+        environment: &dyn CommandEnvironment,
     ) -> Result<LoadOutcome, LoadError> {
-        let Self { reading, snapshot, safeguards, .. } = *self;
-        let is_it = |dump: &&Attachment| dump.kind == KIND_DATABASE && dump.name == recovery.dump;
-        let dump = snapshot.attachments.iter().find(is_it);
+        let Self { browse_context, snapshot, safeguards, .. } = *self;
+        let is_match = |dump: &&Attachment| dump.kind == KIND_DATABASE && dump.name == recovery.dump;
+        let dump = snapshot.attachments.iter().find(is_match);
         let dump =
             dump.ok_or_else(|| LoadError::usage(format!("the snapshot has no dump {:?}", recovery.dump)))?;
-        let trust = safeguards.trust(reading.repository, snapshot);
-        let prepare = |command: &CommandLine| surroundings.prepare(command);
-        let guards = RestoreGuards { protected: &safeguards.protected, trust, typed_excludes: &[] };
+        let trust = safeguards.trust(browse_context.repository, snapshot);
+        let prepare = |command: &CommandLine| environment.prepare(command);
+        let guards = RestoreGuards { protected: &safeguards.protected, trust, user_excludes: &[] };
         let trusts_removed_keys = safeguards.trusts_removed_keys;
-        let supply =
-            RecoveryContext { reading, snapshot, dump, guards, trusts_removed_keys, prepare: &prepare };
+        let supply = RecoveryContext {
+            browse: browse_context,
+            snapshot,
+            dump,
+            guards,
+            trusts_removed_keys,
+            prepare_command: &prepare,
+        };
         Ok(LoadOutcome::Recovered(Box::new(recover(recovery, &supply)?)))
     }
 
@@ -322,17 +335,19 @@ impl<'a> DumpLoader<'a> {
         &self,
         command: &CommandLine,
         worker: Option<&CommandLine>,
-        surroundings: &dyn CommandEnvironment,
+        environment: &dyn CommandEnvironment,
     ) -> Result<Option<DatabaseChecksums>, LoadError> {
-        let worker = surroundings
-            .prepare(worker.ok_or_else(|| LoadError::failed("the step has no worker command for the parallel load"))?)?;
-        let (mut shared, interrupt) = (Ok(None), self.reading.interrupt);
-        let mut reader = |text: &mut dyn Read| shared = parallel_load::run_parallel(text, &worker, interrupt);
-        self.run_checked(command, surroundings, Some(&mut reader))?;
-        Ok(shared.unwrap_or_else(|error| {
-            self.reading
-                .monitor
-                .event(MonitorEvent::Warning(&format!("retrying this step over a single connection: {error}")));
+        let worker = environment
+            .prepare(worker.ok_or_else(|| {
+                LoadError::failed("the step has no worker command for the parallel load")
+            })?)?;
+        let (mut result, interrupt) = (Ok(None), self.browse_context.interrupt);
+        let mut reader = |text: &mut dyn Read| result = parallel_load::run_parallel(text, &worker, interrupt);
+        self.run_checked(command, environment, Some(&mut reader))?;
+        Ok(result.unwrap_or_else(|error| {
+            self.browse_context.monitor.event(MonitorEvent::Warning(&format!(
+                "retrying this step over a single connection: {error}"
+            )));
             None
         }))
     }
@@ -342,76 +357,82 @@ impl<'a> DumpLoader<'a> {
         &self,
         command: &CommandLine,
         format: DataFormat,
-        surroundings: &dyn CommandEnvironment,
+        environment: &dyn CommandEnvironment,
     ) -> Result<DatabaseChecksums, LoadError> {
         let mut contents = Err(std::io::ErrorKind::UnexpectedEof.into());
         let mut reader = |text: &mut dyn Read| {
             contents = format.read(&mut BufReader::with_capacity(READ_BYTES, text));
         };
-        self.run_checked(command, surroundings, Some(&mut reader))?;
+        self.run_checked(command, environment, Some(&mut reader))?;
         contents.map_err(|error| LoadError::failed(format!("the data cannot be compared: {error}")))
     }
 
     fn run_checked(
         &self,
         command: &CommandLine,
-        surroundings: &dyn CommandEnvironment,
+        environment: &dyn CommandEnvironment,
         reader: Option<OutputReader<'_>>,
     ) -> Result<CommandOutput, LoadError> {
-        self.reading.monitor.event(MonitorEvent::Detail(&command.display()));
-        let mut finished = self.run(command, surroundings, reader)?;
-        let (remarks, others): (Vec<&str>, Vec<&str>) =
-            finished.stderr_tail.trim().lines().partition(|line| line.starts_with(REMARK_PREFIX));
-        for line in remarks.into_iter().filter(|line| self.remarks.borrow_mut().insert((*line).to_owned())) {
-            self.reading.monitor.event(MonitorEvent::Warning(&line[REMARK_PREFIX.len()..]));
+        self.browse_context.monitor.event(MonitorEvent::Detail(&command.display()));
+        let mut output = self.run(command, environment, reader)?;
+        let (warnings, others): (Vec<&str>, Vec<&str>) =
+            output.stderr_tail.trim().lines().partition(|line| line.starts_with(REMARK_PREFIX));
+        for line in
+            warnings.into_iter().filter(|line| self.printed_warnings.borrow_mut().insert((*line).to_owned()))
+        {
+            self.browse_context.monitor.event(MonitorEvent::Warning(&line[REMARK_PREFIX.len()..]));
         }
-        finished.stderr_tail = others.join("\n");
-        if !command.is_accepted(&finished) {
-            let cause = match finished.exit {
+        output.stderr_tail = others.join("\n");
+        if !command.is_accepted(&output) {
+            let cause = match output.exit {
                 ExitReason::Exited(status) if command.is_script() => FailureCause::from_status(status),
                 _ => None,
             };
-            return Err(LoadError::failed(command.failure_message(&finished)).with_cause(cause));
+            return Err(LoadError::failed(command.failure_message(&output)).with_cause(cause));
         }
-        finished.stderr_tail.lines().for_each(|line| self.reading.monitor.event(MonitorEvent::Detail(line)));
-        Ok(finished)
+        output
+            .stderr_tail
+            .lines()
+            .for_each(|line| self.browse_context.monitor.event(MonitorEvent::Detail(line)));
+        Ok(output)
     }
 
     fn run(
         &self,
         command: &CommandLine,
-        surroundings: &dyn CommandEnvironment,
+        environment: &dyn CommandEnvironment,
         reader: Option<OutputReader<'_>>,
     ) -> Result<CommandOutput, LoadError> {
-        let invocation = surroundings.prepare(command)?;
-        let not_run = |error: SysError| {
+        let invocation = environment.prepare(command)?;
+        let spawn_error = |error: SysError| {
             LoadError::failed(chain(&error))
                 .with_cause(error.is_not_found().then_some(FailureCause::NotInstalled))
         };
         let run = |input: ChildInput<'_>| {
-            invocation.run_into(input, Some(self.reading.interrupt), reader).map_err(not_run)
+            invocation.run_into(input, Some(self.browse_context.interrupt), reader).map_err(spawn_error)
         };
-        let finished = match &command.stdin {
+        let output = match &command.stdin {
             StdinSource::Nothing => run(ChildInput::Nothing),
             StdinSource::Text(text) => run(ChildInput::Bytes(text.as_bytes())),
             StdinSource::Secret(name) => {
                 Err(LoadError::usage(format!("cannot prompt for the secret {name}")))
             }
             StdinSource::Log(stretch) => {
-                let (repository, trusts) =
-                    (self.reading.repository.repository(), self.safeguards.trusts_removed_keys);
+                let (repository, trusts_removed_keys) =
+                    (self.browse_context.repository.repository(), self.safeguards.trusts_removed_keys);
                 let feed = |log| {
-                    with_stream(&log, stretch, self.reading.interrupt, |stream| {
+                    with_stream(&log, stretch, self.browse_context.interrupt, |stream| {
                         run(ChildInput::Stream(stream))
                     })
                 };
-                authors::WalReader::open(repository, Some(self.snapshot), trusts).and_then(feed)?
+                authors::WalReader::open(repository, Some(self.snapshot), trusts_removed_keys)
+                    .and_then(feed)?
             }
             StdinSource::Entry(path) => {
                 let path =
                     SnapPath::parse(path.as_bytes()).map_err(|error| LoadError::usage(chain(&error)))?;
                 let accounts = self.accounts.borrow().clone();
-                with_contents(&self.reading, self.snapshot, &path, |contents| match &command.through {
+                with_contents(&self.browse_context, self.snapshot, &path, |contents| match &command.through {
                     Some(DumpFilter::NeededRoles) => {
                         let roles = std::io::read_to_string(contents)
                             .map_err(|error| LoadError::failed(format!("cannot read the roles: {error}")))?;
@@ -422,16 +443,16 @@ impl<'a> DumpLoader<'a> {
                         contents,
                         &accounts,
                         &invocation,
-                        self.reading.interrupt,
+                        self.browse_context.interrupt,
                     )
-                    .map_err(not_run),
+                    .map_err(spawn_error),
                     None => run(ChildInput::Stream(contents)),
                 })
             }
         }?;
-        if finished.kill_reason == Some(KillReason::Interrupted) {
-            return Err(LoadError::new(ErrorKind::Interrupted, command.failure_message(&finished)));
+        if output.kill_reason == Some(KillReason::Interrupted) {
+            return Err(LoadError::new(ErrorKind::Interrupted, command.failure_message(&output)));
         }
-        Ok(finished)
+        Ok(output)
     }
 }

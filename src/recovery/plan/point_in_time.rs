@@ -43,29 +43,35 @@ pub fn base_of<'a>(snapshot: &'a Snapshot, dump: &'a Attachment) -> Result<BaseB
     })
 }
 
-/// The base backups in `all` that were made of the same database before `named`, oldest first.
-pub fn earlier_bases<'a>(all: &'a SnapshotList, named: &BaseBackup<'_>) -> Vec<BaseBackup<'a>> {
-    let mut bases = BaseBackup::all(&all.snapshots);
+/// The base backups in `snapshot_list` that were made of the same database before `base_backup`, oldest first.
+pub fn earlier_bases<'a>(
+    snapshot_list: &'a SnapshotList,
+    base_backup: &BaseBackup<'_>,
+) -> Vec<BaseBackup<'a>> {
+    let mut bases = BaseBackup::all(&snapshot_list.snapshots);
     bases.retain(|base| {
-        let is_related = base.snapshot.host == named.snapshot.host
-            || base.system == named.system && base.circle == named.circle;
-        is_related && base.attachment.name == named.attachment.name && base.finished < named.finished
+        let is_related = base.snapshot.host == base_backup.snapshot.host
+            || base.system == base_backup.system && base.circle == base_backup.circle;
+        is_related
+            && base.attachment.name == base_backup.attachment.name
+            && base.finished < base_backup.finished
     });
     bases
 }
 
-/// Fails if the database's previous cluster has newer transactions than the cluster of `named`, as after a rolled-back
-/// upgrade. `earlier` are the database's other base backups.
+/// Fails if the database's previous cluster has newer transactions than the cluster of `base_backup`, as after a rolled-back
+/// upgrade. `earlier_bases` are the database's other base backups.
 pub fn ensure_newest_cluster(
-    reading: &BrowseContext<'_>,
-    earlier: &[BaseBackup<'_>],
-    named: &BaseBackup<'_>,
+    browse_context: &BrowseContext<'_>,
+    earlier_bases: &[BaseBackup<'_>],
+    base_backup: &BaseBackup<'_>,
 ) -> Result<(), WalError> {
-    let is_before =
-        |base: &&BaseBackup<'_>| base.system != named.system && base.snapshot.job == named.snapshot.job;
-    let Some(other) = earlier.iter().rfind(is_before) else { return Ok(()) };
-    let last_of = |base: &BaseBackup<'_>| {
-        let log = WalArchive::load(reading.repository.repository(), base.system)?;
+    let is_before = |base: &&BaseBackup<'_>| {
+        base.system != base_backup.system && base.snapshot.job == base_backup.snapshot.job
+    };
+    let Some(other) = earlier_bases.iter().rfind(is_before) else { return Ok(()) };
+    let last_commit_of = |base: &BaseBackup<'_>| {
+        let log = WalArchive::load(browse_context.repository.repository(), base.system)?;
         Ok::<_, WalError>(
             latest::newest(&log, &[])
                 .and_then(|line| log.last_commit(line))
@@ -73,87 +79,95 @@ pub fn ensure_newest_cluster(
                 .max(base.finished),
         )
     };
-    let (theirs, own) = (last_of(other)?, last_of(named)?);
-    if theirs <= own {
+    let (previous_last, current_last) = (last_commit_of(other)?, last_commit_of(base_backup)?);
+    if previous_last <= current_last {
         return Ok(());
     }
     Err(WalError::UnresolvedTarget(format!(
         "{} has backups of two different clusters: the cluster in snapshot {} has transactions until {}, but the one in \
          the newer snapshot {} only until {}; specify one of these snapshots by its id",
-        named.attachment.name,
+        base_backup.attachment.name,
         other.snapshot.id.short(),
-        format_exact(theirs),
-        named.snapshot.id.short(),
-        format_exact(own)
+        format_exact(previous_last),
+        base_backup.snapshot.id.short(),
+        format_exact(current_last)
     )))
 }
 
 /// Chooses one of `bases` (all of one cluster, oldest first) and checks the WAL chain from there.
 pub fn resolve_recovery<'a>(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     safeguards: &Safeguards,
     bases: &[BaseBackup<'a>],
-    wanted: &RecoveryGoal,
+    goal: &RecoveryGoal,
 ) -> Result<(BaseBackup<'a>, StopPoint), WalError> {
     let newest = bases.last().ok_or_else(|| WalError::NoBase("there is no base backup".into()))?;
-    let repository = reading.repository.repository();
+    let repository = browse_context.repository.repository();
     let (log, reader) = repository.client().join(
-        || load_wal(reading, bases, newest),
+        || load_wal(browse_context, bases, newest),
         || WalReader::open(repository, Some(newest.snapshot), safeguards.trusts_removed_keys),
     );
     let (log, reader) = (log?, reader?);
-    for (key, what) in &log.damaged {
-        reading.monitor.event(MonitorEvent::Warning(&format!("skipping {key}: {what}")));
+    for (key, what) in &log.damaged_histories {
+        browse_context.monitor.event(MonitorEvent::Warning(&format!("skipping {key}: {what}")));
     }
-    let (mut base, mut stop) = search_stop_point(reading, (&log, &reader), bases, wanted)?;
-    if known_fault(base.attachment).is_some() && wanted.target != RecoveryTarget::Random {
+    let (mut base, mut stop) = search_stop_point(browse_context, (&log, &reader), bases, goal)?;
+    if known_fault(base.attachment).is_some() && goal.target != RecoveryTarget::Random {
         let intact: Vec<BaseBackup<'a>> =
             bases.iter().copied().filter(|one| known_fault(one.attachment).is_none()).collect();
-        let same = RecoveryGoal {
+        let same_position = RecoveryGoal {
             target: RecoveryTarget::Position(stop.range.to),
             timeline: Some(stop.range.timeline),
         };
-        if let Ok((earlier, mut longer)) = search_stop_point(reading, (&log, &reader), &intact, &same) {
+        if let Ok((earlier, mut longer_replay)) =
+            search_stop_point(browse_context, (&log, &reader), &intact, &same_position)
+        {
             let [faulty, id] = [base, earlier].map(|one| one.snapshot.id.short());
-            longer.remarks = stop.remarks;
-            longer.remarks.push(format!(
+            longer_replay.notes = stop.notes;
+            longer_replay.notes.push(format!(
                 "the base backup in snapshot {faulty} has damaged or missing files, so recovery starts from {id}"
             ));
-            (base, stop) = (earlier, longer);
+            (base, stop) = (earlier, longer_replay);
         }
     }
-    if stop.segments == 0 && log.files.is_empty() {
+    if stop.segment_count == 0 && log.files.is_empty() {
         return Err(WalError::TargetBeyondEnd(format!(
             "the repository has no WAL for {}, so only its base backup can be restored; `lifeboat wal setup` \
              enables WAL archiving",
             base.attachment.name
         )));
     }
-    stop.remarks.iter().for_each(|remark| reading.monitor.event(MonitorEvent::Warning(remark)));
+    stop.notes.iter().for_each(|remark| browse_context.monitor.event(MonitorEvent::Warning(remark)));
     Ok((base, stop))
 }
 
 /// A target time after the last transaction counts as reached if a later base backup shows that nothing was committed
 /// in between.
 fn search_stop_point<'a>(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     (log, reader): (&WalArchive, &WalReader<'_>),
     bases: &[BaseBackup<'a>],
-    wanted: &RecoveryGoal,
+    goal: &RecoveryGoal,
 ) -> Result<(BaseBackup<'a>, StopPoint), WalError> {
-    let find = |witnesses: &[BackupSpan]| {
-        TargetSearch { log, reader, bases, other_bases: witnesses, interrupt: reading.interrupt }
-            .find(&wanted.target, wanted.timeline)
+    let find = |later_backups: &[BackupSpan]| {
+        TargetSearch {
+            archive: log,
+            reader,
+            bases,
+            other_bases: later_backups,
+            interrupt: browse_context.interrupt,
+        }
+        .find(&goal.target, goal.timeline)
     };
     match find(&spans(bases)) {
         Err(WalError::TargetBeyondEnd(_)) => {
-            let repository = reading.repository.repository();
-            let all = SnapshotList::read(repository.client(), repository.keyring());
-            let mut witnesses = BackupSpan::all(all.iter().flat_map(|all| &all.snapshots));
-            witnesses.retain(|one| {
+            let repository = browse_context.repository.repository();
+            let snapshot_list = SnapshotList::read(repository.client(), repository.keyring());
+            let mut later_backups = BackupSpan::all(snapshot_list.iter().flat_map(|all| &all.snapshots));
+            later_backups.retain(|one| {
                 bases.iter().any(|base| (base.system, base.circle) == (one.system, one.circle))
             });
-            find(&witnesses)
+            find(&later_backups)
         }
         found => found,
     }
@@ -161,11 +175,11 @@ fn search_stop_point<'a>(
 
 /// Loads the WAL of `bases`. Segments are uploaded concurrently, so this waits briefly for a recent gap to close.
 fn load_wal(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     bases: &[BaseBackup<'_>],
     newest: &BaseBackup<'_>,
 ) -> Result<WalArchive, WalError> {
-    let (repository, mut waits) = (reading.repository.repository(), 0);
+    let (repository, mut retry_count) = (browse_context.repository.repository(), 0);
     loop {
         let marks = WalArchive::archived_by_server(newest.directory(), newest);
         let log = WalArchive::load(repository, newest.system)?
@@ -173,14 +187,14 @@ fn load_wal(
             .with_archived(marks);
         let mut gaps =
             log.timelines.iter().flat_map(|line| log.gaps(line, newest.end.segment_before(log.size_bits)));
-        if waits == GAP_RETRIES.0
-            || reading.interrupt.is_set()
+        if retry_count == GAP_RETRIES.0
+            || browse_context.interrupt.is_set()
             || gaps.all(|gap| gap.is_settled(SystemClock.now()))
         {
             drop(gaps);
             return log.validated(repository);
         }
         thread::sleep(GAP_RETRIES.1);
-        waits += 1;
+        retry_count += 1;
     }
 }

@@ -15,8 +15,8 @@ use crate::plan::probe::VerifyProbe;
 /// How many recent runs are used. Older runs are ignored, because machines change.
 const RECENT_RUNS: usize = 5;
 /// Uncertainty factors for estimates made with and without a short measurement.
-const MEASURED_RANGE: f64 = 2.0;
-const UNKNOWN_RANGE: f64 = 5.0;
+const MEASURED_UNCERTAINTY: f64 = 2.0;
+const UNMEASURED_UNCERTAINTY: f64 = 5.0;
 /// The reference machine: its throughput, and its cost in seconds per entry and per request.
 const BYTES_PER_SECOND: f64 = 150e6;
 const LOADED_BYTES_PER_SECOND: f64 = 20e6;
@@ -72,9 +72,9 @@ pub(crate) fn timing_category(step: &PlanStep) -> String {
     }
 }
 
-/// The seconds that `load` takes on the reference machine.
-pub(crate) fn reference_seconds(method: &str, load: Workload) -> f64 {
-    let start = match method {
+/// The seconds that `workload` takes on the reference machine.
+pub(crate) fn reference_seconds(category: &str, workload: Workload) -> f64 {
+    let startup_seconds = match category {
         "files" | "verify-checksum" => 0.02,
         "partition" => 3.0,
         "mkfs" => 2.0,
@@ -84,89 +84,103 @@ pub(crate) fn reference_seconds(method: &str, load: Workload) -> f64 {
         "database-server" => 3.0,
         _ => 0.5,
     };
-    let speed = if method == "database-load" { LOADED_BYTES_PER_SECOND } else { BYTES_PER_SECOND };
-    start
-        + load.bytes as f64 / speed
-        + load.entries as f64 * ENTRY_SECONDS
-        + load.requests as f64 * REQUEST_SECONDS
+    let speed = if category == "database-load" { LOADED_BYTES_PER_SECOND } else { BYTES_PER_SECOND };
+    startup_seconds
+        + workload.bytes as f64 / speed
+        + workload.entries as f64 * ENTRY_SECONDS
+        + workload.requests as f64 * REQUEST_SECONDS
 }
 
-/// Estimates a step's duration from the timings in `seen`, oldest first. `measured` is this machine's
+/// Estimates a step's duration from the timings in `history`, oldest first. `measured` is this machine's
 /// slowdown against the reference machine in a short measurement; it is used only if there are no past runs.
 pub(crate) fn estimate(
-    seen: &[StepTiming],
-    method: &str,
-    place: &str,
-    load: Workload,
-    measured: Option<f64>,
+    history: &[StepTiming],
+    category: &str,
+    timing_key: &str,
+    workload: Workload,
+    measured_slowdown: Option<f64>,
 ) -> Estimate {
-    let alike = |one: &&StepTiming| one.method == method && one.place == place && one.seconds > 0.0;
-    let slowness = |one: &StepTiming| one.seconds / reference_seconds(method, one.load);
-    let mut past: Vec<f64> = seen.iter().rev().filter(alike).take(RECENT_RUNS).map(slowness).collect();
-    past.sort_by(f64::total_cmp);
-    let (low, middle, high, basis) = match (past.as_slice(), measured) {
+    let is_comparable =
+        |one: &&StepTiming| one.method == category && one.place == timing_key && one.seconds > 0.0;
+    let slowdown = |one: &StepTiming| one.seconds / reference_seconds(category, one.load);
+    let mut past_slowdowns: Vec<f64> =
+        history.iter().rev().filter(is_comparable).take(RECENT_RUNS).map(slowdown).collect();
+    past_slowdowns.sort_by(f64::total_cmp);
+    let (low, middle, high, basis) = match (past_slowdowns.as_slice(), measured_slowdown) {
         ([], Some(measured)) => (
-            measured / MEASURED_RANGE,
+            measured / MEASURED_UNCERTAINTY,
             measured,
-            measured * MEASURED_RANGE,
+            measured * MEASURED_UNCERTAINTY,
             "estimated from a short measurement".to_owned(),
         ),
-        ([], None) => (1.0 / UNKNOWN_RANGE, 1.0, UNKNOWN_RANGE, "a guess: no previous runs".to_owned()),
+        ([], None) => (
+            1.0 / UNMEASURED_UNCERTAINTY,
+            1.0,
+            UNMEASURED_UNCERTAINTY,
+            "a guess: no previous runs".to_owned(),
+        ),
         ([only], _) => (*only, *only, *only, "based on the last run".to_owned()),
         (past, _) => {
             let basis = format!("based on the last {} runs", past.len());
             (past[0], past[past.len() / 2], past[past.len() - 1], basis)
         }
     };
-    let plain = reference_seconds(method, load);
-    Estimate { low_seconds: low * plain, expected_seconds: middle * plain, high_seconds: high * plain, basis }
+    let baseline_seconds = reference_seconds(category, workload);
+    Estimate {
+        low_seconds: low * baseline_seconds,
+        expected_seconds: middle * baseline_seconds,
+        high_seconds: high * baseline_seconds,
+        basis,
+    }
 }
 
 /// Simulates running `steps`, `parallel` at a time, and returns their start and end times in seconds. `steps`
 /// must be in dependency order.
 pub(crate) fn simulate(steps: &[PlanStep], seconds: &[f64], parallel: usize) -> Vec<(f64, f64)> {
-    let numbers: BTreeMap<&str, usize> =
+    let index_by_id: BTreeMap<&str, usize> =
         steps.iter().enumerate().map(|(number, step)| (step.id.as_str(), number)).collect();
     let mut times: Vec<Option<(f64, f64)>> = vec![None; steps.len()];
-    let mut free = vec![0.0f64; parallel.max(1)];
+    let mut worker_free_at = vec![0.0f64; parallel.max(1)];
     for _ in 0..steps.len() {
         // Pick the ready step that can start earliest, breaking ties by plan order.
-        let ready = |number: usize| {
+        let ready_at = |number: usize| {
             let needs = steps[number]
                 .needs
                 .iter()
                 .chain(&steps[number].after)
-                .filter_map(|id| numbers.get(id.as_str()));
+                .filter_map(|id| index_by_id.get(id.as_str()));
             needs
                 .map(|need| times[*need].map(|(_, end)| end))
                 .try_fold(0.0, |latest: f64, end| Some(latest.max(end?)))
         };
         let next = (0..steps.len())
             .filter(|number| times[*number].is_none())
-            .filter_map(|number| Some((ready(number)?, number)))
+            .filter_map(|number| Some((ready_at(number)?, number)))
             .min_by(|left, right| left.0.total_cmp(&right.0).then(left.1.cmp(&right.1)));
-        let Some((ready, number)) = next else { break };
-        let place = (0..free.len()).min_by(|left, right| free[*left].total_cmp(&free[*right])).unwrap_or(0);
-        let begin = ready.max(free[place]);
+        let Some((ready_at, number)) = next else { break };
+        let worker = (0..worker_free_at.len())
+            .min_by(|left, right| worker_free_at[*left].total_cmp(&worker_free_at[*right]))
+            .unwrap_or(0);
+        let begin = ready_at.max(worker_free_at[worker]);
         let end = begin + seconds[number];
-        free[place] = end;
+        worker_free_at[worker] = end;
         times[number] = Some((begin, end));
     }
     times.into_iter().map(|time| time.unwrap_or((0.0, 0.0))).collect()
 }
 
-/// The time until every step selected by `counts` is done, allowing for parallelism.
-pub(crate) fn total(
+/// The time until every step selected by `is_included` is done, allowing for parallelism.
+pub(crate) fn total_estimate(
     steps: &[PlanStep],
     estimates: &BTreeMap<String, Estimate>,
     parallel: usize,
-    counts: &dyn Fn(&PlanStep) -> bool,
+    is_included: &dyn Fn(&PlanStep) -> bool,
 ) -> Estimate {
     let end = |seconds: fn(&Estimate) -> f64| {
         let seconds: Vec<f64> =
             steps.iter().map(|step| estimates.get(&step.id).map_or(0.0, seconds)).collect();
         let times = simulate(steps, &seconds, parallel);
-        let counted = steps.iter().zip(times).filter(|(step, _)| counts(step));
+        let counted = steps.iter().zip(times).filter(|(step, _)| is_included(step));
         counted.map(|(_, (_, end))| end).fold(0.0, f64::max)
     };
     Estimate {
@@ -261,11 +275,11 @@ mod tests {
             ("a".to_owned(), estimate(1.0, 2.0, 4.0)),
             ("b".to_owned(), estimate(5.0, 10.0, 20.0)),
         ]);
-        let all = total(&steps, &estimates, 2, &|_| true);
+        let all = total_estimate(&steps, &estimates, 2, &|_| true);
         assert_eq!((all.low_seconds, all.expected_seconds, all.high_seconds), (6.0, 12.0, 24.0));
-        assert_eq!(total(&steps, &estimates, 2, &|step| step.id == "a").expected_seconds, 2.0);
+        assert_eq!(total_estimate(&steps, &estimates, 2, &|step| step.id == "a").expected_seconds, 2.0);
         let steps = [step("a", &[]), PlanStep { after: vec!["a".into()], ..step("b", &[]) }];
-        assert_eq!(total(&steps, &estimates, 2, &|_| true).expected_seconds, 12.0);
+        assert_eq!(total_estimate(&steps, &estimates, 2, &|_| true).expected_seconds, 12.0);
     }
 
     #[test]

@@ -55,11 +55,13 @@ impl Safeguards {
         snapshot: &'a Snapshot,
         files: &FilesStep,
     ) -> AuthorTrust<'a> {
-        let answer = |allowed: Option<bool>| {
+        let to_consent = |allowed: Option<bool>| {
             if files.untrusted { Some(false) } else { allowed.or(self.trusts_removed_keys.then_some(true)) }
         };
-        let consent =
-            TrustOverrides { privileges: answer(files.allow_setuid), devices: answer(files.allow_devices) };
+        let consent = TrustOverrides {
+            privileges: to_consent(files.allow_setuid),
+            devices: to_consent(files.allow_devices),
+        };
         AuthorTrust::of(indexed.repository(), snapshot, consent)
     }
 }

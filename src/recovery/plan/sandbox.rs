@@ -52,11 +52,11 @@ pub(crate) struct SandboxNamespaces {
 /// The installation directories that the programs in `dir` need and that a sandbox would hide.
 fn hidden_install_dirs(dir: &str) -> Vec<PathBuf> {
     let dir = Path::new(dir);
-    let mut parts = Vec::from(["lib", "lib64", "share"].map(|name| dir.with_file_name(name)));
-    parts.push(dir.to_owned());
+    let mut dirs = Vec::from(["lib", "lib64", "share"].map(|name| dir.with_file_name(name)));
+    dirs.push(dir.to_owned());
     let is_below = |part: &Path, top: &str| part.parent().is_some_and(|above| above.starts_with(top));
-    parts.retain(|part| (is_below(part, "/tmp") || is_below(part, "/var/tmp")) && part.is_dir());
-    parts
+    dirs.retain(|part| (is_below(part, "/tmp") || is_below(part, "/var/tmp")) && part.is_dir());
+    dirs
 }
 
 impl SandboxNamespaces {
@@ -66,9 +66,9 @@ impl SandboxNamespaces {
         let failed = |what: String| PlanError::Sandbox {
             what: format!("cannot isolate commands: {what}; this requires root and util-linux"),
         };
-        let words = ["--mount", "--net", "--pid", "--uts", "--ipc", "--fork", "--kill-child"];
+        let args = ["--mount", "--net", "--pid", "--uts", "--ipc", "--fork", "--kill-child"];
         let mut command = Command::new("unshare");
-        command.args(words).args(["--propagation", "private", "--", "/bin/sh", "-c", HOLDER_SCRIPT, "sh"]);
+        command.args(args).args(["--propagation", "private", "--", "/bin/sh", "-c", HOLDER_SCRIPT, "sh"]);
         command.args(programs.flat_map(hidden_install_dirs).collect::<BTreeSet<_>>());
         command.env_clear().env("PATH", machine::programs::PATH).env("ROOT", root);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -89,31 +89,33 @@ impl SandboxNamespaces {
             return Err(failed(first_line.trim().to_owned()));
         }
         let children = format!("/proc/{0}/task/{0}/children", holder.id());
-        let inside = std::fs::read_to_string(children).ok().and_then(|text| text.trim().parse().ok());
-        let inside = inside.ok_or_else(|| failed("cannot find the sandbox's init process".into()))?;
-        let confinement = Self { holder, _stdin: stdin, init_pid: inside };
-        let raise = move || namespace::enter_network(inside).and_then(|()| namespace::bring_up_loopback());
-        let raised =
-            std::thread::spawn(raise).join().map_err(|_| failed("cannot enter the network namespace".into()))?;
-        raised.map(|()| confinement).map_err(|error| failed(format!("{error}: {}", error.source)))
+        let init_pid = std::fs::read_to_string(children).ok().and_then(|text| text.trim().parse().ok());
+        let init_pid = init_pid.ok_or_else(|| failed("cannot find the sandbox's init process".into()))?;
+        let namespaces = Self { holder, _stdin: stdin, init_pid };
+        let start_loopback =
+            move || namespace::enter_network(init_pid).and_then(|()| namespace::bring_up_loopback());
+        let loopback_result = std::thread::spawn(start_loopback)
+            .join()
+            .map_err(|_| failed("cannot enter the network namespace".into()))?;
+        loopback_result.map(|()| namespaces).map_err(|error| failed(format!("{error}: {}", error.source)))
     }
 
     /// The prefix that runs a command in the sandbox. With `chroot`, it also mounts `/dev`, `/proc` etc.
     pub(crate) fn command_prefix(&self, chroot: Option<&str>) -> Vec<String> {
-        let inside = self.init_pid.to_string();
-        let mut words = vec!["nsenter", "--target", &inside];
-        words.extend(["--mount", "--net", "--pid", "--uts", "--ipc", "--wd=/", "--"]);
-        let mut words: Vec<String> = words.into_iter().map(str::to_owned).collect();
+        let init_pid = self.init_pid.to_string();
+        let mut argv = vec!["nsenter", "--target", &init_pid];
+        argv.extend(["--mount", "--net", "--pid", "--uts", "--ipc", "--wd=/", "--"]);
+        let mut argv: Vec<String> = argv.into_iter().map(str::to_owned).collect();
         if let Some(root) = chroot {
             let script = script!("sandbox/bind.sh");
-            words.extend(["/bin/sh", "-c", script, root].map(str::to_owned));
+            argv.extend(["/bin/sh", "-c", script, root].map(str::to_owned));
         }
-        words.extend([
+        argv.extend([
             "setpriv".to_owned(),
             format!("--bounding-set={DROPPED_CAPABILITIES}"),
             "--".to_owned(),
         ]);
-        words
+        argv
     }
 
     /// The PID of a process in the sandbox's network namespace.
@@ -123,22 +125,22 @@ impl SandboxNamespaces {
 
     /// Kills every process in the sandbox; returns whether that succeeded.
     pub(crate) fn terminate(mut self) -> bool {
-        let inside = self.init_pid;
+        let init_pid = self.init_pid;
         // Killing the holder kills the namespace's PID 1, and the kernel then kills the rest.
         let _ = self.holder.kill();
         let _ = self.holder.wait();
-        let begun = Instant::now();
-        while process::is_alive(inside) && begun.elapsed() < SHUTDOWN_TIMEOUT {
+        let started = Instant::now();
+        while process::is_alive(init_pid) && started.elapsed() < SHUTDOWN_TIMEOUT {
             std::thread::sleep(Duration::from_millis(10));
         }
-        !process::is_alive(inside)
+        !process::is_alive(init_pid)
     }
 }
 
 /// The actions that create an image's file system and mount it at the root.
 pub(crate) fn image_actions(image: &SandboxImage, root: &str) -> Vec<PlanAction> {
     let size = image.size_bytes.to_string();
-    let make = PlanAction::new(
+    let create = PlanAction::new(
         "mkfs:sandbox",
         format!("make a file system in {}", image.path),
         RestoreStage::FileSystems,
@@ -158,11 +160,11 @@ pub(crate) fn image_actions(image: &SandboxImage, root: &str) -> Vec<PlanAction>
         ],
     );
     mount.volatile = true;
-    let words = |script: String| CommandLine::new(["sh", "-c", &script, root, &image.path]);
-    mount.check = Some(machine::action::DoneCheck::Succeeds(words(IS_MOUNTED_SCRIPT.to_owned())));
-    mount.release = vec![words(format!("if {IS_MOUNTED_SCRIPT}; then umount -- \"$0\"; fi"))];
-    mount.needs = vec![make.id.clone()];
-    vec![make, mount]
+    let shell_command = |script: String| CommandLine::new(["sh", "-c", &script, root, &image.path]);
+    mount.check = Some(machine::action::DoneCheck::Succeeds(shell_command(IS_MOUNTED_SCRIPT.to_owned())));
+    mount.release = vec![shell_command(format!("if {IS_MOUNTED_SCRIPT}; then umount -- \"$0\"; fi"))];
+    mount.needs = vec![create.id.clone()];
+    vec![create, mount]
 }
 
 /// The result of removing a sandbox. Part of `lifeboat.plan-run/1`.
@@ -174,31 +176,35 @@ pub struct SandboxRemoval {
     pub left: Vec<String>,
 }
 
-/// Removes the sandbox at `target`, and verifies that it is gone. `was_there` means that its empty root
-/// existed before, and is kept; `ended` means that all programs in it have ended.
-pub(crate) fn remove(target: &PlanTarget, was_there: bool, ended: Option<bool>) -> SandboxRemoval {
+/// Removes the sandbox at `target`, and verifies that it is gone. `root_existed` means that its empty root
+/// existed before, and is kept; `processes_ended` means that all programs in it have ended.
+pub(crate) fn remove(
+    target: &PlanTarget,
+    root_existed: bool,
+    processes_ended: Option<bool>,
+) -> SandboxRemoval {
     let mut removal = SandboxRemoval::default();
     let mut record =
         |what: String, gone: bool| if gone { removal.verified.push(what) } else { removal.left.push(what) };
-    if let Some(ended) = ended {
-        record("its processes and network".into(), ended);
+    if let Some(processes_ended) = processes_ended {
+        record("its processes and network".into(), processes_ended);
     }
     let root = Path::new(&target.root);
     // Never delete inside a mount, which is not ours. If mounts cannot be listed, assume there is one.
-    let is_free = MountTable::read().is_ok_and(|mounts| mounts.at_or_below(root).is_empty());
-    record(format!("mounts at {}", target.root), is_free);
-    if is_free {
-        let error = remove_directory(root, was_there).err();
+    let is_unmounted = MountTable::read().is_ok_and(|mounts| mounts.mounts_at_or_below(root).is_empty());
+    record(format!("mounts at {}", target.root), is_unmounted);
+    if is_unmounted {
+        let error = remove_directory(root, root_existed).err();
         let empty = std::fs::read_dir(root).map_or(true, |mut entries| entries.next().is_none());
-        let gone = if was_there { empty } else { !root.exists() };
+        let is_removed = if root_existed { empty } else { !root.exists() };
         let why = error.map(|error| format!(": {error}")).unwrap_or_default();
-        record(format!("{}{why}", target.root), gone);
+        record(format!("{}{why}", target.root), is_removed);
     }
     if let Some(image) = &target.image {
         let file = PathBuf::from(&image.path);
         let attached = disks().map_or(true, |all| all.iter().any(|disk| disk.is_backed_by(&file)));
         record(format!("the loop device of {}", image.path), !attached);
-        if !attached && is_free {
+        if !attached && is_unmounted {
             // Ignore the error: the next line checks whether the file is gone.
             let _ = std::fs::remove_file(&file);
             record(image.path.clone(), !file.exists());
@@ -207,19 +213,19 @@ pub(crate) fn remove(target: &PlanTarget, was_there: bool, ended: Option<bool>) 
     removal
 }
 
-fn remove_directory(root: &Path, keep: bool) -> io::Result<()> {
-    let other =
+fn remove_directory(root: &Path, keep_root: bool) -> io::Result<()> {
+    let to_io_error =
         |error: engine::sys::error::SysError| io::Error::other(engine::base::error_kind::chain(&error));
     let (Some(parent), Some(name)) = (root.parent(), root.file_name()) else {
         return Err(io::Error::other("it is the root directory"));
     };
-    if !keep {
-        let parent = TargetRoot::open(parent).map_err(other)?;
-        return parent.root().remove_tree(name.as_encoded_bytes()).map_err(other);
+    if !keep_root {
+        let parent = TargetRoot::open(parent).map_err(to_io_error)?;
+        return parent.root().remove_tree(name.as_encoded_bytes()).map_err(to_io_error);
     }
-    let directory = TargetRoot::open(root).map_err(other)?;
+    let directory = TargetRoot::open(root).map_err(to_io_error)?;
     for entry in std::fs::read_dir(root)? {
-        directory.root().remove_tree(entry?.file_name().as_encoded_bytes()).map_err(other)?;
+        directory.root().remove_tree(entry?.file_name().as_encoded_bytes()).map_err(to_io_error)?;
     }
     Ok(())
 }

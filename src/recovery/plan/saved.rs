@@ -11,7 +11,7 @@ use crate::plan::artefact::BuiltPlan;
 use crate::plan::error::PlanError;
 
 /// The shortest accepted prefix of an id.
-const PREFIX_MIN: usize = 4;
+const PREFIX_MIN_LEN: usize = 4;
 
 /// Stores a plan and prunes old plans with the same name. Returns the ids of the pruned plans.
 pub fn put(state_dir: &Path, plan: &BuiltPlan) -> Result<Vec<String>, PlanError> {
@@ -29,29 +29,30 @@ pub fn find(state_dir: &Path, name: &Path) -> Result<BuiltPlan, PlanError> {
     }
     let text = name.to_str().unwrap_or_default().to_ascii_lowercase();
     let is_prefix =
-        text.len() >= PREFIX_MIN && text.len() <= ID_LEN && text.bytes().all(|b| b.is_ascii_hexdigit());
+        text.len() >= PREFIX_MIN_LEN && text.len() <= ID_LEN && text.bytes().all(|b| b.is_ascii_hexdigit());
     let shown = name.display();
     if !is_prefix {
         return Err(PlanError::NoPlan { what: format!("{shown} is neither a file nor the id of a plan") });
     }
-    let kept = stored_plan_paths(state_dir)?;
+    let stored = stored_plan_paths(state_dir)?;
     let matches: Vec<&PathBuf> =
-        kept.iter().filter(|path| plan_id_of(path).is_some_and(|id| id.starts_with(&text))).collect();
+        stored.iter().filter(|path| plan_id_of(path).is_some_and(|id| id.starts_with(&text))).collect();
     match matches.as_slice() {
         [one] => BuiltPlan::read(one),
         [] => Err(PlanError::NoPlan {
             what: format!("no plan built on this machine has an id that begins with {shown}"),
         }),
         several => {
-            let what = format!("{} plans have ids that begin with {shown}; specify more digits", several.len());
+            let what =
+                format!("{} plans have ids that begin with {shown}; specify more digits", several.len());
             Err(PlanError::NoPlan { what })
         }
     }
 }
 
 pub fn newest(state_dir: &Path) -> Result<BuiltPlan, PlanError> {
-    let built = |path: &PathBuf| path.metadata().and_then(|found| found.modified()).ok();
-    let newest = stored_plan_paths(state_dir)?.into_iter().max_by_key(built);
+    let modified_time = |path: &PathBuf| path.metadata().and_then(|found| found.modified()).ok();
+    let newest = stored_plan_paths(state_dir)?.into_iter().max_by_key(modified_time);
     let none = || PlanError::NoPlan { what: "no plan has been built on this machine yet".into() };
     BuiltPlan::read(&newest.ok_or_else(none)?)
 }

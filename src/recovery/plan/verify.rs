@@ -12,11 +12,11 @@ use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 
 /// Lists what has changed since the plan was built; empty if the plan is still valid. If a run has started
-/// (`is_begun`), the target is not checked, because the run itself changes it.
+/// (`has_started`), the target is not checked, because the run itself changes it.
 pub fn changes(
     plan: &BuiltPlan,
     indexed: &IndexedRepository,
-    is_begun: bool,
+    has_started: bool,
 ) -> Result<Vec<String>, PlanError> {
     let content = &plan.content;
     let repository = indexed.repository();
@@ -48,16 +48,16 @@ pub fn changes(
         ));
     }
     check_tools(plan, &mut changes);
-    if !is_begun {
+    if !has_started {
         check_target(plan, &mut changes)?;
     }
     Ok(changes)
 }
 
 fn check_tools(plan: &BuiltPlan, changes: &mut Vec<String>) {
-    let now = environment::tool_hashes(&plan.content.steps);
+    let current_hashes = environment::tool_hashes(&plan.content.steps);
     for (name, hash) in &plan.content.expects.tools {
-        match now.get(name) {
+        match current_hashes.get(name) {
             Some(Some(now)) if now == hash => {}
             Some(Some(_)) => changes.push(format!("the program {name} has changed since the plan was built")),
             _ => changes.push(format!("the program {name} is no longer installed")),
@@ -67,19 +67,19 @@ fn check_tools(plan: &BuiltPlan, changes: &mut Vec<String>) {
 
 fn check_target(plan: &BuiltPlan, changes: &mut Vec<String>) -> Result<(), PlanError> {
     let content = &plan.content;
-    let (was, is) = (content.expects.root, environment::root_state(&content.target.root)?);
-    let shown = |found: RootState| match found {
+    let (expected, current) = (content.expects.root, environment::root_state(&content.target.root)?);
+    let describe = |found: RootState| match found {
         RootState::Absent => "missing",
         RootState::Empty => "empty",
         RootState::Filled => "not empty",
     };
     // A running system changes all the time, but any other root should be as it was at build time.
-    if was != is && content.target.kind != TargetKind::RunningSystem {
+    if expected != current && content.target.kind != TargetKind::RunningSystem {
         changes.push(format!(
             "{} was {} when the plan was built, and is {} now",
             content.target.root,
-            shown(was),
-            shown(is)
+            describe(expected),
+            describe(current)
         ));
     }
     for target in &content.target.disks {
@@ -91,7 +91,7 @@ fn check_target(plan: &BuiltPlan, changes: &mut Vec<String>) -> Result<(), PlanE
                 "{} had {} bytes when the plan was built, and now has {}",
                 disk.path, found.size_bytes, disk.size_bytes
             )),
-            Ok(disk) if !disks::is_same(&found.identity, &disk) => {
+            Ok(disk) if !disks::matches_identity(&found.identity, &disk) => {
                 changes.push(format!("{} is now a different disk ({})", disk.path, found.identity));
             }
             Ok(_) => {}

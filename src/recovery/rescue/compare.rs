@@ -24,7 +24,7 @@ use engine::repo::tree::live_servers::{LiveServer, ServerFamily};
 use engine::repo::tree::lookup::{self, LookupError, ResolvedPath};
 use engine::repo::tree::{ChunkList, EntryKind, TreeEntry, decode_directory};
 use engine::restore::guard::trust::{
-    STRIPPED, WithheldFeatures, WithholdReason, has_privileges, without_privileges,
+    STRIPPED_REASON, WithheldFeatures, WithholdReason, has_privileges, without_privileges,
 };
 use engine::restore::options::FileSample;
 use engine::restore::plan::items::EntryOwner;
@@ -55,30 +55,30 @@ pub(crate) struct RestoredTree<'a> {
     /// Resolves each file's expected owner on this machine.
     pub owners: OwnerResolver,
     /// What the restore left out because the snapshot is not trusted.
-    pub withheld: WithheldFeatures,
+    pub withheld_features: WithheldFeatures,
 }
 
 /// Entries that differ from what was expected.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MismatchList {
     /// The first `NAMED_MAX` differences, as (path in the snapshot, reason).
-    pub named: Vec<(PathBuf, String)>,
+    pub listed: Vec<(PathBuf, String)>,
     pub count: u64,
 }
 
 impl MismatchList {
     fn add(&mut self, path: &[u8], why: impl Into<String>) {
         self.count += 1;
-        if self.named.len() < NAMED_MAX {
-            self.named.push((path_of(path), why.into()));
+        if self.listed.len() < NAMED_MAX {
+            self.listed.push((path_of(path), why.into()));
         }
     }
 
     fn merge(&mut self, other: Self) {
         self.count += other.count;
-        self.named.extend(other.named);
-        self.named.sort();
-        self.named.truncate(NAMED_MAX);
+        self.listed.extend(other.listed);
+        self.listed.sort();
+        self.listed.truncate(NAMED_MAX);
     }
 }
 
@@ -107,61 +107,61 @@ struct FileToCompare {
     entry: TreeEntry,
 }
 
-/// Compares `part` with its snapshot, using `reading.threads` threads.
+/// Compares `restored_tree` with its snapshot, using `browse_context.threads` threads.
 pub(crate) fn compare(
-    reading: &BrowseContext<'_>,
-    part: &RestoredTree<'_>,
+    browse_context: &BrowseContext<'_>,
+    restored_tree: &RestoredTree<'_>,
 ) -> Result<CompareSummary, BrowseError> {
     let (sender, receiver) = bounded::<FileToCompare>(QUEUE_LEN);
     thread::scope(|scope| {
-        let start = |_| {
+        let spawn_worker = |_| {
             let receiver = receiver.clone();
-            scope.spawn(move || read_files(reading, &receiver))
+            scope.spawn(move || read_files(browse_context, &receiver))
         };
-        let workers: Vec<_> = (0..reading.threads.max(1)).map(start).collect();
-        let mut walk = TreeComparer {
-            reading,
-            part,
+        let workers: Vec<_> = (0..browse_context.threads.max(1)).map(spawn_worker).collect();
+        let mut comparer = TreeComparer {
+            browse_context,
+            restored_tree,
             // Patterns that cannot be parsed were refused when the plan was built.
-            exclude: EntryPatterns::new(part.exclude).unwrap_or_default(),
+            exclude: EntryPatterns::new(restored_tree.exclude).unwrap_or_default(),
             sender,
             prefix_len: 0,
-            compared: CompareSummary::default(),
+            summary: CompareSummary::default(),
         };
-        let walked = walk.run();
-        let TreeComparer { mut compared, sender, .. } = walk;
+        let walk_result = comparer.run();
+        let TreeComparer { mut summary, sender, .. } = comparer;
         drop(sender);
         for worker in workers {
-            let read = worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
-            compared.files += read.files;
-            compared.bytes += read.bytes;
-            compared.different.merge(read.different);
+            let worker_summary = worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+            summary.files += worker_summary.files;
+            summary.bytes += worker_summary.bytes;
+            summary.different.merge(worker_summary.different);
         }
-        walked.map(|()| compared)
+        walk_result.map(|()| summary)
     })
 }
 
 /// Compares queued files until the channel closes. After an interrupt, only drains the queue.
 fn read_files(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     tasks: &Receiver<FileToCompare>,
 ) -> Result<CompareSummary, BrowseError> {
-    let mut compared = CompareSummary::default();
+    let mut summary = CompareSummary::default();
     for FileToCompare { dir, path, entry } in tasks {
-        if reading.interrupt.is_set() {
+        if browse_context.interrupt.is_set() {
             continue;
         }
-        match has_contents_of(&dir, reading, &entry.name, &path, &entry) {
+        match has_contents_of(&dir, browse_context, &entry.name, &path, &entry) {
             Ok(true) => {}
-            Ok(false) => compared.different.add(&path, "its contents differ"),
+            Ok(false) => summary.different.add(&path, "its contents differ"),
             Err(BrowseError::Interrupted) => continue,
-            Err(error) => compared.different.add(&path, chain(&error)),
+            Err(error) => summary.different.add(&path, chain(&error)),
         }
-        compared.files += 1;
-        compared.bytes += entry.size;
-        reading.monitor.event(MonitorEvent::Advance { files: 1, bytes: entry.size });
+        summary.files += 1;
+        summary.bytes += entry.size;
+        browse_context.monitor.event(MonitorEvent::Advance { files: 1, bytes: entry.size });
     }
-    reading.check_interrupt().map(|()| compared)
+    browse_context.check_interrupt().map(|()| summary)
 }
 
 /// A directory that is still to be compared.
@@ -174,55 +174,57 @@ struct DirToCompare {
 }
 
 struct TreeComparer<'a> {
-    reading: &'a BrowseContext<'a>,
-    part: &'a RestoredTree<'a>,
+    browse_context: &'a BrowseContext<'a>,
+    restored_tree: &'a RestoredTree<'a>,
     exclude: EntryPatterns,
     sender: Sender<FileToCompare>,
     /// Length of the path prefix that maps to the restore root. Sampling ignores this prefix.
     prefix_len: usize,
-    compared: CompareSummary,
+    summary: CompareSummary,
 }
 
 impl TreeComparer<'_> {
     fn run(&mut self) -> Result<(), BrowseError> {
-        let mut open = self.start()?;
-        while let Some(directory) = open.pop() {
-            open.extend(self.directory(directory)?);
+        let mut pending = self.compare_roots()?;
+        while let Some(directory) = pending.pop() {
+            pending.extend(self.directory(directory)?);
         }
         Ok(())
     }
 
     /// Compares the paths that were requested by name; returns the directories among them.
-    fn start(&mut self) -> Result<Vec<DirToCompare>, BrowseError> {
-        let root = root_of(self.part.snapshot)?;
-        let live = DirHandle::open_root(&self.part.root)?;
-        let from = self.find(&root, self.part.from.unwrap_or(Path::new("")))?;
+    fn compare_roots(&mut self) -> Result<Vec<DirToCompare>, BrowseError> {
+        let root = root_of(self.restored_tree.snapshot)?;
+        let target_dir = DirHandle::open_root(&self.restored_tree.root)?;
+        let from = self.find(&root, self.restored_tree.from.unwrap_or(Path::new("")))?;
         let path = from.path();
         self.prefix_len = path.len();
-        if self.part.paths.is_empty() {
+        if self.restored_tree.paths.is_empty() {
             let tree = from.entry.map_or(root, |entry| entry.chunks);
-            return Ok(vec![DirToCompare { path, tree, parent: live, name: None }]);
+            return Ok(vec![DirToCompare { path, tree, parent: target_dir, name: None }]);
         }
-        let (mut open, mut shortcut) = (Vec::new(), lookup::LookupCache::default());
-        for path in self.part.paths {
-            let found = match shortcut.find(&root, bytes_of(path), |list| self.reading.tree(b"", list)) {
-                Some(found) => found,
-                None => self.find(&root, path)?,
-            };
-            let path = found.path();
-            let Some(entry) = found.entry else { continue };
-            let above = &path[..path.len() - entry.name.len() - 1];
-            let names: Vec<&[u8]> = above.split(|byte| *byte == b'/').skip(1).collect();
-            match live.open_below(&names) {
-                Ok(live) => open.extend(self.entries(above, vec![entry], &live)?),
-                Err(error) => self.compared.different.add(&path, chain(&error)),
+        let (mut pending, mut cache) = (Vec::new(), lookup::LookupCache::default());
+        for path in self.restored_tree.paths {
+            let resolved =
+                match cache.find(&root, bytes_of(path), |list| self.browse_context.read_tree(b"", list)) {
+                    Some(found) => found,
+                    None => self.find(&root, path)?,
+                };
+            let path = resolved.path();
+            let Some(entry) = resolved.entry else { continue };
+            let parent_path = &path[..path.len() - entry.name.len() - 1];
+            let names: Vec<&[u8]> = parent_path.split(|byte| *byte == b'/').skip(1).collect();
+            match target_dir.open_below(&names) {
+                Ok(live) => pending.extend(self.compare_entries(parent_path, vec![entry], &live)?),
+                Err(error) => self.summary.different.add(&path, chain(&error)),
             }
         }
-        Ok(open)
+        Ok(pending)
     }
 
     fn find(&self, root: &ChunkList, path: &Path) -> Result<ResolvedPath, BrowseError> {
-        let found = lookup::look_up(root, bytes_of(path), |path, list| self.reading.tree(path, list));
+        let found =
+            lookup::look_up(root, bytes_of(path), |path, list| self.browse_context.read_tree(path, list));
         found.map_err(|error| match error {
             LookupError::Missing(missing) => BrowseError::not_found(missing.to_string()),
             LookupError::Unreadable(error) => error,
@@ -232,136 +234,144 @@ impl TreeComparer<'_> {
     /// Compares the contents of a directory; returns its subdirectories.
     fn directory(
         &mut self,
-        DirToCompare { path, tree, parent: above, name }: DirToCompare,
+        DirToCompare { path, tree, parent, name }: DirToCompare,
     ) -> Result<Vec<DirToCompare>, BrowseError> {
-        self.reading.check_interrupt()?;
-        let live = match name.map_or(Ok(above.clone()), |name| above.open_child(&name)) {
+        self.browse_context.check_interrupt()?;
+        let target_dir = match name.map_or(Ok(parent.clone()), |name| parent.open_child(&name)) {
             Ok(live) => live,
             Err(error) => {
-                self.compared.different.add(&path, chain(&error));
+                self.summary.different.add(&path, chain(&error));
                 return Ok(Vec::new());
             }
         };
-        let read = self.reading.repository.read_tree_bytes(&tree);
+        let read = self.browse_context.repository.read_tree_bytes(&tree);
         let read = read.and_then(|bytes| decode_directory(&bytes).map_err(ReadError::Tree));
-        let (entries, left_out) = match read.map_err(|error| read_error(&path, error)) {
-            Err(error) if error.is_partial() => {
-                self.compared.different.add(&path, chain(&error));
+        let (entries, exclusions) = match read.map_err(|error| read_error(&path, error)) {
+            Err(error) if error.is_localized_damage() => {
+                self.summary.different.add(&path, chain(&error));
                 return Ok(Vec::new());
             }
             read => read?,
         };
-        for name in &left_out.unread {
-            self.compared.incomplete.add(&joined(&path, name), "the backup could not read it");
+        for name in &exclusions.unreadable {
+            self.summary.incomplete.add(&joined(&path, name), "the backup could not read it");
         }
         let size_of = |name: &[u8]| entries.iter().find(|entry| entry.name == name).map(|entry| entry.size);
         let server =
             ServerFamily::running_in(size_of).map(|family| LiveServer { family, path: path.clone() });
-        self.compared.live_servers.extend(server);
-        self.entries(&path, entries, &live)
+        self.summary.live_servers.extend(server);
+        self.compare_entries(&path, entries, &target_dir)
     }
 
-    /// Compares `entries` of the directory `path` with those in `live`; returns the directories.
-    fn entries(
+    /// Compares `entries` of the directory `path` with those in `target_dir`; returns the directories.
+    fn compare_entries(
         &mut self,
         path: &[u8],
         entries: Vec<TreeEntry>,
-        live: &DirHandle,
+        target_dir: &DirHandle,
     ) -> Result<Vec<DirToCompare>, BrowseError> {
-        let there = children(live, self.reading);
-        let mut open = Vec::new();
+        let actual_entries = children(target_dir, self.browse_context);
+        let mut subdirs = Vec::new();
         for entry in entries {
             let path = joined(path, &entry.name);
             if self.is_excluded(&path, &entry) {
                 continue;
             }
-            self.compared.entries += 1;
+            self.summary.entries += 1;
             if let Some(fault) = &entry.fault {
-                self.compared.incomplete.add(&path, format!("it is incomplete in the snapshot: {fault}"));
+                self.summary.incomplete.add(&path, format!("it is incomplete in the snapshot: {fault}"));
             }
-            if self.part.withheld.privileges == WithholdReason::RemovedKey && has_privileges(&entry) {
-                self.compared.incomplete.add(&path, STRIPPED);
+            if self.restored_tree.withheld_features.privileges == WithholdReason::RemovedKey
+                && has_privileges(&entry)
+            {
+                self.summary.incomplete.add(&path, STRIPPED_REASON);
             }
-            let found = there.binary_search_by(|other| other.name.cmp(&entry.name)).map(|at| &there[at]);
-            let faults = match found {
+            let actual = actual_entries
+                .binary_search_by(|other| other.name.cmp(&entry.name))
+                .map(|at| &actual_entries[at]);
+            let mismatches = match actual {
                 Err(_) => vec!["it is missing"],
-                Ok(found) if self.part.withheld.privileges.is_any() => {
+                Ok(found) if self.restored_tree.withheld_features.privileges.is_withheld() => {
                     self.metadata_mismatches(&without_privileges(&entry), &without_privileges(found))
                 }
                 Ok(found) => self.metadata_mismatches(&entry, found),
             };
-            if !faults.is_empty() {
-                self.compared.different.add(&path, faults.join(", "));
+            if !mismatches.is_empty() {
+                self.summary.different.add(&path, mismatches.join(", "));
             }
-            let needed = if entry.kind == EntryKind::Dir { 0o500 } else { 0o400 };
-            if !self.part.is_root
+            let needed_mode = if entry.kind == EntryKind::Dir { 0o500 } else { 0o400 };
+            if !self.restored_tree.is_root
                 && matches!(entry.kind, EntryKind::Dir | EntryKind::File)
-                && found.is_ok_and(|found| found.mode & needed != needed)
+                && actual.is_ok_and(|found| found.mode & needed_mode != needed_mode)
             {
                 // Make the entry readable, now that its mode is compared. A failure shows up when it is read.
-                let _ = live.set_mode_of_child(&entry.name, entry.mode | needed);
+                let _ = target_dir.set_mode_of_child(&entry.name, entry.mode | needed_mode);
             }
-            let above = live.clone();
+            let parent_dir = target_dir.clone();
             match entry.kind {
-                _ if found.is_ok_and(|found| found.kind != entry.kind) || found.is_err() => {}
+                _ if actual.is_ok_and(|found| found.kind != entry.kind) || actual.is_err() => {}
                 EntryKind::Dir => {
-                    open.push(DirToCompare {
+                    subdirs.push(DirToCompare {
                         path,
                         tree: entry.chunks,
-                        parent: above,
+                        parent: parent_dir,
                         name: Some(entry.name),
                     });
                 }
                 EntryKind::File => {
-                    let task = FileToCompare { dir: above, path, entry };
+                    let task = FileToCompare { dir: parent_dir, path, entry };
                     self.sender.send(task).map_err(|_| BrowseError::Interrupted)?;
                 }
                 _ => {}
             }
         }
-        Ok(open)
+        Ok(subdirs)
     }
 
     /// True if the entry was not restored because it was not selected.
     fn is_excluded(&mut self, path: &[u8], entry: &TreeEntry) -> bool {
-        let below = &path[self.prefix_len..];
+        let relative_path = &path[self.prefix_len..];
         let is_dir = entry.kind == EntryKind::Dir;
-        let has_devices = self.part.has_devices && !self.part.withheld.devices.is_any();
+        let has_devices =
+            self.restored_tree.has_devices && !self.restored_tree.withheld_features.devices.is_withheld();
         if !has_devices && matches!(entry.kind, EntryKind::CharDev | EntryKind::BlockDev) {
-            self.compared.refused_devices += 1;
+            self.summary.refused_devices += 1;
             return true;
         }
         if self.exclude.matches(path, self.prefix_len, is_dir) {
             return true;
         }
-        let is_out = |sample: FileSample| entry.kind == EntryKind::File && !sample.includes(below);
-        let is_out = self.part.sample.is_some_and(is_out);
-        self.compared.unsampled += u64::from(is_out);
-        is_out
+        let is_unsampled =
+            |sample: FileSample| entry.kind == EntryKind::File && !sample.includes(relative_path);
+        let is_unsampled = self.restored_tree.sample.is_some_and(is_unsampled);
+        self.summary.unsampled += u64::from(is_unsampled);
+        is_unsampled
     }
 
     /// Compares metadata and link targets. File contents are compared by `read_files`.
-    fn metadata_mismatches(&self, wanted: &TreeEntry, found: &TreeEntry) -> Vec<&'static str> {
-        if wanted.kind != found.kind {
+    fn metadata_mismatches(&self, expected: &TreeEntry, actual: &TreeEntry) -> Vec<&'static str> {
+        if expected.kind != actual.kind {
             return vec!["wrong file type"];
         }
-        let mut faults = Vec::new();
-        if wanted.target != found.target || wanted.device != found.device && !wanted.is_disk() {
-            faults.push("wrong link target or device number");
+        let mut mismatches = Vec::new();
+        if expected.target != actual.target || expected.device != actual.device && !expected.is_disk() {
+            mismatches.push("wrong link target or device number");
         }
-        for field in metadata_changes(wanted, found, true) {
-            faults.push(match field {
-                "mode" if self.part.is_root || (wanted.mode ^ found.mode) & 0o777 != 0 => "wrong permissions",
+        for field in metadata_changes(expected, actual, true) {
+            mismatches.push(match field {
+                "mode" if self.restored_tree.is_root || (expected.mode ^ actual.mode) & 0o777 != 0 => {
+                    "wrong permissions"
+                }
                 "mtime" => "wrong modification time",
-                "xattrs" if self.part.is_root => "wrong extended attributes",
+                "xattrs" if self.restored_tree.is_root => "wrong extended attributes",
                 _ => continue,
             });
         }
-        let (uid, gid) = self.part.owners.resolve(&EntryOwner::of(wanted));
-        if uid.is_some_and(|uid| uid != found.uid) || gid.is_some_and(|gid| gid != found.gid) {
-            faults.push("wrong owner");
+        let (uid, gid) = self.restored_tree.owners.resolve(&EntryOwner::of(expected));
+        if uid.is_some_and(|uid| uid != actual.uid) || gid.is_some_and(|gid| gid != actual.gid) {
+            mismatches.push("wrong owner");
         }
-        faults
+        mismatches
     }
 }
 

@@ -33,13 +33,13 @@ pub fn is_selected(name: &str, snapshot: &Snapshot) -> bool {
 
 /// An empty result for the recovery of `snapshot`.
 pub fn empty_result(snapshot: &Snapshot) -> JobRecovery {
-    let tested = RestoredSnapshot { id: snapshot.id, host: snapshot.host.clone(), time: snapshot.time };
+    let restored = RestoredSnapshot { id: snapshot.id, host: snapshot.host.clone(), time: snapshot.time };
     let (name, plan) = (name_of(snapshot), fingerprint(snapshot));
-    JobRecovery { name, job: snapshot.job.clone(), plan, snapshots: vec![tested], ..JobRecovery::default() }
+    JobRecovery { name, job: snapshot.job.clone(), plan, snapshots: vec![restored], ..JobRecovery::default() }
 }
 
 /// The paths that a recovery of `snapshot` restores as files. Dumps are loaded, and not written as files too.
-fn paths(snapshot: &Snapshot) -> Vec<ExactPath> {
+fn restored_paths(snapshot: &Snapshot) -> Vec<ExactPath> {
     let mut sources = snapshot.source_paths();
     sources.retain(|source| !source.parent().is_some_and(|above| above.starts_with(ATTACHMENTS)));
     if sources.iter().any(|source| source.is_relative()) {
@@ -55,7 +55,7 @@ fn dumps(snapshot: &Snapshot) -> impl Iterator<Item = (usize, &Attachment)> {
 
 /// Whether `snapshot` has files or dumps to restore.
 pub(crate) fn has_data(snapshot: &Snapshot) -> bool {
-    !paths(snapshot).is_empty() || dumps(snapshot).next().is_some()
+    !restored_paths(snapshot).is_empty() || dumps(snapshot).next().is_some()
 }
 
 /// The components that restore all of one snapshot, each with its name.
@@ -72,7 +72,7 @@ impl<'a> SnapshotComponents<'a> {
             snapshot: Some(snapshot.id.to_string()),
             ..ComponentSpec::new(kind, needs)
         };
-        let paths = paths(snapshot);
+        let paths = restored_paths(snapshot);
         let name = (!paths.is_empty()).then(|| format!("files{suffix}"));
         let load = |(number, dump): (usize, &'a Attachment)| {
             let (only, on_failure) = (vec![dump.name.clone()], Some(PlanFailurePolicy::Continue));
@@ -91,7 +91,8 @@ impl<'a> SnapshotComponents<'a> {
 /// Signed records of drills hold this hash, so the text that is hashed must stay as it is. That text is never parsed.
 pub fn fingerprint(snapshot: &Snapshot) -> String {
     let json = |text: &str| serde_json::Value::from(text).to_string();
-    let paths: Vec<String> = paths(snapshot).iter().map(|path| json(&show_path(bytes_of(path)))).collect();
+    let paths: Vec<String> =
+        restored_paths(snapshot).iter().map(|path| json(&show_path(bytes_of(path)))).collect();
     let (mut text, mut needs) = (String::new(), "");
     if !paths.is_empty() {
         let paths = paths.join(", ");
@@ -111,10 +112,10 @@ pub fn fingerprint(snapshot: &Snapshot) -> String {
 
 /// Records the caveats of `attachment`, and the data that the backup left out. That finding belongs to the
 /// backup rather than to the database, because loading the dump again would not help.
-pub(crate) fn report_incomplete(attachment: &Attachment, rehearsal: &mut JobRecovery) {
-    rehearsal.not_compared.extend(caveats::of(attachment).cloned());
+pub(crate) fn report_incomplete(attachment: &Attachment, recovery: &mut JobRecovery) {
+    recovery.not_compared.extend(caveats::list(attachment).cloned());
     for gap in attachment.fault.iter().chain(&attachment.omissions) {
-        rehearsal.report(
+        recovery.report(
             RecoveryVerdict::Partial,
             "backup",
             &attachment.name,

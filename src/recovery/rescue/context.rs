@@ -66,7 +66,7 @@ impl RescueContext<'_> {
             while let Some(orphan) = find_orphan(&file) {
                 file.component.remove(&orphan);
             }
-            let is_source = |tested: &RestoredSnapshot| load.snapshot == Some(tested.id.to_string());
+            let is_source = |restored: &RestoredSnapshot| load.snapshot == Some(restored.id.to_string());
             if let Some(job) = jobs.iter_mut().find(|job| job.snapshots.iter().any(is_source)) {
                 load.only.iter().for_each(|dump| job.skip_dump(dump, &why, FindingCause::Other));
             }
@@ -83,6 +83,6 @@ fn find_orphan(file: &PlanFile) -> Option<String> {
 
 /// Converts `root` to a string, as a plan's commands require.
 pub fn target_root(root: &Path) -> Result<String, RescueError> {
-    let unfit = || RescueError::Target { path: root.to_owned(), why: "its path is not valid UTF-8" };
-    root.to_str().map(str::to_owned).ok_or_else(unfit)
+    let not_utf8 = || RescueError::Target { path: root.to_owned(), why: "its path is not valid UTF-8" };
+    root.to_str().map(str::to_owned).ok_or_else(not_utf8)
 }

@@ -23,7 +23,7 @@ use machine::rebuild::bare_metal::{NEVER_RESTORED, captured_disk, identity_of};
 use machine::rebuild::mounts::binds;
 
 use crate::plan::artefact::BuiltPlan;
-use crate::plan::build::machine_plan::state_of;
+use crate::plan::build::machine_plan::read_system_state;
 use crate::plan::build::unfilled::scope_of;
 use crate::plan::disks;
 use crate::plan::file::model::{
@@ -36,7 +36,7 @@ use crate::rescue::context::{RescueContext, target_root};
 use crate::rescue::error::RescueError;
 use crate::rescue::evaluate::data_age_seconds;
 use crate::rescue::fallback;
-use crate::rescue::host::{HostRescue, suffix};
+use crate::rescue::host::{HostRescue, component_suffix};
 use crate::rescue::jobs::JobToRestore;
 use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 
@@ -53,7 +53,7 @@ pub struct OriginalHost<'a> {
     pub snapshot: &'a Snapshot,
     pub state: SystemState,
     /// The disks that carry a file system which that snapshot has not excluded.
-    needed: BTreeSet<String>,
+    required_disks: BTreeSet<String>,
 }
 
 /// Whether a machine can be rebuilt from `snapshot`.
@@ -70,47 +70,57 @@ impl<'a> OriginalHost<'a> {
     ) -> Result<Self, RescueError> {
         let parts = jobs.iter().flat_map(|job| &job.parts);
         let snapshot = parts.filter(|part| is_full_system(part)).max_by_key(|part| part.time);
-        let state = snapshot.map(|snapshot| state_of(context.indexed, context.interrupt, snapshot));
+        let state = snapshot.map(|snapshot| read_system_state(context.indexed, context.interrupt, snapshot));
         let Some((snapshot, state)) = snapshot.zip(state.transpose()?.flatten()) else {
             return Err(RescueError::Infeasible(format!(
                 "{name} cannot be rebuilt on a disk: none of its jobs backs up / with the system state; install a \
                  system, and use `lifeboat rescue --target /` there"
             )));
         };
-        let (storage, mut needed) = (&state.storage, BTreeSet::new());
-        let fates = scope_of(context.indexed, snapshot)?.mount_coverage(storage);
-        for mount in
-            storage.mounts.iter().filter(|mount| fates.get(&mount.target) != Some(&MountCoverage::Excluded))
+        let (storage, mut required_disks) = (&state.storage, BTreeSet::new());
+        let coverage = scope_of(context.indexed, snapshot)?.mount_coverage(storage);
+        for mount in storage
+            .mounts
+            .iter()
+            .filter(|mount| coverage.get(&mount.target) != Some(&MountCoverage::Excluded))
         {
-            needed.extend(mount.device.iter().flat_map(|key| storage.disks_below(key)));
+            required_disks.extend(mount.device.iter().flat_map(|key| storage.disks_below(key)));
         }
-        Ok(Self { name, jobs, snapshot, state, needed })
+        Ok(Self { name, jobs, snapshot, state, required_disks })
     }
 
     /// The initial recovery state of the host, before `plan` has run.
-    pub fn host(&self, context: &RescueContext<'_>, target: &str, plan: Option<BuiltPlan>) -> HostRescue {
-        let begun = |job: &JobToRestore<'_>| {
-            let rehearsal = job.initial_result();
+    pub fn initial_rescue(
+        &self,
+        context: &RescueContext<'_>,
+        target: &str,
+        plan: Option<BuiltPlan>,
+    ) -> HostRescue {
+        let initial_result = |job: &JobToRestore<'_>| {
+            let recovery = job.initial_result();
             JobRecovery {
                 target: target.to_owned(),
-                rpo_seconds: data_age_seconds(&rehearsal, context.clock.now()),
-                ..rehearsal
+                rpo_seconds: data_age_seconds(&recovery, context.clock.now()),
+                ..recovery
             }
         };
-        HostRescue { plan, ..HostRescue::without_plan(self.name, self.jobs.iter().map(begun).collect()) }
+        HostRescue {
+            plan,
+            ..HostRescue::without_plan(self.name, self.jobs.iter().map(initial_result).collect())
+        }
     }
 
     /// The result of the job that contains the system backup.
     pub fn system_job<'h>(&self, jobs: &'h mut [JobRecovery]) -> Option<&'h mut JobRecovery> {
-        jobs.iter_mut().find(|job| job.uses(self.snapshot.id))
+        jobs.iter_mut().find(|job| job.uses_snapshot(self.snapshot.id))
     }
 
-    /// Plans the rebuild on `disks`, which are mounted at `root` for it. The script `last` runs in the new system.
+    /// Plans the rebuild on `disks`, which are mounted at `root` for it. The script `final_script` runs in the new system.
     pub fn prepare(
         &self,
         context: &RescueContext<'_>,
         (disks, interfaces, root): (&[DiskSpec], &[InterfaceSpec], &Path),
-        last: Option<&str>,
+        final_script: Option<&str>,
     ) -> Result<HostRescue, RescueError> {
         self.check_rebuildable(disks)?;
         let target = disks.iter().map(|disk| disk.to.to_spec()).collect::<Vec<_>>().join(", ");
@@ -119,7 +129,7 @@ impl<'a> OriginalHost<'a> {
         (file.target.root, file.target.room, file.disk) =
             (Some(target_root(root)?), Some("fit".into()), disks.into());
         file.interface = interfaces.into();
-        if let Some(script) = last {
+        if let Some(script) = final_script {
             let run = Some(PlanCommand(["sh", "-c", "eval \"$SCRIPT\""].map(str::to_owned).into()));
             let environment = [("SCRIPT".into(), script.into())].into();
             file.component.insert(
@@ -133,20 +143,20 @@ impl<'a> OriginalHost<'a> {
                 },
             );
         }
-        let mut host = self.host(context, &target, None);
-        host.plan = context.plan_best_effort(self.compose(file.clone(), &[], &[]), &mut host.jobs)?;
+        let mut host = self.initial_rescue(context, &target, None);
+        host.plan = context.plan_best_effort(self.compose_plan(file.clone(), &[], &[]), &mut host.jobs)?;
         let lost = host.plan.iter().flat_map(|plan| plan.forecast.lost.clone()).collect::<Vec<DamagedPath>>();
         if !lost.is_empty() {
-            host = self.host(context, &target, None);
+            host = self.initial_rescue(context, &target, None);
             let older = fallback::fallback_snapshots(context, self.jobs, &lost, &mut host.jobs)?;
-            host.plan = context.plan_best_effort(self.compose(file, &older, &lost), &mut host.jobs)?;
+            host.plan = context.plan_best_effort(self.compose_plan(file, &older, &lost), &mut host.jobs)?;
         }
         if let Some(plan) = &host.plan {
             let programs = plan.forecast.uninstalled.clone();
             if !programs.is_empty() {
                 return Err(RescueError::MissingPrograms { programs });
             }
-            let protected_paths = context.safeguards.protected.in_use();
+            let protected_paths = context.safeguards.protected.dirs_in_use();
             for disk in &plan.content.target.disks {
                 disks::check_overwritable(&plan.content, disk, &protected_paths, None, false)?;
             }
@@ -156,15 +166,15 @@ impl<'a> OriginalHost<'a> {
 
     /// Rejects a rebuild that would otherwise fail, or harm this machine, after the disks are already overwritten.
     fn check_rebuildable(&self, disks: &[DiskSpec]) -> Result<(), RescueError> {
-        let was = self.state.host.architecture.as_str();
-        let is_foreign = match was {
+        let original_arch = self.state.host.architecture.as_str();
+        let is_foreign = match original_arch {
             "x86_64" => !cfg!(target_arch = "x86_64"),
             "aarch64" => !cfg!(target_arch = "aarch64"),
             _ => false,
         };
         let why = match self.name_collisions(disks).as_slice() {
             _ if !process::is_root() => "a rebuild requires root".to_owned(),
-            _ if is_foreign => format!("its programs need a rescue system for {was}"),
+            _ if is_foreign => format!("its programs need a rescue system for {original_arch}"),
             [] => return Ok(()),
             collisions => format!(
                 "{} would conflict with an active device on this machine; use another machine, or deactivate the device \
@@ -188,7 +198,7 @@ impl<'a> OriginalHost<'a> {
             storage.disks_below(&device.key).iter().any(|disk| replaced.contains(&disk))
         };
         for device in storage.devices.iter().filter(is_rebuilt) {
-            let (what, sign) = match (&device.kind, &device.content) {
+            let (what, device_path) = match (&device.kind, &device.content) {
                 (DeviceKind::Volume(volume), _) => {
                     (format!("the volume group {}", volume.group), format!("/dev/{}", volume.group))
                 }
@@ -206,7 +216,7 @@ impl<'a> OriginalHost<'a> {
                 }
                 _ => continue,
             };
-            if Path::new(&sign).exists() && !collisions.contains(&what) {
+            if Path::new(&device_path).exists() && !collisions.contains(&what) {
                 collisions.push(what);
             }
         }
@@ -215,7 +225,7 @@ impl<'a> OriginalHost<'a> {
 
     /// Adds the disks, the files of one snapshot after the other, the databases and the boot loader to `file`. `lost`
     /// paths come from `older` snapshots.
-    fn compose(&self, mut file: PlanFile, older: &[Snapshot], lost: &[DamagedPath]) -> PlanFile {
+    fn compose_plan(&self, mut file: PlanFile, older: &[Snapshot], lost: &[DamagedPath]) -> PlanFile {
         let mut parts: Vec<(bool, &Snapshot)> = older.iter().map(|part| (false, part)).collect();
         for job in self.jobs {
             parts.extend(
@@ -224,26 +234,28 @@ impl<'a> OriginalHost<'a> {
         }
         parts.sort_by_key(|(_, part)| part.time);
         file.snapshot = Some(self.snapshot.id.to_string());
-        let torn: Vec<String> = parts.iter().flat_map(|(_, part)| rebuild_excludes(part)).collect();
-        let (mut before, mut loads) = ("file-systems".to_owned(), Vec::new());
+        let database_excludes: Vec<String> =
+            parts.iter().flat_map(|(_, part)| rebuild_excludes(part)).collect();
+        let (mut previous_component, mut loads) = ("file-systems".to_owned(), Vec::new());
         for (number, (is_newest, part)) in parts.into_iter().enumerate() {
             let SnapshotComponents { files, dumps } =
-                SnapshotComponents::of(part, &suffix(number, part, is_newest));
+                SnapshotComponents::of(part, &component_suffix(number, part, is_newest));
             if let Some((name, mut files)) = files {
-                let gaps = lost.iter().chain(self.jobs.iter().flat_map(|job| &job.gaps));
+                let gaps = lost.iter().chain(self.jobs.iter().flat_map(|job| &job.empty_mounts));
                 let gaps = gaps.filter(|(id, _)| *id == part.id).map(|(_, path)| literal_pattern(path));
-                let never = NEVER_RESTORED.iter().map(|pattern| (*pattern).to_owned());
-                files.exclude = never
-                    .chain(self.with_bind_sources([torn.clone(), torn_files(part)].concat()))
+                let never_restored = NEVER_RESTORED.iter().map(|pattern| (*pattern).to_owned());
+                files.exclude = never_restored
+                    .chain(self.with_bind_sources([database_excludes.clone(), torn_files(part)].concat()))
                     .chain(gaps)
                     .collect();
-                (files.read_back, files.needs) = (true, vec![std::mem::replace(&mut before, name.clone())]);
+                (files.read_back, files.needs) =
+                    (true, vec![std::mem::replace(&mut previous_component, name.clone())]);
                 file.component.insert(name, files);
             }
             loads.extend(dumps.into_iter().filter(|(.., dump)| is_loaded_in_rebuild(dump)));
         }
         for (name, load, _) in loads {
-            let (needs, method) = (vec![before.clone()], Some("replace".into()));
+            let (needs, method) = (vec![previous_component.clone()], Some("replace".into()));
             file.component.insert(
                 name,
                 ComponentSpec { needs, method, on_failure: Some(PlanFailurePolicy::Continue), ..load },
@@ -268,14 +280,16 @@ impl<'a> OriginalHost<'a> {
 
     /// Reports what the rebuilt machine will lack even if its plan succeeds.
     fn report_limitations(&self, plan: &BuiltPlan, jobs: &mut [JobRecovery]) {
-        let Some(own) = self.system_job(jobs) else { return };
-        own.not_compared.push("owners, modes and times: the contents of each file were read back".into());
+        let Some(system_job) = self.system_job(jobs) else { return };
+        system_job
+            .not_compared
+            .push("owners, modes and times: the contents of each file were read back".into());
         let (mut warnings, hardware) = (plan.forecast.warnings.clone(), &plan.forecast.hardware);
         warnings.retain(|warning| !hardware.lacks.contains(warning));
         hardware
             .lacks
             .iter()
-            .for_each(|lack| own.report(RecoveryVerdict::Partial, HARDWARE, self.name, lack));
+            .for_each(|lack| system_job.report(RecoveryVerdict::Partial, HARDWARE, self.name, lack));
         if !self
             .state
             .boot
@@ -284,32 +298,31 @@ impl<'a> OriginalHost<'a> {
             .any(|loader| ["grub", "systemd-boot"].contains(&loader.name.as_str()))
         {
             warnings.retain(|warning| !warning.contains("boot loader"));
-            own.report(
+            system_job.report(
                 RecoveryVerdict::Partial,
                 BOOT,
                 "boot loader",
                 "none was installed: install one before rebooting",
             );
         }
-        let is_left = |(device, disk): &(&StorageDevice, &PhysicalDisk)| {
-            let mut new = plan.content.target.disks.iter();
-            self.needed.contains(&device.key)
+        let is_unmapped = |(device, disk): &(&StorageDevice, &PhysicalDisk)| {
+            let mut target_disks = plan.content.target.disks.iter();
+            self.required_disks.contains(&device.key)
                 && !hardware.kept_disks.contains(&device.key)
-                && !new.any(|new| new.takes_place_of.identifies(&identity_of(device, disk)))
+                && !target_disks.any(|new| new.takes_place_of.identifies(&identity_of(device, disk)))
         };
         if plan.forecast.missing > 0 {
-            own.report(
+            system_job.report(
                 RecoveryVerdict::Partial,
                 "disks",
                 self.name,
                 std::mem::take(&mut warnings).join("; "),
             );
         }
-        for (old, _) in mapping::system_disks(&self.state).into_iter().filter(is_left) {
-            let why =
-                "this disk has no replacement, so its files are on the parent file system, or its array is missing a member";
-            own.report(RecoveryVerdict::Partial, HARDWARE, &old.name, why);
+        for (old, _) in mapping::system_disks(&self.state).into_iter().filter(is_unmapped) {
+            let why = "this disk has no replacement, so its files are on the parent file system, or its array is missing a member";
+            system_job.report(RecoveryVerdict::Partial, HARDWARE, &old.name, why);
         }
-        own.not_compared.extend(warnings);
+        system_job.not_compared.extend(warnings);
     }
 }

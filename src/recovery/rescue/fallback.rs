@@ -22,11 +22,11 @@ use crate::rescue::jobs::JobToRestore;
 use crate::rescue::record::{JobRecovery, RecoveryVerdict, RestoredSnapshot};
 
 /// The check that finds damage.
-const DAMAGED: &str = "damaged files";
+const DAMAGE_CHECK: &str = "damaged files";
 /// Maximum number of earlier snapshots to search.
-const SEARCHED_MAX: usize = 50;
+const SNAPSHOTS_SEARCHED_MAX: usize = 50;
 /// Maximum findings listed per job; the rest are only counted.
-const NAMED_MAX: usize = 100;
+const FINDINGS_LISTED_MAX: usize = 100;
 
 /// Finds the newest undamaged versions of everything that is `lost`. Returns the snapshots that have them,
 /// each reduced to what is restored from it.
@@ -39,46 +39,47 @@ pub(crate) fn fallback_snapshots(
     let mut parts = Vec::new();
     for (job, result) in jobs.iter().zip(results) {
         let is_of_job = |(id, _): &&DamagedPath| job.parts.iter().any(|part| part.id == *id);
-        let mut wanted: BTreeSet<PathBuf> =
+        let mut remaining: BTreeSet<PathBuf> =
             lost.iter().filter(is_of_job).map(|(_, path)| path.clone()).collect();
         let mut findings = Vec::new();
-        for older in job.older.iter().take(SEARCHED_MAX) {
-            if wanted.is_empty() {
+        for older in job.older.iter().take(SNAPSHOTS_SEARCHED_MAX) {
+            if remaining.is_empty() {
                 break;
             }
-            let found = intact_paths(context, older, &wanted)?;
-            if found.is_empty() {
+            let intact = intact_paths(context, older, &remaining)?;
+            if intact.is_empty() {
                 continue;
             }
             let (id, host, time) = (older.id, older.host.clone(), older.time);
             result.snapshots.push(RestoredSnapshot { id, host, time });
             let as_of = format::timestamp(time);
-            for path in &found {
-                wanted.remove(path);
+            for path in &intact {
+                remaining.remove(path);
                 findings.push((
                     path.clone(),
                     format!("restored from the backup of {as_of}: later versions are damaged"),
                 ));
             }
-            let sources = found.iter().map(|path| show_path(bytes_of(path))).collect();
+            let sources = intact.iter().map(|path| show_path(bytes_of(path))).collect();
             parts.push(Snapshot { sources, attachments: Vec::new(), ..(*older).clone() });
         }
-        findings.extend(wanted.into_iter().map(|path| (path, "no snapshot has an intact copy".to_owned())));
-        result.more_findings += findings.len().saturating_sub(NAMED_MAX) as u64;
-        for (path, why) in findings.into_iter().take(NAMED_MAX) {
-            result.report(RecoveryVerdict::Damage, DAMAGED, show(bytes_of(&path)), why);
+        findings
+            .extend(remaining.into_iter().map(|path| (path, "no snapshot has an intact copy".to_owned())));
+        result.more_findings += findings.len().saturating_sub(FINDINGS_LISTED_MAX) as u64;
+        for (path, why) in findings.into_iter().take(FINDINGS_LISTED_MAX) {
+            result.report(RecoveryVerdict::Damage, DAMAGE_CHECK, show(bytes_of(&path)), why);
         }
     }
     Ok(parts)
 }
 
-/// The `wanted` paths that are intact in `snapshot`.
+/// The `paths` paths that are intact in `snapshot`.
 fn intact_paths(
     context: &RescueContext<'_>,
     snapshot: &Snapshot,
-    wanted: &BTreeSet<PathBuf>,
+    paths: &BTreeSet<PathBuf>,
 ) -> Result<BTreeSet<PathBuf>, RescueError> {
-    let include = wanted.iter().map(literal_pattern).collect();
+    let include = paths.iter().map(literal_pattern).collect();
     let options = RestoreOptions {
         selection: RestoreSelection { include, ..RestoreSelection::default() },
         ..RestoreOptions::new(context.scratch.join("nowhere"), context.scratch)
@@ -86,20 +87,20 @@ fn intact_paths(
     let source = RepositorySource::new(context.indexed).map_err(PlanError::from)?;
     let origin = origin_of(snapshot).map_err(PlanError::from)?;
     let trust = context.safeguards.trust(context.indexed, snapshot);
-    let guards = RestoreGuards { protected: &context.safeguards.protected, trust, typed_excludes: &[] };
+    let guards = RestoreGuards { protected: &context.safeguards.protected, trust, user_excludes: &[] };
     // If the snapshot is too damaged to plan a restore from, none of the paths is available.
     let Ok(planned) = plan(&source, &origin, &options, guards, context.monitor, context.interrupt) else {
         return Ok(BTreeSet::new());
     };
-    let (mut found, mut lost) = (BTreeSet::new(), Vec::new());
+    let (mut intact, mut lost) = (BTreeSet::new(), Vec::new());
     planned.for_each_change(|path, action, _| {
         let path = path_of(path);
         if action == EntryAction::Lost {
             lost.push(path);
-        } else if wanted.contains(&path) {
-            found.insert(path);
+        } else if paths.contains(&path) {
+            intact.insert(path);
         }
     });
-    found.retain(|path| !lost.iter().any(|lost| lost.starts_with(path)));
-    Ok(found)
+    intact.retain(|path| !lost.iter().any(|lost| lost.starts_with(path)));
+    Ok(intact)
 }

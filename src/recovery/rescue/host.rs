@@ -16,7 +16,7 @@ use engine::sys::exact_path::ExactPath;
 
 use crate::plan::artefact::BuiltPlan;
 use crate::plan::error::PlanError;
-use crate::plan::files::reading;
+use crate::plan::files::new_browse_context;
 use crate::plan::forecast::DamagedPath;
 use crate::plan::init::databases::{data_dir_excludes, is_dumped};
 use crate::rescue::components::has_data;
@@ -26,7 +26,7 @@ use crate::rescue::evaluate::{NEVER_COMPARED, data_age_seconds};
 use crate::rescue::jobs::JobToRestore;
 use crate::rescue::project::{self, ProjectOptions, ProjectRescue};
 use crate::rescue::record::{
-    FILES, FindingCause, FindingSubject, JobRecovery, RecoveryFinding, RecoveryVerdict, dump_check_name,
+    FILES_CHECK, FindingCause, FindingSubject, JobRecovery, RecoveryFinding, RecoveryVerdict, dump_check_name,
 };
 use crate::rescue::state::{DumpKey, RescueState, RestoredDatabases};
 use crate::rescue::{
@@ -34,7 +34,7 @@ use crate::rescue::{
 };
 
 /// The check that finds data directories without a dump.
-const SERVER_FILES: &str = "files of a database server";
+const SERVER_FILES_CHECK: &str = "files of a database server";
 const DOCKER_SETTINGS: &str = "/etc/docker/daemon.json";
 
 /// A host, its plan, and the results of its jobs.
@@ -55,13 +55,13 @@ impl HostRescue {
 
     /// A host whose backups are too damaged to restore anything.
     pub fn lost(name: &str, jobs: &[JobToRestore<'_>], why: &str) -> Self {
-        let of = |job: &JobToRestore<'_>| {
-            let mut rehearsal = job.initial_result();
-            rehearsal.not_compared.push("all data of this host: its backups are damaged".into());
-            rehearsal.report(RecoveryVerdict::Damage, FILES, rehearsal.name.clone(), why);
-            rehearsal
+        let failed_result = |job: &JobToRestore<'_>| {
+            let mut recovery = job.initial_result();
+            recovery.not_compared.push("all data of this host: its backups are damaged".into());
+            recovery.report(RecoveryVerdict::Damage, FILES_CHECK, recovery.name.clone(), why);
+            recovery
         };
-        Self::without_plan(name, jobs.iter().map(of).collect())
+        Self::without_plan(name, jobs.iter().map(failed_result).collect())
     }
 }
 
@@ -74,7 +74,7 @@ pub fn prepare(
     jobs: &[JobToRestore<'_>],
     root: &Path,
 ) -> Result<HostRescue, RescueError> {
-    let mut begun: Vec<JobRecovery> =
+    let mut initial_results: Vec<JobRecovery> =
         jobs.iter().map(|job| initial_result(job, root, context)).collect::<Result<_, _>>()?;
     let parts: Vec<(bool, &Snapshot)> = jobs
         .iter()
@@ -82,7 +82,7 @@ pub fn prepare(
         .filter(|(_, part)| has_data(part))
         .collect();
     let snapshots: Vec<&Snapshot> = parts.iter().map(|(_, part)| *part).collect();
-    let gaps = jobs.iter().flat_map(|job| job.gaps.iter().cloned()).collect();
+    let gaps = jobs.iter().flat_map(|job| job.empty_mounts.iter().cloned()).collect();
     let restored = resume::restored_databases(context, &snapshots);
     let mut input = HostInput {
         rescue,
@@ -90,69 +90,78 @@ pub fn prepare(
         root,
         parts,
         gaps,
-        left: BTreeSet::new(),
+        skipped_dumps: BTreeSet::new(),
         restored,
         projects: BTreeMap::new(),
     };
-    input.projects = input.projects(context, &mut begun)?;
-    let mut found = begun.clone();
-    let mut plan = input.plan(context, &[], &[], &mut found)?;
+    input.projects = input.inspect_projects(context, &mut initial_results)?;
+    let mut results = initial_results.clone();
+    let mut plan = input.plan(context, &[], &[], &mut results)?;
     // The first plan shows what is damaged or in use. If anything is, a second plan works around it.
-    if let Some(first) = &plan {
-        let backup = unchanged::UnchangedCheck {
-            reading: reading(context.indexed, context.interrupt),
+    if let Some(first_plan) = &plan {
+        let unchanged_check = unchanged::UnchangedCheck {
+            browse_context: new_browse_context(context.indexed, context.interrupt),
             snapshots,
             root,
         };
-        let mut used = modified::find(first, &begun, context.scratch, &|file| backup.is_unchanged(file));
-        used.retain(|file, _| !input.projects.values().any(|project| project.overwrites(file)));
-        let (mut lost, mut held) = (first.forecast.lost.clone(), first.forecast.in_use.clone());
-        held.retain(|(id, _)| !input.projects.get(id).is_some_and(ProjectRescue::is_stopped));
-        held.retain(|(_, one)| !used.contains_key(&modified::target_path(root, &one.below)));
-        if !lost.is_empty() || !held.is_empty() || !used.is_empty() {
-            input.left = modified::dumps(first, &used);
-            found = begun;
-            let older = fallback::fallback_snapshots(context, jobs, &lost, &mut found)?;
-            for (id, one) in held {
-                report_in_use(id, &one, &mut found);
-                lost.extend(one.paths.into_iter().map(|path| (id, path)));
+        let mut modified_databases = modified::find(first_plan, &initial_results, context.scratch, &|file| {
+            unchanged_check.is_unchanged(file)
+        });
+        modified_databases.retain(|file, _| !input.projects.values().any(|project| project.overwrites(file)));
+        let (mut lost, mut in_use) = (first_plan.forecast.lost.clone(), first_plan.forecast.in_use.clone());
+        in_use.retain(|(id, _)| !input.projects.get(id).is_some_and(ProjectRescue::is_stopped));
+        in_use.retain(|(_, one)| {
+            !modified_databases.contains_key(&modified::target_path(root, &one.relative_path))
+        });
+        if !lost.is_empty() || !in_use.is_empty() || !modified_databases.is_empty() {
+            input.skipped_dumps = modified::affected_dumps(first_plan, &modified_databases);
+            results = initial_results;
+            let older = fallback::fallback_snapshots(context, jobs, &lost, &mut results)?;
+            for (id, database) in in_use {
+                report_in_use(id, &database, &mut results);
+                lost.extend(database.paths.into_iter().map(|path| (id, path)));
             }
-            let ids = || backup.snapshots.iter().copied().chain(&older).map(|part| part.id);
-            for (file, kept) in used {
+            let ids = || unchanged_check.snapshots.iter().copied().chain(&older).map(|part| part.id);
+            for (file, preserved) in modified_databases {
                 lost.extend(
-                    modified::paths(&file, root).iter().flat_map(|path| ids().map(|id| (id, path.clone()))),
+                    modified::database_paths(&file, root)
+                        .iter()
+                        .flat_map(|path| ids().map(|id| (id, path.clone()))),
                 );
-                report_preserved(file, &kept, root, &mut found);
+                report_preserved(file, &preserved, root, &mut results);
             }
-            plan = input.plan(context, &older, &lost, &mut found)?;
+            plan = input.plan(context, &older, &lost, &mut results)?;
         }
     }
-    Ok(HostRescue { name: name.to_owned(), plan, jobs: found, restored: input.restored })
+    Ok(HostRescue { name: name.to_owned(), plan, jobs: results, restored: input.restored })
 }
 
 /// Reports a database of the snapshot `id` that is not restored, because a program is using it.
-fn report_in_use(id: SnapshotId, held: &DatabaseInUse, jobs: &mut [JobRecovery]) {
-    let why = format!("{}: it was not restored; {}, and run this command again", held.what, held.hint);
-    let finding =
-        RecoveryFinding::of_path(RecoveryVerdict::Partial, &held.below, why).with_cause(FindingCause::InUse);
-    jobs.iter_mut().filter(|job| job.uses(id)).for_each(|job| job.add_finding(finding.clone()));
+fn report_in_use(id: SnapshotId, database: &DatabaseInUse, jobs: &mut [JobRecovery]) {
+    let why = format!(
+        "{}: it was not restored; {}, and run this command again",
+        database.description, database.hint
+    );
+    let finding = RecoveryFinding::of_path(RecoveryVerdict::Partial, &database.relative_path, why)
+        .with_cause(FindingCause::InUse);
+    jobs.iter_mut().filter(|job| job.uses_snapshot(id)).for_each(|job| job.add_finding(finding.clone()));
 }
 
 /// Reports the database `file` under `root`, which is left unchanged.
 fn report_preserved(
     file: PathBuf,
-    kept: &modified::PreservedDatabase,
+    preserved: &modified::PreservedDatabase,
     root: &Path,
     jobs: &mut [JobRecovery],
 ) {
-    let Some(job) = jobs.iter_mut().find(|job| job.name == kept.job) else { return };
-    if kept.was_restored {
+    let Some(job) = jobs.iter_mut().find(|job| job.name == preserved.job) else { return };
+    if preserved.was_restored {
         return job.mark_file_in_use(file);
     }
     let path = modified::snapshot_path(root, &file).unwrap_or_else(|| file.clone());
     let mut finding = RecoveryFinding::of_path(RecoveryVerdict::Partial, &path, modified::EXISTING_DATABASE)
         .with_cause(FindingCause::ExistingFile(file));
-    if let Some(dump) = &kept.dump {
+    if let Some(dump) = &preserved.dump {
         (finding.check, finding.subject) = (dump_check_name(dump), FindingSubject::Dump(dump.clone()));
     }
     job.add_finding(finding);
@@ -168,7 +177,7 @@ struct HostInput<'a> {
     /// Empty mount points of disks that a snapshot lacks.
     gaps: Vec<DamagedPath>,
     /// Dumps that are skipped because their databases are in use.
-    left: BTreeSet<DumpKey>,
+    skipped_dumps: BTreeSet<DumpKey>,
     restored: RestoredDatabases,
     /// The compose projects, by their snapshots.
     projects: BTreeMap<SnapshotId, ProjectRescue>,
@@ -176,26 +185,33 @@ struct HostInput<'a> {
 
 impl HostInput<'_> {
     /// Inspects the compose projects in the snapshots. Projects are started only when restoring to the running system.
-    fn projects(
+    fn inspect_projects(
         &self,
         context: &RescueContext<'_>,
         jobs: &mut [JobRecovery],
     ) -> Result<BTreeMap<SnapshotId, ProjectRescue>, RescueError> {
         let has_state = |part: &Snapshot| part.attachments.iter().any(|one| one.kind == KIND_SYSTEM);
-        let installs = plan_file::has_system(self.root) && self.parts.iter().any(|(_, part)| has_state(part));
-        let configures = self
+        let installs_packages =
+            plan_file::has_system(self.root) && self.parts.iter().any(|(_, part)| has_state(part));
+        let restores_docker_settings = self
             .parts
             .iter()
             .any(|(_, part)| project::kind_in(context, part, DOCKER_SETTINGS.as_ref()).is_some());
-        let (project_options, mut projects) =
-            (ProjectOptions { replaces: self.rescue.replaces, installs, configures }, BTreeMap::new());
+        let (project_options, mut projects) = (
+            ProjectOptions {
+                replace_data: self.rescue.replaces,
+                installs_packages,
+                restores_docker_settings,
+            },
+            BTreeMap::new(),
+        );
         // A snapshot of `/` already restores the container runtime's whole data directory.
         let is_partial_backup =
             |part: &Snapshot| part.source_paths().iter().all(|source| source != Path::new("/"));
         for (_, part) in
             self.parts.iter().filter(|(_, part)| self.root == Path::new("/") && is_partial_backup(part))
         {
-            let Some(job) = jobs.iter_mut().find(|job| job.uses(part.id)) else { continue };
+            let Some(job) = jobs.iter_mut().find(|job| job.uses_snapshot(part.id)) else { continue };
             let record = project::read(context, part, job)?;
             projects.extend(record.map(|record| {
                 (part.id, ProjectRescue::inspect(context, record, part, project_options, job))
@@ -210,42 +226,44 @@ impl HostInput<'_> {
         context: &RescueContext<'_>,
         older: &[Snapshot],
         lost: &[DamagedPath],
-        found: &mut [JobRecovery],
+        results: &mut [JobRecovery],
     ) -> Result<Option<BuiltPlan>, RescueError> {
         let mut parts = self.parts.clone();
         parts.extend(older.iter().map(|part| (false, part)));
         // A project needs its runtime, whose program and settings come with the other jobs.
         parts.sort_by_key(|(_, part)| (self.projects.contains_key(&part.id), part.time));
-        let suffixed = |(number, (is_newest, part))| (suffix(number, part, is_newest), part);
+        let suffixed = |(number, (is_newest, part))| (component_suffix(number, part, is_newest), part);
         let parts: Vec<(String, &Snapshot)> = parts.into_iter().enumerate().map(suffixed).collect();
         if parts.is_empty() {
             return Ok(None);
         }
         let (rescue, host, root) = (self.rescue, self.name, self.root);
-        let spared = preserved_patterns(context, &parts, root, found)?;
+        let preserved = preserved_patterns(context, &parts, root, results)?;
         let source = RepositorySource::new(context.indexed).map_err(PlanError::from)?;
         let has_accounts =
             |part: &Snapshot| origin_of(part).is_ok_and(|origin| has_accounts(&source, &origin, None));
-        let brings_accounts = parts.iter().any(|(_, part)| has_accounts(part));
-        let (parts, spared, lost) = (&parts[..], &spared[..], &[lost, &self.gaps].concat());
-        let (left, restored) = (&self.left, &self.restored);
-        let mut adapting = BTreeMap::new();
+        let restores_accounts = parts.iter().any(|(_, part)| has_accounts(part));
+        let (parts, preserved, lost) = (&parts[..], &preserved[..], &[lost, &self.gaps].concat());
+        let (skipped_dumps, restored) = (&self.skipped_dumps, &self.restored);
+        let mut post_restore_steps = BTreeMap::new();
         for (_, part) in self.parts.iter().filter(|_| root == Path::new("/")) {
-            let step =
-                package_defaults::adapt_defaults_step(&reading(context.indexed, context.interrupt), part)?;
-            adapting.extend(step.map(|step| (part.id, step)));
+            let step = package_defaults::adapt_defaults_step(
+                &new_browse_context(context.indexed, context.interrupt),
+                part,
+            )?;
+            post_restore_steps.extend(step.map(|step| (part.id, step)));
         }
         let input = plan_file::RescuePlanInput {
             rescue,
             host,
             root,
             parts,
-            preserved: spared,
+            preserved,
             lost,
-            skipped_dumps: left,
+            skipped_dumps,
             restored,
-            brings_accounts,
-            post_restore_steps: adapting,
+            restores_accounts,
+            post_restore_steps,
         };
         let mut file = plan_file::compose(&input)?;
         let own_data: Vec<PathBuf> = self.projects.values().flat_map(ProjectRescue::own_data).collect();
@@ -255,12 +273,13 @@ impl HostInput<'_> {
                 self.parts.iter().any(|(_, one)| self.projects.contains_key(&one.id) && one.job == part.job);
             match (self.projects.get(&part.id), file.component.get_mut(&format!("files{suffix}"))) {
                 (Some(project), files) => {
-                    let inner =
-                        Vec::from_iter(own_data.iter().filter(|path| project.merely_contains(path)).cloned());
+                    let nested_data = Vec::from_iter(
+                        own_data.iter().filter(|path| project.contains_foreign(path)).cloned(),
+                    );
                     if let Some(files) = files {
-                        files.exclude.extend(inner.iter().map(literal_pattern));
+                        files.exclude.extend(nested_data.iter().map(literal_pattern));
                     }
-                    project.add(&mut file, part, suffix, &inner);
+                    project.add_components(&mut file, part, suffix, &nested_data);
                 }
                 (None, Some(files)) if !is_of_project => {
                     files.exclude.extend(own_data.iter().map(literal_pattern))
@@ -271,7 +290,7 @@ impl HostInput<'_> {
         if !self.projects.is_empty() {
             plan_file::drop_empty_components(&mut file);
         }
-        Ok(context.plan_best_effort(file, found)?)
+        Ok(context.plan_best_effort(file, results)?)
     }
 }
 
@@ -280,28 +299,28 @@ fn initial_result(
     root: &Path,
     context: &RescueContext<'_>,
 ) -> Result<JobRecovery, RescueError> {
-    let mut rehearsal = job.initial_result();
-    rehearsal.target = root.display().to_string();
-    rehearsal.rpo_seconds = data_age_seconds(&rehearsal, context.clock.now());
+    let mut recovery = job.initial_result();
+    recovery.target = root.display().to_string();
+    recovery.rpo_seconds = data_age_seconds(&recovery, context.clock.now());
     if !plan_file::has_system(root) && job.newest.attachments.iter().any(|one| one.kind == KIND_SYSTEM) {
-        rehearsal.not_compared.push(
+        recovery.not_compared.push(
             "packages, accounts and units: the target has no operating system (see lifeboat-rebuild(7))"
                 .into(),
         );
     }
     for part in job.parts.iter().filter(|_| plan_file::has_system(root)) {
-        rehearsal.not_restored.extend(
-            system_paths::unrestored_paths(&reading(context.indexed, context.interrupt), part)?
+        recovery.not_restored.extend(
+            system_paths::unrestored_paths(&new_browse_context(context.indexed, context.interrupt), part)?
                 .into_iter()
                 .map(ExactPath),
         );
     }
-    rehearsal.not_compared.push(NEVER_COMPARED.into());
-    Ok(rehearsal)
+    recovery.not_compared.push(NEVER_COMPARED.into());
+    Ok(recovery)
 }
 
 /// The suffix for a snapshot's component names.
-pub(super) fn suffix(number: usize, part: &Snapshot, is_newest: bool) -> String {
+pub(super) fn component_suffix(number: usize, part: &Snapshot, is_newest: bool) -> String {
     let is_plain =
         |name: &&String| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
     let job = part.job.as_ref().filter(is_plain).filter(|job| is_newest && !job.ends_with(".paths"));
@@ -316,39 +335,43 @@ fn preserved_patterns(
     root: &Path,
     jobs: &mut [JobRecovery],
 ) -> Result<Vec<String>, RescueError> {
-    let mut spared =
-        plan_file::patterns_below(root, context.safeguards.protected.left_alone().iter().map(AsRef::as_ref));
+    let mut patterns = plan_file::patterns_below(
+        root,
+        context.safeguards.protected.untouched_paths().iter().map(AsRef::as_ref),
+    );
     if !plan_file::has_system(root) {
-        return Ok(spared);
+        return Ok(patterns);
     }
     // A base backup restores the whole data directory; configuration outside it is restored with the files.
     let bases = parts.iter().flat_map(|(_, part)| &part.attachments).filter(|dump| has_window(dump));
     let clusters: Vec<&Path> = bases.filter_map(resident::directory).map(Path::new).collect();
-    spared.extend(clusters.iter().map(|directory| format!("{}/*", literal_pattern(directory))));
-    let reading = reading(context.indexed, context.interrupt);
+    patterns.extend(clusters.iter().map(|directory| format!("{}/*", literal_pattern(directory))));
+    let browse_context = new_browse_context(context.indexed, context.interrupt);
     for (_, part) in parts {
         let mut report = |directory: &Path, what: &str| {
             let why = format!("{what}: stop the server, restore them, and start it again");
             let finding = RecoveryFinding::of_path(RecoveryVerdict::Partial, directory, why)
                 .with_cause(FindingCause::ServerFiles);
-            let finding = RecoveryFinding { check: SERVER_FILES.into(), ..finding };
-            jobs.iter_mut().filter(|job| job.uses(part.id)).for_each(|job| job.add_finding(finding.clone()));
+            let finding = RecoveryFinding { check: SERVER_FILES_CHECK.into(), ..finding };
+            jobs.iter_mut()
+                .filter(|job| job.uses_snapshot(part.id))
+                .for_each(|job| job.add_finding(finding.clone()));
         };
-        for directory in servers::directories(&reading, part)? {
+        for directory in servers::data_directories(&browse_context, part)? {
             let is_dumped = parts.iter().any(|(_, other)| is_dumped(other, &directory));
             if !is_dumped && !clusters.contains(&directory.as_path()) {
                 report(&directory, "these are a database server's own files, and there is no dump of them");
-                spared.push(literal_pattern(&directory));
+                patterns.push(literal_pattern(&directory));
             }
         }
         let earlier = parts.iter().filter(|(_, other)| other.job == part.job && other.time < part.time);
         let dumps = earlier.flat_map(|(_, other)| &other.attachments).filter(|dump| !has_window(dump));
         for directory in BTreeSet::from_iter(dumps.filter_map(resident::directory).map(Path::new)) {
-            if servers::was_stopped(&reading, part, directory)? {
+            if servers::was_stopped(&browse_context, part, directory)? {
                 report(directory, "these files of a stopped database server are newer than its last dump");
             }
         }
     }
-    spared.extend(parts.iter().flat_map(|(_, part)| data_dir_excludes(part)));
-    Ok(spared)
+    patterns.extend(parts.iter().flat_map(|(_, part)| data_dir_excludes(part)));
+    Ok(patterns)
 }

@@ -62,7 +62,7 @@ pub struct RescueMarker {
 impl RescueMarker {
     /// The marker of `job` while it is being restored.
     fn of(job: &JobRecovery) -> Self {
-        let taken = job.findings.iter().filter_map(|finding| match &finding.problem {
+        let existing_files = job.findings.iter().filter_map(|finding| match &finding.problem {
             FindingCause::ExistingFile(file) => Some(ExactPath(file.clone())),
             _ => None,
         });
@@ -70,7 +70,7 @@ impl RescueMarker {
             job: job.name.clone(),
             target: job.target.clone(),
             used: job.files_in_use.iter().cloned().map(ExactPath).collect(),
-            taken: taken.collect(),
+            taken: existing_files.collect(),
             ..Self::default()
         }
     }
@@ -81,19 +81,19 @@ impl RescueMarker {
 
     /// Whether this job has restored the database `file` completely, from `dump` if any.
     fn has_restored(&self, file: &ExactPath, dump: Option<&str>) -> bool {
-        let lacks =
+        let covers_file =
             |path: &ExactPath| path.is_absolute() && file.starts_with(target_path(&self.target, path));
         // An interrupted rescue may have left the file incomplete.
         (self.until.is_some() || self.used.contains(file))
             && !self.taken.contains(file)
             && match dump {
                 Some(name) => !self.lacks.contains(&ExactPath(name.into())),
-                None => !self.lacks.iter().any(lacks),
+                None => !self.lacks.iter().any(covers_file),
             }
     }
 
     /// Whether the database `file` may have data that no rescue has written.
-    fn is_used(&self, file: &ExactPath, is_unchanged: &dyn Fn(&Path) -> bool) -> bool {
+    fn may_be_modified(&self, file: &ExactPath, is_unchanged: &dyn Fn(&Path) -> bool) -> bool {
         let has_changed = |until| last_changed(file).is_some_and(|time| time > until);
         self.used.contains(file)
             || self.taken.contains(file)
@@ -102,7 +102,7 @@ impl RescueMarker {
 }
 
 /// The database that `file` belongs to, if any. Redis's AOF directory is treated as one database.
-fn database(file: &Path) -> Option<PathBuf> {
+fn database_of(file: &Path) -> Option<PathBuf> {
     if let Some(logs) = file.parent().filter(|parent| parent.ends_with("appendonlydir")) {
         return Some(logs.to_owned());
     }
@@ -111,27 +111,27 @@ fn database(file: &Path) -> Option<PathBuf> {
     [file.to_owned()].into_iter().chain(logged.map(path_of)).find(|file| is_database(file))
 }
 
-/// `file` with `end` added to its name.
-fn with_suffix(file: &Path, end: &str) -> PathBuf {
-    path_of([bytes_of(file), end.as_bytes()].concat())
+/// `file` with `suffix` added to its name.
+fn with_suffix(file: &Path, suffix: &str) -> PathBuf {
+    path_of([bytes_of(file), suffix.as_bytes()].concat())
 }
 
 /// The latest ctime of the database `file` and its logs.
 fn last_changed(file: &Path) -> Option<Timestamp> {
-    let mut all = vec![file.to_owned()];
-    all.extend(["-wal", "-journal"].map(|end| with_suffix(file, end)));
+    let mut paths = vec![file.to_owned()];
+    paths.extend(["-wal", "-journal"].map(|end| with_suffix(file, end)));
     if is_redis(file) {
-        let near = fs::read_dir(file.parent()?).into_iter().flatten().flatten().map(|entry| entry.path());
-        for log in near.filter(|path| path.to_string_lossy().contains("/appendonly")) {
-            all.extend(fs::read_dir(&log).into_iter().flatten().flatten().map(|entry| entry.path()));
-            all.push(log);
+        let siblings = fs::read_dir(file.parent()?).into_iter().flatten().flatten().map(|entry| entry.path());
+        for log in siblings.filter(|path| path.to_string_lossy().contains("/appendonly")) {
+            paths.extend(fs::read_dir(&log).into_iter().flatten().flatten().map(|entry| entry.path()));
+            paths.push(log);
         }
     }
     let time = |path: &PathBuf| {
         let stat = fs::symlink_metadata(path).ok()?;
         Some(Timestamp { seconds: stat.ctime(), nanos: stat.ctime_nsec() as u32 })
     };
-    all.iter().filter_map(time).max()
+    paths.iter().filter_map(time).max()
 }
 
 /// The database files that `plan` would overwrite even though they may have been used.
@@ -141,21 +141,21 @@ pub(crate) fn find(
     state_dir: &Path,
     is_unchanged: &dyn Fn(&Path) -> bool,
 ) -> BTreeMap<PathBuf, PreservedDatabase> {
-    let (marks, mut found) = (read(state_dir), BTreeMap::<PathBuf, PreservedDatabase>::new());
-    let mut look = |id: SnapshotId, file: &Path, dump: Option<&str>| {
-        let Some(job) = jobs.iter().find(|job| job.uses(id)) else { return };
-        let Some(file) = database(file).map(ExactPath) else { return };
-        let mark = marks.iter().find(|mark| mark.is_of(job));
+    let (markers, mut preserved) = (read(state_dir), BTreeMap::<PathBuf, PreservedDatabase>::new());
+    let mut inspect = |id: SnapshotId, file: &Path, dump: Option<&str>| {
+        let Some(job) = jobs.iter().find(|job| job.uses_snapshot(id)) else { return };
+        let Some(file) = database_of(file).map(ExactPath) else { return };
+        let marker = markers.iter().find(|mark| mark.is_of(job));
         // A dump takes precedence over a plain copy of the same file.
-        let is_new = dump.is_some() || !found.contains_key(&file.0);
-        if is_new && mark.is_none_or(|mark| mark.is_used(&file, is_unchanged)) {
-            let is_ours = mark.is_some_and(|mark| mark.has_restored(&file, dump));
-            found.insert(
+        let is_new = dump.is_some() || !preserved.contains_key(&file.0);
+        if is_new && marker.is_none_or(|mark| mark.may_be_modified(&file, is_unchanged)) {
+            let is_restored = marker.is_some_and(|mark| mark.has_restored(&file, dump));
+            preserved.insert(
                 file.0,
                 PreservedDatabase {
                     job: job.name.clone(),
                     dump: dump.map(str::to_owned),
-                    was_restored: is_ours,
+                    was_restored: is_restored,
                 },
             );
         }
@@ -164,24 +164,24 @@ pub(crate) fn find(
         let dump = step.dump().map(|dump| dump.name.as_str());
         match &step.work {
             StepWork::Files(files) => {
-                files.overwritten.iter().for_each(|file| look(step.snapshot, file, None))
+                files.overwritten.iter().for_each(|file| inspect(step.snapshot, file, None))
             }
             StepWork::Action(action) => {
-                action.writes.iter().for_each(|file| look(step.snapshot, Path::new(file), dump))
+                action.writes.iter().for_each(|file| inspect(step.snapshot, Path::new(file), dump))
             }
             StepWork::Verify(_) => {}
         }
     }
     // Also check files in use: a database's log may have changed even if its main file has not.
     for (id, used) in &plan.forecast.in_use {
-        look(*id, &target_path(&plan.content.target.root, &used.below), None);
+        inspect(*id, &target_path(&plan.content.target.root, &used.relative_path), None);
     }
-    found
+    preserved
 }
 
-/// Maps the snapshot path `below` to its location under `root`.
-pub fn target_path(root: impl AsRef<Path>, below: &Path) -> PathBuf {
-    root.as_ref().components().chain(below.components().filter(|name| *name != Component::RootDir)).collect()
+/// Maps the snapshot path `path` to its location under `root`.
+pub fn target_path(root: impl AsRef<Path>, path: &Path) -> PathBuf {
+    root.as_ref().components().chain(path.components().filter(|name| *name != Component::RootDir)).collect()
 }
 
 /// The path in a snapshot of `file`, which is under `root`.
@@ -189,11 +189,14 @@ pub(crate) fn snapshot_path(root: &Path, file: &Path) -> Option<PathBuf> {
     file.strip_prefix(root).ok().map(|below| Path::new("/").join(below))
 }
 
-/// The dumps that `plan` would write to one of the `used` files.
-pub(crate) fn dumps(plan: &BuiltPlan, used: &BTreeMap<PathBuf, PreservedDatabase>) -> BTreeSet<DumpKey> {
+/// The dumps that `plan` would write to one of the `preserved` files.
+pub(crate) fn affected_dumps(
+    plan: &BuiltPlan,
+    preserved: &BTreeMap<PathBuf, PreservedDatabase>,
+) -> BTreeSet<DumpKey> {
     let writes = |step: &&PlanStep| match &step.work {
         StepWork::Action(action) => {
-            action.writes.as_ref().is_some_and(|file| used.contains_key(Path::new(file)))
+            action.writes.as_ref().is_some_and(|file| preserved.contains_key(Path::new(file)))
         }
         _ => false,
     };
@@ -202,11 +205,11 @@ pub(crate) fn dumps(plan: &BuiltPlan, used: &BTreeMap<PathBuf, PreservedDatabase
 }
 
 /// The paths in a snapshot, restored to `root`, of the database `file` and everything that belongs to it.
-pub(crate) fn paths(file: &Path, root: &Path) -> Vec<PathBuf> {
-    let Some(below) = snapshot_path(root, file) else { return Vec::new() };
-    let ends = ["", "-wal", "-shm", "-journal"].map(|end| with_suffix(&below, end));
-    let logs = ["appendonlydir", "appendonly.aof"].map(|name| below.with_file_name(name));
-    ends.into_iter().chain(logs.into_iter().filter(|_| is_redis(&below))).collect()
+pub(crate) fn database_paths(file: &Path, root: &Path) -> Vec<PathBuf> {
+    let Some(path) = snapshot_path(root, file) else { return Vec::new() };
+    let sqlite_files = ["", "-wal", "-shm", "-journal"].map(|end| with_suffix(&path, end));
+    let redis_logs = ["appendonlydir", "appendonly.aof"].map(|name| path.with_file_name(name));
+    sqlite_files.into_iter().chain(redis_logs.into_iter().filter(|_| is_redis(&path))).collect()
 }
 
 fn is_redis(file: &Path) -> bool {
@@ -216,24 +219,24 @@ fn is_redis(file: &Path) -> bool {
 /// Records that a rescue is about to write the files of `jobs`. Returns the previous markers, which [`write`] can put
 /// back if nothing gets written.
 pub fn begin(jobs: &[JobRecovery], state_dir: &Path) -> Result<Vec<RescueMarker>, RescueError> {
-    let before = read(state_dir);
-    let mut marks = before.clone();
+    let previous = read(state_dir);
+    let mut markers = previous.clone();
     for job in jobs {
-        match marks.iter_mut().find(|mark| mark.is_of(job)) {
+        match markers.iter_mut().find(|mark| mark.is_of(job)) {
             Some(mark) => *mark = RescueMarker { lacks: mark.lacks.clone(), ..RescueMarker::of(job) },
-            None => marks.push(RescueMarker::of(job)),
+            None => markers.push(RescueMarker::of(job)),
         }
     }
-    write(&marks, state_dir)?;
-    Ok(before)
+    write(&markers, state_dir)?;
+    Ok(previous)
 }
 
 /// Records that a rescue of `jobs` has ended at the time `now`.
 pub fn end(jobs: &[JobRecovery], now: Timestamp, state_dir: &Path) -> Result<(), RescueError> {
-    let mut marks = read(state_dir);
+    let mut markers = read(state_dir);
     for job in jobs {
-        marks.retain(|mark| !mark.is_of(job));
-        let lacking = |finding: &RecoveryFinding| match &finding.subject {
+        markers.retain(|mark| !mark.is_of(job));
+        let missing_path = |finding: &RecoveryFinding| match &finding.subject {
             FindingSubject::Path(path)
                 if finding.problem == FindingCause::InUse || !target_path(&job.target, path).exists() =>
             {
@@ -242,10 +245,10 @@ pub fn end(jobs: &[JobRecovery], now: Timestamp, state_dir: &Path) -> Result<(),
             FindingSubject::Dump(name) => Some(name.into()),
             _ => None,
         };
-        let lacks = job.findings.iter().filter_map(lacking).map(ExactPath).collect();
-        marks.push(RescueMarker { until: Some(now), lacks, ..RescueMarker::of(job) });
+        let lacks = job.findings.iter().filter_map(missing_path).map(ExactPath).collect();
+        markers.push(RescueMarker { until: Some(now), lacks, ..RescueMarker::of(job) });
     }
-    write(&marks, state_dir)
+    write(&markers, state_dir)
 }
 
 fn read(state_dir: &Path) -> Vec<RescueMarker> {
@@ -253,7 +256,7 @@ fn read(state_dir: &Path) -> Vec<RescueMarker> {
     text.ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
 }
 
-pub fn write(marks: &[RescueMarker], state_dir: &Path) -> Result<(), RescueError> {
-    let text = serde_json::to_vec(marks).map_err(RescueError::Encode)?;
+pub fn write(markers: &[RescueMarker], state_dir: &Path) -> Result<(), RescueError> {
+    let text = serde_json::to_vec(markers).map_err(RescueError::Encode)?;
     Ok(atomic_write(&state_dir.join(MARKERS_FILE), &text)?)
 }

@@ -15,19 +15,22 @@ use machine::action::{CommandLine, PlanAction, RestoreStage};
 use crate::plan::file::model::ComponentSpec;
 use crate::rescue::servers::list_entries;
 
-const UNLINK: &str = r#"for link; do [ ! -L "$link" ] || rm -- "$link" || exit; done"#;
+const UNLINK_SCRIPT: &str = r#"for link; do [ ! -L "$link" ] || rm -- "$link" || exit; done"#;
 
 /// The step for the running system that follows the files of `part`, if there is anything to adapt.
 pub(crate) fn adapt_defaults_step(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     part: &Snapshot,
 ) -> Result<Option<ComponentSpec>, BrowseError> {
     let servers = part.attachments.iter().filter_map(|dump| ResidentServer::of(dump, "/"));
     let mut calls: Vec<Vec<String>> = servers.map(|server| server.init_command()).collect();
-    let links = disabled_links(reading, part)?;
+    let links = disabled_links(browse_context, part)?;
     if !links.is_empty() {
         let links = links.iter().map(|link| link.to_string_lossy().into_owned());
-        calls.insert(0, ["sh", "-c", UNLINK, "sh"].map(str::to_owned).into_iter().chain(links).collect());
+        calls.insert(
+            0,
+            ["sh", "-c", UNLINK_SCRIPT, "sh"].map(str::to_owned).into_iter().chain(links).collect(),
+        );
     }
     let calls: Vec<CommandLine> = calls.into_iter().map(CommandLine::new).collect();
     let title = "switch off the sites and modules that were off, and make missing database servers";
@@ -39,23 +42,25 @@ pub(crate) fn adapt_defaults_step(
 }
 
 /// The `sites-enabled` links (and the like) that `part` lacks for entries of a folder such as /etc/nginx/sites-available.
-fn disabled_links(reading: &BrowseContext<'_>, part: &Snapshot) -> Result<Vec<PathBuf>, BrowseError> {
+fn disabled_links(browse_context: &BrowseContext<'_>, part: &Snapshot) -> Result<Vec<PathBuf>, BrowseError> {
     let folders = |path: &Path| -> Result<Vec<PathBuf>, BrowseError> {
-        let entries = list_entries(reading, part, path)?.into_iter();
+        let entries = list_entries(browse_context, part, path)?.into_iter();
         Ok(entries.filter(|(_, kind)| *kind == EntryKind::Dir).map(|(path, _)| path).collect())
     };
     let (sources, mut links) = (part.source_paths(), Vec::new());
     for program in folders("/etc".as_ref())? {
         for enabled in folders(&program)? {
-            let is_whole = sources.iter().any(|source| enabled.starts_with(source));
-            let stem = enabled.to_str().and_then(|path| path.strip_suffix("-enabled")).filter(|_| is_whole);
+            let is_backed_up = sources.iter().any(|source| enabled.starts_with(source));
+            let stem =
+                enabled.to_str().and_then(|path| path.strip_suffix("-enabled")).filter(|_| is_backed_up);
             let Some(stem) = stem else { continue };
-            let (on, all) = (
-                list_entries(reading, part, &enabled)?,
-                list_entries(reading, part, format!("{stem}-available").as_ref())?,
+            let (enabled_entries, available_entries) = (
+                list_entries(browse_context, part, &enabled)?,
+                list_entries(browse_context, part, format!("{stem}-available").as_ref())?,
             );
-            let possible = all.iter().filter_map(|(path, _)| Some(enabled.join(path.file_name()?)));
-            links.extend(possible.filter(|link| on.iter().all(|(path, _)| path != link)));
+            let possible =
+                available_entries.iter().filter_map(|(path, _)| Some(enabled.join(path.file_name()?)));
+            links.extend(possible.filter(|link| enabled_entries.iter().all(|(path, _)| path != link)));
         }
     }
     Ok(links)

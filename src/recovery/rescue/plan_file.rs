@@ -23,7 +23,7 @@ use crate::rescue::context::target_root;
 use crate::rescue::error::RescueError;
 use crate::rescue::state::{DumpKey, RescueState, RestoredDatabases};
 
-const MOUNTED: [&str; 5] = ["/dev", "/proc", "/run", "/sys", "/tmp"];
+const SYSTEM_MOUNT_POINTS: [&str; 5] = ["/dev", "/proc", "/run", "/sys", "/tmp"];
 
 /// Input for the plan file.
 pub(crate) struct RescuePlanInput<'a> {
@@ -41,7 +41,7 @@ pub(crate) struct RescuePlanInput<'a> {
     /// Databases that an earlier rescue has restored, of dumps that it did not finish.
     pub restored: &'a RestoredDatabases,
     /// Whether the snapshots include the machine's accounts, so that numeric owners stay valid.
-    pub brings_accounts: bool,
+    pub restores_accounts: bool,
     /// The step that follows the files of each snapshot that has one.
     pub post_restore_steps: BTreeMap<SnapshotId, ComponentSpec>,
 }
@@ -67,37 +67,38 @@ pub(crate) fn compose(context: &RescuePlanInput<'_>) -> Result<PlanFile, RescueE
     let mut file = PlanFile::new(format!("rescue-{host}"), TargetKind::RunningSystem, root);
     // A failure is reported, and does not stop the rest.
     file.on_failure = Some(PlanFailurePolicy::Continue);
-    let of = |snapshot: &Snapshot, kind: &str, needs: Option<&str>| ComponentSpec {
+    let new_component = |snapshot: &Snapshot, kind: &str, needs: Option<&str>| ComponentSpec {
         snapshot: Some(snapshot.id.to_string()),
         ..ComponentSpec::new(kind, needs)
     };
     let (machine, units) = (system_snapshot(context), server_units(context));
     let server = |unit: &&str| format!("server-{unit}");
     // The component that the next one waits for.
-    let mut before: Option<String> = None;
+    let mut previous_component: Option<String> = None;
     if let Some(machine) = machine {
-        file.component.insert("users".into(), of(machine, "users", None));
-        file.component.insert("packages".into(), of(machine, "packages", Some("users")));
-        before = Some("packages".into());
+        file.component.insert("users".into(), new_component(machine, "users", None));
+        file.component.insert("packages".into(), new_component(machine, "packages", Some("users")));
+        previous_component = Some("packages".into());
     }
     for (suffix, part) in context.parts {
         let SnapshotComponents { files, dumps } = SnapshotComponents::of(part, suffix);
         if let Some((name, mut files)) = files {
-            files.needs.extend(before.replace(name.clone()));
+            files.needs.extend(previous_component.replace(name.clone()));
             file.component.insert(name, apply_target_excludes(context, part, files));
             if let Some(step) = context.post_restore_steps.get(&part.id).filter(|_| machine.is_some()) {
                 let name = format!("defaults{suffix}");
-                let needs = Vec::from_iter(before.replace(name.clone()));
+                let needs = Vec::from_iter(previous_component.replace(name.clone()));
                 file.component.insert(name, ComponentSpec { needs, ..step.clone() });
             }
         }
         for (name, mut load, dump) in dumps {
-            load.needs = before.iter().cloned().chain(units.iter().map(server)).collect();
+            load.needs = previous_component.iter().cloned().chain(units.iter().map(server)).collect();
             file.component.extend(configure_load(context, part, dump, load).map(|load| (name, load)));
         }
     }
     if let Some(machine) = machine {
-        file.component.insert("services".into(), of(machine, "services", before.as_deref()));
+        file.component
+            .insert("services".into(), new_component(machine, "services", previous_component.as_deref()));
     }
     if let Some(machine) = machine.filter(|_| context.root == Path::new("/")) {
         // A point-in-time recovery leaves its cluster stopped.
@@ -105,8 +106,8 @@ pub(crate) fn compose(context: &RescuePlanInput<'_>) -> Result<PlanFile, RescueE
         let needs: Vec<String> =
             file.component.iter().filter(|(_, one)| recovers(one)).map(|(name, _)| name.clone()).collect();
         let mut dumps = context.parts.iter().flat_map(|(_, part)| &part.attachments);
-        let own = dumps.find(|dump| has_window(dump) && resident::directory(dump).is_some());
-        if let Some(daemon) = own
+        let base_backup = dumps.find(|dump| has_window(dump) && resident::directory(dump).is_some());
+        if let Some(daemon) = base_backup
             .and_then(|dump| engines::driver(dump.engine()?).server_control())
             .filter(|_| !needs.is_empty())
         {
@@ -114,14 +115,18 @@ pub(crate) fn compose(context: &RescuePlanInput<'_>) -> Result<PlanFile, RescueE
                 Some(PlanCommand(["service", daemon.defaults().unit, "start"].map(str::to_owned).into()));
             file.component.insert(
                 "recovered".into(),
-                ComponentSpec { run, repeat: true, needs, ..of(machine, "command", None) },
+                ComponentSpec { run, repeat: true, needs, ..new_component(machine, "command", None) },
             );
         }
     }
     if let Some((_, newest)) = context.parts.last() {
         for unit in &units {
             let run = Some(start_server_command(context, unit));
-            let start = ComponentSpec { run, repeat: true, ..of(newest, "command", before.as_deref()) };
+            let start = ComponentSpec {
+                run,
+                repeat: true,
+                ..new_component(newest, "command", previous_component.as_deref())
+            };
             file.component.insert(server(unit), start);
         }
     }
@@ -130,12 +135,17 @@ pub(crate) fn compose(context: &RescuePlanInput<'_>) -> Result<PlanFile, RescueE
 
 /// Removes the components of which every path is excluded, because restoring nothing is an error.
 pub(crate) fn drop_empty_components(file: &mut PlanFile) {
-    let is_idle = |one: &ComponentSpec| {
-        let rule = EntryPatterns::new(&one.exclude).unwrap_or_default();
+    let is_fully_excluded = |one: &ComponentSpec| {
+        let excludes = EntryPatterns::new(&one.exclude).unwrap_or_default();
         !one.paths.is_empty()
-            && one.paths.iter().all(|path| path.parent().is_some() && rule.covers(bytes_of(path), 0, true))
+            && one
+                .paths
+                .iter()
+                .all(|path| path.parent().is_some() && excludes.covers(bytes_of(path), 0, true))
     };
-    while let Some(name) = file.component.iter().find(|(_, one)| is_idle(one)).map(|(name, _)| name.clone()) {
+    while let Some(name) =
+        file.component.iter().find(|(_, one)| is_fully_excluded(one)).map(|(name, _)| name.clone())
+    {
         let inherited = file.component.remove(&name).map(|idle| idle.needs).unwrap_or_default();
         for other in file.component.values_mut().filter(|other| other.needs.contains(&name)) {
             other.needs.retain(|need| *need != name);
@@ -160,18 +170,27 @@ fn server_units<'a>(context: &RescuePlanInput<'a>) -> Vec<&'a str> {
 /// The command that starts the server of `unit` with the restored settings.
 fn start_server_command(context: &RescuePlanInput<'_>, unit: &str) -> PlanCommand {
     let dumps = context.parts.iter().flat_map(|(_, part)| &part.attachments);
-    let own = dumps
+    let servers_with_dirs = dumps
         .filter_map(|dump| Some((engines::server(dump.engine())?.defaults(), resident::directory(dump)?)));
-    let (servers, directories): (Vec<_>, Vec<_>) = own.filter(|(usual, _)| usual.unit == unit).unzip();
-    let words = match servers.first() {
+    let (servers, directories): (Vec<_>, Vec<_>) =
+        servers_with_dirs.filter(|(usual, _)| usual.unit == unit).unzip();
+    let argv = match servers.first() {
         Some(usual) => [
-            vec!["sh", "-c", script!("plan_file/server.sh"), "sh", unit, usual.is_table, usual.data_root],
+            vec![
+                "sh",
+                "-c",
+                script!("plan_file/server.sh"),
+                "sh",
+                unit,
+                usual.table_path_condition,
+                usual.data_root,
+            ],
             directories,
         ]
         .concat(),
         None => vec!["service", unit, "start"],
     };
-    PlanCommand(words.into_iter().map(str::to_owned).collect())
+    PlanCommand(argv.into_iter().map(str::to_owned).collect())
 }
 
 /// Limits `files`, the component for the files of `part`, to what may be restored at this target.
@@ -185,13 +204,17 @@ fn apply_target_excludes(
         context.preserved.iter().cloned().chain(lost.map(|(_, path)| literal_pattern(path))).collect();
     files.exclude.extend(torn_files(part));
     if has_system(context.root) {
-        let kept = system_excludes(&part.source_paths());
+        let system_patterns = system_excludes(&part.source_paths());
         // These directories are the running system's too: they are mounts, and their times keep changing.
-        let tops =
-            kept.iter().filter_map(|pattern| pattern.strip_suffix("/*")).filter(|top| MOUNTED.contains(top));
-        files.exclude.extend(tops.map(str::to_owned).collect::<Vec<_>>().into_iter().chain(kept));
+        let mount_points = system_patterns
+            .iter()
+            .filter_map(|pattern| pattern.strip_suffix("/*"))
+            .filter(|top| SYSTEM_MOUNT_POINTS.contains(top));
+        files
+            .exclude
+            .extend(mount_points.map(str::to_owned).collect::<Vec<_>>().into_iter().chain(system_patterns));
     }
-    if has_system(context.root) || !context.brings_accounts {
+    if has_system(context.root) || !context.restores_accounts {
         files.owners = None;
     }
     files
@@ -219,8 +242,8 @@ fn configure_load(
 pub(crate) fn system_excludes(sources: &[PathBuf]) -> Vec<String> {
     let is_named = |pattern: &str| {
         // The patterns are built in, so they are valid.
-        let rule = EntryPatterns::new(&[pattern.to_owned()]).unwrap_or_default();
-        sources.iter().any(|source| rule.covers(bytes_of(source), 0, true))
+        let matcher = EntryPatterns::new(&[pattern.to_owned()]).unwrap_or_default();
+        sources.iter().any(|source| matcher.covers(bytes_of(source), 0, true))
     };
     CONVERGE_EXCLUDES
         .iter()
@@ -231,6 +254,6 @@ pub(crate) fn system_excludes(sources: &[PathBuf]) -> Vec<String> {
 
 /// Patterns that match the `directories` below `root`, expressed as snapshot paths.
 pub(crate) fn patterns_below<'a>(root: &Path, directories: impl Iterator<Item = &'a Path>) -> Vec<String> {
-    let inside = directories.filter_map(|path| path.strip_prefix(root).ok());
-    inside.filter(|path| *path != Path::new("")).map(literal_pattern).collect()
+    let relative_paths = directories.filter_map(|path| path.strip_prefix(root).ok());
+    relative_paths.filter(|path| *path != Path::new("")).map(literal_pattern).collect()
 }

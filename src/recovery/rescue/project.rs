@@ -29,7 +29,7 @@ use machine::container::record::{
 use machine::container::{ContainerRuntime, release};
 use machine::model::containers::Container;
 
-use crate::plan::files::reading;
+use crate::plan::files::new_browse_context;
 use crate::rescue::context::RescueContext;
 use crate::rescue::error::RescueError;
 use crate::rescue::project::files::ProjectLayout;
@@ -50,7 +50,7 @@ pub(crate) fn read(
     else {
         return Ok(None);
     };
-    let found = context
+    let result = context
         .safeguards
         .authorize_author(context.indexed, snapshot, "its author chose what the project runs")
         .and_then(|()| read_attachment_file(context, snapshot, FILE_NAME))
@@ -60,9 +60,14 @@ pub(crate) fn read(
         .map(|record: ProjectRecord| {
             record.with_faults(attachment.details.get(FAULTS_KEY).map_or("", String::as_str))
         });
-    Ok(found
+    Ok(result
         .inspect_err(|why| {
-            job.report(RecoveryVerdict::Partial, KIND, &attachment.name, format!("the project was not started: {why}"))
+            job.report(
+                RecoveryVerdict::Partial,
+                KIND,
+                &attachment.name,
+                format!("the project was not started: {why}"),
+            )
         })
         .ok())
 }
@@ -75,7 +80,9 @@ pub(crate) fn read_attachment_file(
 ) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     SnapPath::parse(format!("{DIRECTORY}/{name}").as_bytes())
-        .and_then(|path| cat(&reading(context.indexed, context.interrupt), snapshot, &path, &mut bytes))
+        .and_then(|path| {
+            cat(&new_browse_context(context.indexed, context.interrupt), snapshot, &path, &mut bytes)
+        })
         .map_err(|error| error.to_string())?;
     Ok(bytes)
 }
@@ -88,26 +95,26 @@ pub(crate) fn kind_in(context: &RescueContext<'_>, snapshot: &Snapshot, path: &P
 /// The entry of `snapshot` at `path`, if `path` is within its sources; the root has no entry.
 fn entry_in(context: &RescueContext<'_>, snapshot: &Snapshot, path: &Path) -> Option<Option<TreeEntry>> {
     snapshot.source_paths().iter().find(|source| path.starts_with(source))?;
-    let (reading, path) =
-        (reading(context.indexed, context.interrupt), SnapPath::parse(bytes_of(path)).ok()?);
-    look_up(&reading, &root_of(snapshot).ok()?, &path).ok()
+    let (browse_context, path) =
+        (new_browse_context(context.indexed, context.interrupt), SnapPath::parse(bytes_of(path)).ok()?);
+    look_up(&browse_context, &root_of(snapshot).ok()?, &path).ok()
 }
 
 /// Reports the containers that are not started: those that compose cannot create, and those that did not run at the
 /// backup. Their files are restored.
 pub(crate) fn report_unstarted(record: &ProjectRecord, job: &mut JobRecovery) {
-    for one in record
+    for container in record
         .containers
         .iter()
         .filter(|one| record.containers_to_start().all(|other| other.service() != one.service()))
     {
-        let subject = format!("the service {}", one.service());
-        match &one.fault {
+        let subject = format!("the service {}", container.service());
+        match &container.fault {
             Some(fault) => {
                 let why = format!("it {fault} before the backup, and was not started; fix or remove it");
                 job.record_check(CheckRecord::required(subject, CheckResult::not_checked(why)));
             }
-            None => job.skip(subject, "it was not running at backup time; start it manually if needed"),
+            None => job.skip_check(subject, "it was not running at backup time; start it manually if needed"),
         }
     }
     for name in &record.orphans {
@@ -123,11 +130,11 @@ pub(crate) fn report_unstarted(record: &ProjectRecord, job: &mut JobRecovery) {
 #[derive(Clone, Copy)]
 pub(crate) struct ProjectOptions {
     /// Whether data that a project has on this machine may be lost.
-    pub replaces: bool,
+    pub replace_data: bool,
     /// Whether the rescue installs the packages of the lost machine first.
-    pub installs: bool,
+    pub installs_packages: bool,
     /// Whether it restores Docker's settings, which say where volumes are kept and images come from.
-    pub configures: bool,
+    pub restores_docker_settings: bool,
 }
 
 /// A compose project to restore, with its current state on this machine.
@@ -140,15 +147,15 @@ pub(crate) struct ProjectRescue {
     /// The compose command for this project; `None` if there is none.
     compose: Option<Vec<String>>,
     /// The project's containers on this machine.
-    present: Vec<Container>,
+    existing_containers: Vec<Container>,
     /// The path and text of an override file that pins services to their recorded images, where the project's own files
     /// name other images.
-    pins: Option<(PathBuf, String)>,
+    image_pins_file: Option<(PathBuf, String)>,
     /// Override files that compose reads implicitly, and that were added since the snapshot. They would undo
     /// `--replace` at the next start.
     overrides: BTreeSet<PathBuf>,
     layout: ProjectLayout,
-    start: ProjectMode,
+    mode: ProjectMode,
     marker: ProjectMarker,
 }
 
@@ -157,80 +164,94 @@ impl ProjectRescue {
     pub(crate) fn inspect(
         context: &RescueContext<'_>,
         mut record: ProjectRecord,
-        part: &Snapshot,
+        snapshot: &Snapshot,
         options: ProjectOptions,
         job: &mut JobRecovery,
     ) -> Self {
         let mut runtimes = [record.runtime].into_iter().chain(ContainerRuntime::ALL);
-        let found = runtimes.find_map(|one| Some((one, one.volume_directory()?)));
+        let detected = runtimes.find_map(|one| Some((one, one.volume_directory()?)));
         // A Docker that was installed a moment ago runs without the restored settings. One that is in use is not restarted.
         let is_unused = |runtime: ContainerRuntime| {
             runtime.containers(&[]).is_ok_and(|all| all.is_none_or(|all| all.is_empty()))
         };
-        let is_awaited = match &found {
+        let is_runtime_pending = match &detected {
             Some((runtime, _)) => {
-                options.configures
+                options.restores_docker_settings
                     && Path::new("/run/systemd/system").exists()
                     && !runtime.is_podman()
                     && is_unused(*runtime)
             }
-            None => options.installs,
+            None => options.installs_packages,
         };
-        let runtime = found.as_ref().map(|(runtime, _)| *runtime).or(is_awaited.then_some(record.runtime));
+        let runtime =
+            detected.as_ref().map(|(runtime, _)| *runtime).or(is_runtime_pending.then_some(record.runtime));
         let label = format!("label={PROJECT_LABEL}={}", record.name);
-        let present =
-            found.as_ref().and_then(|(runtime, _)| runtime.containers(&["--filter", &label]).ok()?);
-        let present = present.unwrap_or_default();
+        let existing_containers =
+            detected.as_ref().and_then(|(runtime, _)| runtime.containers(&["--filter", &label]).ok()?);
+        let existing_containers = existing_containers.unwrap_or_default();
         // A service that was stopped for the backup, and runs now, must not be left down after the rollback.
-        if options.replaces && !record.is_stopped() {
-            for one in record
+        if options.replace_data && !record.is_stopped() {
+            for container in record
                 .containers
                 .iter_mut()
                 .filter(|one| ["always", "unless-stopped"].contains(&one.restart.as_str()))
             {
-                one.is_running |= present.iter().any(|now| now.name == one.name && now.is_running);
+                container.is_running |=
+                    existing_containers.iter().any(|now| now.name == container.name && now.is_running);
             }
         }
-        let installed = found.as_ref().and_then(|(runtime, _)| runtime.compose_command());
+        let installed = detected.as_ref().and_then(|(runtime, _)| runtime.compose_command());
         // Compose may be installed later, with the packages or the files.
-        let program = installed
-            .unwrap_or_else(|| if options.installs { record.compose_program.clone() } else { Vec::new() });
-        let compose = record.compose_call(&program).filter(|_| runtime.is_some());
-        let mark = ProjectMarker::of(context.scratch, &record.name, part.id);
-        let resolved = read_attachment_file(context, part, RESOLVED_NAME).unwrap_or_default();
-        let pins = release::image_pins(&record, &String::from_utf8_lossy(&resolved));
-        let pins = pins.map(|text| (mark.sibling_path(release::PINS_FILE_SUFFIX), text));
-        let pinning = pins.iter().flat_map(|(file, _)| to_argv(["-f", &file.to_string_lossy()])).collect();
-        let compose = compose.map(|(directory, call)| {
-            [to_argv(["within", &directory.to_string_lossy()]), call, pinning].concat()
+        let program = installed.unwrap_or_else(|| {
+            if options.installs_packages { record.compose_program.clone() } else { Vec::new() }
         });
-        let store = found.map(|(_, store)| store).filter(|_| !is_awaited);
-        if let Some(store) = store.as_ref().filter(|_| options.configures && present.is_empty()) {
-            warn_of_other_store(&record, store, job);
+        let compose = record.compose_call(&program).filter(|_| runtime.is_some());
+        let marker = ProjectMarker::of(context.scratch, &record.name, snapshot.id);
+        let resolved = read_attachment_file(context, snapshot, RESOLVED_NAME).unwrap_or_default();
+        let pins = release::image_pins(&record, &String::from_utf8_lossy(&resolved));
+        let image_pins_file = pins.map(|text| (marker.sibling_path(release::PINS_FILE_SUFFIX), text));
+        let pin_args =
+            image_pins_file.iter().flat_map(|(file, _)| to_argv(["-f", &file.to_string_lossy()])).collect();
+        let compose = compose.map(|(directory, call)| {
+            [to_argv(["within", &directory.to_string_lossy()]), call, pin_args].concat()
+        });
+        let volume_dir = detected.map(|(_, store)| store).filter(|_| !is_runtime_pending);
+        if let Some(volume_dir) =
+            volume_dir.as_ref().filter(|_| options.restores_docker_settings && existing_containers.is_empty())
+        {
+            warn_if_volume_dir_moves(&record, volume_dir, job);
         }
-        let mut places = ProjectLayout::find(context, &record, part, store.as_deref(), &present);
-        let start = ProjectMode::decide(&mark, &record, &present, places.has_data(), options.replaces);
+        let mut layout =
+            ProjectLayout::find(context, &record, snapshot, volume_dir.as_deref(), &existing_containers);
+        let mode = ProjectMode::decide(
+            &marker,
+            &record,
+            &existing_containers,
+            layout.has_data(),
+            options.replace_data,
+        );
         let mut project = Self {
             record,
             runtime,
-            is_runtime_pending: is_awaited,
+            is_runtime_pending,
             compose,
-            present,
-            pins,
+            existing_containers,
+            image_pins_file,
             overrides: BTreeSet::new(),
             layout: ProjectLayout::default(),
-            start,
-            marker: mark,
+            mode,
+            marker,
         };
-        let kept: Vec<Container> = project.present.iter().filter(|one| project.keeps(one)).cloned().collect();
-        if kept.len() < project.present.len() {
-            places = ProjectLayout::find(context, &project.record, part, store.as_deref(), &kept);
+        let reused: Vec<Container> =
+            project.existing_containers.iter().filter(|one| project.reuses(one)).cloned().collect();
+        if reused.len() < project.existing_containers.len() {
+            layout = ProjectLayout::find(context, &project.record, snapshot, volume_dir.as_deref(), &reused);
         }
-        project.layout = places;
-        match project.prepare_replacement(context, part, job) {
+        project.layout = layout;
+        match project.prepare_replacement(context, snapshot, job) {
             Ok(()) => project.report(job),
             Err(why) => {
-                project.start = ProjectMode::Refuse;
+                project.mode = ProjectMode::Refuse;
                 job.report(
                     RecoveryVerdict::Partial,
                     KIND,
@@ -247,10 +268,10 @@ impl ProjectRescue {
     fn prepare_replacement(
         &mut self,
         context: &RescueContext<'_>,
-        part: &Snapshot,
+        snapshot: &Snapshot,
         job: &mut JobRecovery,
     ) -> Result<(), String> {
-        if self.start != ProjectMode::Replace {
+        if self.mode != ProjectMode::Replace {
             return Ok(());
         }
         if let Some(unit) = supervisor(&self.record) {
@@ -260,11 +281,11 @@ impl ProjectRescue {
             ));
         }
         let runtime = self.runtime.filter(|_| !self.is_runtime_pending);
-        let all = runtime.map_or(Ok(None), |runtime| runtime.containers(&[]))?.unwrap_or_default();
-        let spared = self.layout.resolve_sharing(context, &self.record, part, &all)?;
-        let tell = |path: &PathBuf| format!("{}, which is shared and is left unchanged", path.display());
-        job.not_compared.extend(spared.iter().map(tell));
-        let mounts = self.present.iter().flat_map(|one| &one.mounts);
+        let all_containers = runtime.map_or(Ok(None), |runtime| runtime.containers(&[]))?.unwrap_or_default();
+        let preserved = self.layout.resolve_sharing(context, &self.record, snapshot, &all_containers)?;
+        let describe = |path: &PathBuf| format!("{}, which is shared and is left unchanged", path.display());
+        job.not_compared.extend(preserved.iter().map(describe));
+        let mounts = self.existing_containers.iter().flat_map(|one| &one.mounts);
         let added = mounts.filter(|mount| mount.kind == "volume" && self.record.path_of(mount).is_none());
         let added = added.filter(|mount| mount.source.starts_with(&self.record.name));
         job.not_compared.extend(added.map(|mount| {
@@ -272,23 +293,26 @@ impl ProjectRescue {
         }));
         let is_new = |file: &PathBuf| {
             file.file_stem().is_some_and(|stem| stem.as_encoded_bytes().ends_with(b"compose.override"))
-                && kind_in(context, part, &file.canonicalize().unwrap_or_else(|_| file.clone())).is_none()
+                && kind_in(context, snapshot, &file.canonicalize().unwrap_or_else(|_| file.clone())).is_none()
         };
-        self.overrides =
-            self.present.iter().flat_map(|one| files_in_label(one, "config_files")).filter(is_new).collect();
-        let tell = |file: &PathBuf| {
+        self.overrides = self
+            .existing_containers
+            .iter()
+            .flat_map(|one| files_in_label(one, "config_files"))
+            .filter(is_new)
+            .collect();
+        let describe = |file: &PathBuf| {
             format!("{0}, which is not in the snapshot; it is renamed to {0}.replaced", file.display())
         };
-        job.not_compared.extend(self.overrides.iter().map(tell));
+        job.not_compared.extend(self.overrides.iter().map(describe));
         Ok(())
     }
 
     fn report(&self, job: &mut JobRecovery) {
         let (record, name) = (&self.record, job.name.clone());
-        match self.start {
+        match self.mode {
             ProjectMode::Refuse => {
-                let why =
-                    "the project is running or has data on this machine, which may be newer; it was not changed";
+                let why = "the project is running or has data on this machine, which may be newer; it was not changed";
                 return job.add_finding(
                     RecoveryFinding::new(RecoveryVerdict::Partial, KIND, &record.name, why)
                         .with_cause(FindingCause::ProjectExists),
@@ -297,18 +321,19 @@ impl ProjectRescue {
             ProjectMode::Keep => job.mark_in_use(format!("the project {}", record.name)),
             ProjectMode::Restore | ProjectMode::Replace => {}
         }
-        let mut tell = |what: &str, why: String| job.report(RecoveryVerdict::Partial, KIND, what, why);
+        let mut report_partial =
+            |what: &str, why: String| job.report(RecoveryVerdict::Partial, KIND, what, why);
         if self.runtime.is_none() {
             let program = record.runtime.program();
             let why = format!(
                 "only its files are restored, because {program} is not responding; install and start it, then rerun this command"
             );
-            return tell(&record.name, why);
+            return report_partial(&record.name, why);
         }
-        let is_lacking = |one: &&Container| {
+        let is_image_missing = |one: &&Container| {
             record.images.is_empty() && self.runtime.is_some_and(|it| it.image_id(&one.image_id).is_none())
         };
-        let unknown = record.containers.iter().filter(is_lacking).map(|one| {
+        let unknown = record.containers.iter().filter(is_image_missing).map(|one| {
             format!(
                 "whether {} is still the release that {} ran: the snapshot has no digest",
                 one.image, one.name
@@ -316,21 +341,23 @@ impl ProjectRescue {
         });
         let unknown: Vec<String> = unknown.collect();
         for (title, why) in self.layout.external_volume_hints(record, &name) {
-            tell(&title, why);
+            report_partial(&title, why);
         }
         if !self.can_start() {
             let has_file = record.directory.is_some() && !record.compose_files.is_empty();
             let why =
                 if has_file { "compose is not installed" } else { "its compose file was not on the machine" };
-            tell(
+            report_partial(
                 &record.name,
-                format!("the project was not started, because {why}; create its containers, then rerun this command"),
+                format!(
+                    "the project was not started, because {why}; create its containers, then rerun this command"
+                ),
             );
         }
         job.not_compared.extend(unknown);
-        if !record.writable_paths().is_empty() && self.start != ProjectMode::Keep {
+        if !record.writable_paths().is_empty() && self.mode != ProjectMode::Keep {
             let why = "a rescue only starts its services; `lifeboat drill` checks their databases";
-            job.skip(format!("the data files of {}", record.name), why);
+            job.skip_check(format!("the data files of {}", record.name), why);
         }
         report_unstarted(record, job);
     }
@@ -340,16 +367,19 @@ impl ProjectRescue {
             || self
                 .record
                 .containers_to_start()
-                .all(|one| self.present.iter().any(|has| has.name == one.name))
+                .all(|one| self.existing_containers.iter().any(|has| has.name == one.name))
     }
 
-    /// Whether the existing container `one` is reused. Others are removed, and compose creates them again.
-    fn keeps(&self, one: &Container) -> bool {
-        let is_other = |own: &Container| own.name == one.name && own.image_id != one.image_id;
-        match self.start {
+    /// Whether the existing container `container` is reused. Others are removed, and compose creates them again.
+    fn reuses(&self, container: &Container) -> bool {
+        let has_other_image =
+            |own: &Container| own.name == container.name && own.image_id != container.image_id;
+        match self.mode {
             _ if self.compose.is_none() => true,
             ProjectMode::Replace => false,
-            ProjectMode::Restore => one.is_running || !self.record.containers.iter().any(is_other),
+            ProjectMode::Restore => {
+                container.is_running || !self.record.containers.iter().any(has_other_image)
+            }
             ProjectMode::Keep | ProjectMode::Refuse => true,
         }
     }
@@ -357,24 +387,24 @@ impl ProjectRescue {
     /// The snapshot paths of the project's own data. No other job may restore them, because its copy is from a
     /// different point in time. A project that is left alone keeps its compose files and the mounts beside them too.
     pub(crate) fn own_data(&self) -> Vec<PathBuf> {
-        let (record, mut own) = (&self.record, self.layout.own.clone());
-        if matches!(self.start, ProjectMode::Keep | ProjectMode::Refuse) {
+        let (record, mut paths) = (&self.record, self.layout.own_data_dirs.clone());
+        if matches!(self.mode, ProjectMode::Keep | ProjectMode::Refuse) {
             let is_beside =
                 |path: &PathBuf| record.directory.as_ref().is_some_and(|top| path.starts_with(top));
-            own.extend(record.files().chain(record.mounted_paths().filter(is_beside)));
+            paths.extend(record.files().chain(record.mounted_paths().filter(is_beside)));
         }
-        own
+        paths
     }
 
     /// Whether `path` is inside one of the project's folders without belonging to the project.
-    pub(crate) fn merely_contains(&self, path: &Path) -> bool {
+    pub(crate) fn contains_foreign(&self, path: &Path) -> bool {
         self.record.saves_incidentally(path)
     }
 
     /// Whether the rescue may write the file `path` of this machine, even if it is a database.
     pub(crate) fn overwrites(&self, path: &Path) -> bool {
-        match self.start {
-            ProjectMode::Restore => self.layout.has_file(&self.record, &self.layout.own, path),
+        match self.mode {
+            ProjectMode::Restore => self.layout.has_file(&self.record, &self.layout.own_data_dirs, path),
             ProjectMode::Replace => self.layout.has_file(&self.record, &self.record.writable_paths(), path),
             ProjectMode::Keep | ProjectMode::Refuse => false,
         }
@@ -382,19 +412,19 @@ impl ProjectRescue {
 
     /// Whether the project's programs are stopped before its files are written.
     pub(crate) fn is_stopped(&self) -> bool {
-        self.start == ProjectMode::Replace
+        self.mode == ProjectMode::Replace
     }
 }
 
 /// Adds a finding to `job` if the restored settings will make the runtime look for its volumes elsewhere than in
-/// `store`.
-fn warn_of_other_store(record: &ProjectRecord, store: &Path, job: &mut JobRecovery) {
+/// `volume_dir`.
+fn warn_if_volume_dir_moves(record: &ProjectRecord, volume_dir: &Path, job: &mut JobRecovery) {
     let mut volumes = record.volumes.iter().filter(|saved| saved.volume.backing() == VolumeBacking::Runtime);
-    if volumes.any(|saved| !Path::new(&saved.volume.path).starts_with(store)) {
+    if volumes.any(|saved| !Path::new(&saved.volume.path).starts_with(volume_dir)) {
         let why = format!(
             "its volumes are restored to {}, but Docker's restored settings may specify another directory; correct \
              `data-root` in them before Docker restarts",
-            store.display()
+            volume_dir.display()
         );
         job.report(RecoveryVerdict::Partial, KIND, &record.name, why);
     }

@@ -13,9 +13,9 @@ use engine::text::format::seconds;
 use serde::{Deserialize, Serialize};
 
 /// The name of the check that compares files.
-pub const FILES: &str = "files";
+pub const FILES_CHECK: &str = "files";
 /// The name of the check of the RTO.
-pub const RECOVERY_TIME: &str = "recovery time";
+pub const RECOVERY_TIME_CHECK: &str = "recovery time";
 /// Maximum number of exclude patterns listed in a summary.
 const PATTERNS_NAMED_MAX: usize = 5;
 
@@ -215,7 +215,7 @@ pub enum FindingCause {
     /// The server has databases of the dump, which was therefore not loaded. It lacks the `absent` ones.
     DatabaseExists { snapshot: SnapshotId, absent: Vec<String> },
     /// These databases of the dump are not in the server.
-    Absent { snapshot: SnapshotId, databases: Vec<String> },
+    DatabasesMissing { snapshot: SnapshotId, databases: Vec<String> },
     /// An earlier rescue loaded the dump, and what the server has cannot be confirmed.
     Unconfirmed,
     /// A package, an account, a unit or a leftover container could not be set up. No data are missing for it.
@@ -248,7 +248,7 @@ impl RecoveryFinding {
 
     pub(crate) fn of_path(verdict: RecoveryVerdict, path: &Path, why: impl Into<String>) -> Self {
         let subject = FindingSubject::Path(path.to_owned());
-        Self { subject, ..Self::new(verdict, FILES, show(bytes_of(path)), why) }
+        Self { subject, ..Self::new(verdict, FILES_CHECK, show(bytes_of(path)), why) }
     }
 
     pub(crate) fn of_dump(verdict: RecoveryVerdict, dump: &str, why: impl Into<String>) -> Self {
@@ -290,7 +290,7 @@ impl JobRecovery {
 
     /// Adds the result of a check. The recovery is partial if it has failed, or is required and has not run.
     pub fn record_check(&mut self, check: CheckRecord) {
-        match check.result.why() {
+        match check.result.reason() {
             None => self.register_check(&check.subject),
             Some(why) if check.prevents_success() => {
                 let finding =
@@ -302,27 +302,27 @@ impl JobRecovery {
     }
 
     /// Lists `subject` as not checked, which does not make the recovery partial.
-    pub fn skip(&mut self, subject: impl Into<String>, why: impl Into<String>) {
+    pub fn skip_check(&mut self, subject: impl Into<String>, why: impl Into<String>) {
         self.record_check(CheckRecord::optional(subject, CheckResult::not_checked(why)));
     }
 
     /// The result of each check. Records of earlier releases have only the names and the findings.
     pub(crate) fn results(&self) -> Vec<CheckRecord> {
-        let of = |name: &String| {
-            let own = || self.findings.iter().filter(|finding| finding.check == *name);
-            let result = match own().max_by_key(|finding| (!finding.is_not_checked, finding.verdict)) {
+        let check_record = |name: &String| {
+            let findings = || self.findings.iter().filter(|finding| finding.check == *name);
+            let result = match findings().max_by_key(|finding| (!finding.is_not_checked, finding.verdict)) {
                 Some(finding) if finding.is_not_checked => CheckResult::not_checked(&finding.why),
                 Some(finding) => CheckResult::failed(&finding.why),
                 None => CheckResult::Passed,
             };
             CheckRecord::required(name, result)
         };
-        let left_out = self.results.iter().filter(|check| !self.checks.contains(&check.subject));
-        self.checks.iter().map(of).chain(left_out.cloned()).collect()
+        let other_results = self.results.iter().filter(|check| !self.checks.contains(&check.subject));
+        self.checks.iter().map(check_record).chain(other_results.cloned()).collect()
     }
 
     /// Whether this recovery uses the snapshot `id`.
-    pub fn uses(&self, id: SnapshotId) -> bool {
+    pub fn uses_snapshot(&self, id: SnapshotId) -> bool {
         self.snapshots.iter().any(|tested| tested.id == id)
     }
 
@@ -337,13 +337,14 @@ impl JobRecovery {
     }
 
     /// Records that files which match `patterns` were neither restored nor compared.
-    pub(crate) fn exclude(&mut self, patterns: &[&str]) {
-        let whole = format!("files that match {}", patterns.join(" "));
+    pub(crate) fn record_excluded(&mut self, patterns: &[&str]) {
+        let full_text = format!("files that match {}", patterns.join(" "));
         if patterns.len() > PATTERNS_NAMED_MAX {
-            let short = format!("files that match {} patterns, which the report lists", patterns.len());
-            self.abridged.insert(whole.clone(), short);
+            let abridged_text =
+                format!("files that match {} patterns, which the report lists", patterns.len());
+            self.abridged.insert(full_text.clone(), abridged_text);
         }
-        self.not_compared.extend((!patterns.is_empty()).then_some(whole));
+        self.not_compared.extend((!patterns.is_empty()).then_some(full_text));
     }
 
     /// Records that a database file at the target was skipped because it is in use.
@@ -372,20 +373,20 @@ impl JobRecovery {
     /// The checks, each with its worst finding.
     pub(crate) fn check_verdicts(&self) -> impl Iterator<Item = (&str, RecoveryVerdict)> {
         self.checks.iter().map(|check| {
-            let own = self.findings.iter().filter(|finding| finding.check == *check);
-            (check.as_str(), own.map(|finding| finding.verdict).max().unwrap_or_default())
+            let findings = self.findings.iter().filter(|finding| finding.check == *check);
+            (check.as_str(), findings.map(|finding| finding.verdict).max().unwrap_or_default())
         })
     }
 
     /// Compares the measured times with the objectives, and adds a finding if nothing was compared.
     pub(crate) fn evaluate_objectives(&mut self) {
-        if let Some(wanted) = self.rpo_wanted_seconds {
+        if let Some(rpo_limit) = self.rpo_wanted_seconds {
             self.register_check("recovery point");
-            if self.rpo_seconds > wanted {
+            if self.rpo_seconds > rpo_limit {
                 let why = format!(
                     "the data is {} old; the limit is {}",
                     seconds(self.rpo_seconds as f64),
-                    seconds(wanted as f64)
+                    seconds(rpo_limit as f64)
                 );
                 self.report(RecoveryVerdict::ObjectiveMissed, "recovery point", "RPO", why);
             }
@@ -393,28 +394,30 @@ impl JobRecovery {
         let is_incomplete = self.findings.iter().any(|found| found.verdict >= RecoveryVerdict::Partial);
         match self.rto_wanted_seconds {
             None => {}
-            Some(_) if self.is_sample => self.skip(RECOVERY_TIME, "only a sample was restored"),
+            Some(_) if self.is_sample => self.skip_check(RECOVERY_TIME_CHECK, "only a sample was restored"),
             Some(wanted) if self.rto_seconds > wanted as f64 => {
                 let why = format!(
                     "the recovery took {}; the limit is {}",
                     seconds(self.rto_seconds),
                     seconds(wanted as f64)
                 );
-                self.report(RecoveryVerdict::ObjectiveMissed, RECOVERY_TIME, "RTO", why);
+                self.report(RecoveryVerdict::ObjectiveMissed, RECOVERY_TIME_CHECK, "RTO", why);
             }
-            Some(_) if is_incomplete => self.skip(RECOVERY_TIME, "the recovery was not complete"),
-            Some(_) => self.register_check(RECOVERY_TIME),
+            Some(_) if is_incomplete => self.skip_check(RECOVERY_TIME_CHECK, "the recovery was not complete"),
+            Some(_) => self.register_check(RECOVERY_TIME_CHECK),
         }
         let ComparedTotals { files, databases, .. } = self.compared;
-        let is_idle = files == 0 && databases == 0 && self.in_use.is_empty() && self.survived.is_empty();
-        if is_idle && self.verdict() < RecoveryVerdict::Partial {
+        let nothing_compared =
+            files == 0 && databases == 0 && self.in_use.is_empty() && self.survived.is_empty();
+        if nothing_compared && self.verdict() < RecoveryVerdict::Partial {
             let why = if self.is_sample {
                 "nothing was compared: the sample has no files; use a larger one"
             } else {
                 "nothing was compared: the snapshot has no files"
             };
             self.add_finding(
-                RecoveryFinding::new(RecoveryVerdict::Partial, FILES, &self.name, why).not_checked(true),
+                RecoveryFinding::new(RecoveryVerdict::Partial, FILES_CHECK, &self.name, why)
+                    .not_checked(true),
             );
         }
         self.results = self.results();

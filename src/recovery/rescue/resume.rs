@@ -19,27 +19,27 @@ use crate::plan::artefact::BuiltPlan;
 use crate::plan::build::databases::read_manifest;
 use crate::plan::command_env::InheritedEnvironment;
 use crate::plan::error::PlanError;
-use crate::plan::files::reading;
+use crate::plan::files::new_browse_context;
 use crate::plan::load::{DumpLoader, LoadOutcome};
 use crate::rescue::context::RescueContext;
 use crate::rescue::error::RescueError;
-use crate::rescue::evaluate::{DumpStepResult, by_dump, describe_uncompared};
+use crate::rescue::evaluate::{DumpStepResult, describe_uncompared, steps_by_dump};
 use crate::rescue::record::{FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict, dump_check_name};
-use crate::rescue::state::{LoadedDumps, RestoredDatabases, loaded, partly_loaded};
+use crate::rescue::state::{LoadedDumps, RestoredDatabases, loaded_dumps, partly_loaded_dumps};
 
 /// The databases of unfinished dumps in `snapshots` that need no loading: an earlier rescue has restored
 /// them, and they are not known to be missing.
 pub(crate) fn restored_databases(context: &RescueContext<'_>, snapshots: &[&Snapshot]) -> RestoredDatabases {
-    let mut restored = partly_loaded(context.scratch);
+    let mut restored = partly_loaded_dumps(context.scratch);
     restored.retain(|(id, name), databases| {
         let mut parts = snapshots.iter().filter(|snapshot| snapshot.id == *id);
         let Some(server) = parts.find_map(|snapshot| TargetServer::of(context, snapshot, name)) else {
             return false;
         };
         // The server may be one that the plan starts.
-        for (one, is_there) in server.presence().unwrap_or_default() {
-            if !is_there {
-                databases.remove(&one.database);
+        for (check, exists) in server.query_presence().unwrap_or_default() {
+            if !exists {
+                databases.remove(&check.database);
             }
         }
         !databases.is_empty()
@@ -55,28 +55,39 @@ pub(crate) fn reconcile_loads(
     restored: &RestoredDatabases,
     jobs: &mut [JobRecovery],
 ) -> Result<LoadedDumps, RescueError> {
-    let (whole, repository) = (loaded(context.scratch), context.indexed.repository());
+    let (fully_loaded, repository) = (loaded_dumps(context.scratch), context.indexed.repository());
     let mut loads = LoadedDumps::default();
-    for (key, steps) in by_dump(plan, record) {
+    for (key, steps) in steps_by_dump(plan, record) {
         let (id, name) = &key;
-        let Some(begin) = steps.iter().find(|one| *one.task == LoadTask::Preflight) else { continue };
-        let Some(job) = jobs.iter_mut().find(|job| job.uses(*id)) else { continue };
+        let Some(preflight) = steps.iter().find(|one| *one.task == LoadTask::Preflight) else { continue };
+        let Some(job) = jobs.iter_mut().find(|job| job.uses_snapshot(*id)) else { continue };
         let snapshot = listing::find(repository.client(), repository.keyring(), &id.to_string());
         let snapshot = snapshot.map_err(PlanError::Snapshot)?;
         let Some(server) = TargetServer::of(context, &snapshot, name) else { continue };
-        let before = restored.get(&key).cloned().unwrap_or_default();
-        if begin.record.cause == Some(FailureCause::Exists) && before.is_empty() && whole.contains(&key) {
+        let already_restored = restored.get(&key).cloned().unwrap_or_default();
+        if preflight.record.cause == Some(FailureCause::Exists)
+            && already_restored.is_empty()
+            && fully_loaded.contains(&key)
+        {
             job.findings.retain(|one| {
                 !(one.is_about(name) && matches!(one.problem, FindingCause::DatabaseExists { .. }))
             });
             job.not_compared.retain(|what| *what != dump_check_name(name));
-            server.compare(&before, true, job);
-        } else if begin.record.cause == Some(FailureCause::Exists) {
-            server.report_conflicts(&before, whole.iter().any(|(_, other)| other == name), job);
-        } else if begin.record.is_done() {
+            server.compare(&already_restored, true, job);
+        } else if preflight.record.cause == Some(FailureCause::Exists) {
+            server.report_conflicts(
+                &already_restored,
+                fully_loaded.iter().any(|(_, other)| other == name),
+                job,
+            );
+        } else if preflight.record.is_done() {
             let is_done = steps.iter().all(|one| one.record.is_done());
-            if !before.is_empty() {
-                server.compare(&before, is_done && !steps.iter().any(|one| one.task.is_verification()), job);
+            if !already_restored.is_empty() {
+                server.compare(
+                    &already_restored,
+                    is_done && !steps.iter().any(|one| one.task.is_verification()),
+                    job,
+                );
             }
             // Default databases exist on every server, so their presence cannot prevent a second load.
             if is_done
@@ -86,7 +97,7 @@ pub(crate) fn reconcile_loads(
             {
                 loads.complete.insert(key.clone());
             } else {
-                loads.partial.insert(key.clone(), &before | &finished_databases(&steps));
+                loads.partial.insert(key.clone(), &already_restored | &finished_databases(&steps));
             }
         }
     }
@@ -95,11 +106,11 @@ pub(crate) fn reconcile_loads(
 
 /// The databases all of whose `steps` are done.
 fn finished_databases(steps: &[DumpStepResult<'_>]) -> BTreeSet<String> {
-    let of = |is_done: bool| -> BTreeSet<String> {
-        let own = steps.iter().filter(|one| one.record.is_done() == is_done);
-        own.filter_map(|one| one.task.database()).map(str::to_owned).collect()
+    let databases_where = |is_done: bool| -> BTreeSet<String> {
+        let matching = steps.iter().filter(|one| one.record.is_done() == is_done);
+        matching.filter_map(|one| one.task.database()).map(str::to_owned).collect()
     };
-    &of(true) - &of(false)
+    &databases_where(true) - &databases_where(false)
 }
 
 /// The result of comparing loaded databases again.
@@ -107,11 +118,11 @@ fn finished_databases(steps: &[DumpStepResult<'_>]) -> BTreeSet<String> {
 struct RecheckResult {
     /// Databases that the server does not have.
     absent: Vec<String>,
-    lacks_table: bool,
+    is_table_missing: bool,
     differs: bool,
     /// Whether the rows were compared rather than just counted.
-    has_rows: bool,
-    rows: u64,
+    rows_compared: bool,
+    row_count: u64,
 }
 
 /// The server that a dump is loaded into. Nothing here changes it.
@@ -127,43 +138,47 @@ impl<'a> TargetServer<'a> {
     }
 
     fn run(&self, action: &PlanAction) -> Result<LoadOutcome, LoadError> {
-        let reading = reading(self.context.indexed, self.context.interrupt);
-        let loader = DumpLoader::new(reading, self.snapshot, self.context.safeguards);
+        let browse_context = new_browse_context(self.context.indexed, self.context.interrupt);
+        let loader = DumpLoader::new(browse_context, self.snapshot, self.context.safeguards);
         loader.execute(action, &InheritedEnvironment::default())
     }
 
     /// Each database of the dump, and whether the server has it.
-    fn presence(&self) -> Result<Vec<(PresenceCheck, bool)>, String> {
-        let ask =
+    fn query_presence(&self) -> Result<Vec<(PresenceCheck, bool)>, String> {
+        let query =
             |one: PresenceCheck| self.run(&one.action).map(|found| (one, found == LoadOutcome::AlreadyDone));
         presence_checks(self.dump, &LoadTarget::default())
             .into_iter()
-            .map(ask)
+            .map(query)
             .collect::<Result<_, _>>()
-            .map_err(|error| error.why)
+            .map_err(|error| error.message)
     }
 
     /// Reports the existing databases that block the load, and those that are missing as a result.
     fn report_conflicts(&self, restored: &BTreeSet<String>, is_known: bool, job: &mut JobRecovery) {
-        let Ok(all) = self.presence() else { return };
-        let names = |wanted: bool| -> Vec<String> {
-            let own =
-                all.iter().filter(|(one, _)| !one.is_default_database && !restored.contains(&one.database));
-            own.filter(|(_, is_there)| *is_there == wanted).map(|(one, _)| one.database.clone()).collect()
+        let Ok(presence) = self.query_presence() else { return };
+        let names = |exists: bool| -> Vec<String> {
+            let matching = presence
+                .iter()
+                .filter(|(one, _)| !one.is_default_database && !restored.contains(&one.database));
+            matching
+                .filter(|(_, is_there)| *is_there == exists)
+                .map(|(one, _)| one.database.clone())
+                .collect()
         };
-        let (there, lacking) = (names(true).join(", "), names(false));
+        let (existing, missing) = (names(true).join(", "), names(false));
         let mut why = format!(
-            "this dump was not loaded, because the server already has {there}, which may have newer data; \
+            "this dump was not loaded, because the server already has {existing}, which may have newer data; \
              nothing there was changed"
         );
         why.extend(is_known.then_some(" (an earlier rescue loaded a dump with this name)"));
-        why.extend((!lacking.is_empty()).then(|| format!("; the server is missing {}", lacking.join(", "))));
+        why.extend((!missing.is_empty()).then(|| format!("; the server is missing {}", missing.join(", "))));
         for finding in &mut job.findings {
             if let FindingCause::DatabaseExists { snapshot, absent } = &mut finding.problem
                 && *snapshot == self.snapshot.id
                 && finding.what == self.dump.name
             {
-                (finding.why, *absent) = (why.clone(), lacking.clone());
+                (finding.why, *absent) = (why.clone(), missing.clone());
             }
         }
     }
@@ -177,21 +192,22 @@ impl<'a> TargetServer<'a> {
             Ok(RecheckResult { absent: databases, .. }) if !databases.is_empty() => {
                 let verb = if databases.len() == 1 { "is" } else { "are" };
                 let why = format!("{} {verb} now missing", databases.join(", "));
-                (why, FindingCause::Absent { snapshot: self.snapshot.id, databases })
+                (why, FindingCause::DatabasesMissing { snapshot: self.snapshot.id, databases })
             }
             // Only the users know whether the table was dropped on purpose or lost.
-            Ok(again) if again.lacks_table => {
+            Ok(again) if again.is_table_missing => {
                 let why = "a table of the dump is now missing; the database is left unchanged";
                 (why.to_owned(), FindingCause::Unconfirmed)
             }
             // The databases were complete when loaded, so the differences are later changes.
             Ok(again) if again.differs => return job.mark_in_use(check),
             Ok(again) => {
-                job.not_compared.extend(is_all.then(|| describe_uncompared(&check, again.has_rows)));
+                job.not_compared.extend(is_all.then(|| describe_uncompared(&check, again.rows_compared)));
                 job.compared.databases += u64::from(is_all);
-                job.compared.rows += again.rows;
+                job.compared.rows += again.row_count;
                 let part = if only.is_empty() { "" } else { "a part of " };
-                let note = format!("{part}{check} of {} was already loaded, and has been compared again", job.name);
+                let note =
+                    format!("{part}{check} of {} was already loaded, and has been compared again", job.name);
                 return self.context.operator.note(&note);
             }
         };
@@ -208,31 +224,32 @@ impl<'a> TargetServer<'a> {
         let is_wanted = |one: &PresenceCheck| {
             !one.is_default_database && (only.is_empty() || only.contains(&one.database))
         };
-        let absent = self.presence()?.into_iter().filter(|(one, is_there)| !is_there && is_wanted(one));
-        let mut again = RecheckResult {
+        let absent = self.query_presence()?.into_iter().filter(|(one, exists)| !exists && is_wanted(one));
+        let mut result = RecheckResult {
             absent: absent.map(|(one, _)| one.database).collect(),
             ..RecheckResult::default()
         };
-        if !again.absent.is_empty() {
-            return Ok(again);
+        if !result.absent.is_empty() {
+            return Ok(result);
         }
-        let reading = reading(self.context.indexed, self.context.interrupt);
-        let manifest = read_manifest(&reading, self.snapshot, self.dump).map_err(|error| chain(&error))?;
+        let browse_context = new_browse_context(self.context.indexed, self.context.interrupt);
+        let manifest =
+            read_manifest(&browse_context, self.snapshot, self.dump).map_err(|error| chain(&error))?;
         let (databases, snapshot) = (only.iter().cloned().collect(), self.snapshot.id.short());
-        let target = LoadTarget { resumes: true, databases, snapshot, ..LoadTarget::default() };
+        let target = LoadTarget { is_resuming: true, databases, snapshot, ..LoadTarget::default() };
         for action in actions(self.dump, manifest.as_ref(), &target).map_err(|error| chain(&error))? {
             if !action.task().is_some_and(LoadTask::is_verification) {
                 continue;
             }
-            again.has_rows |= action.compares_contents();
-            again.rows += action.rows.unwrap_or(0);
+            result.rows_compared |= action.compares_contents();
+            result.row_count += action.rows.unwrap_or(0);
             let Err(error) = self.run(&action) else { continue };
             match error.cause {
-                Some(FailureCause::TableAbsent) => again.lacks_table = true,
-                Some(FailureCause::Differs) => again.differs = true,
-                _ => return Err(error.why),
+                Some(FailureCause::TableAbsent) => result.is_table_missing = true,
+                Some(FailureCause::Differs) => result.differs = true,
+                _ => return Err(error.message),
             }
         }
-        Ok(again)
+        Ok(result)
     }
 }

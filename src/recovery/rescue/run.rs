@@ -28,16 +28,16 @@ pub fn execute(
     let mut options = ApplyOptions { confirmed: confirmed.to_vec(), ..ApplyOptions::default() };
     let (steps, mut record) = (&plan.content.steps, None);
     let is_load = |step: &PlanStep| step.dump().is_some();
-    let late = deferred_steps(steps);
+    let deferred = deferred_steps(steps);
     for step in steps {
-        if !late.contains(step.id.as_str()) {
+        if !deferred.contains(step.id.as_str()) {
             options.only.push(step.id.clone());
         }
         let StepWork::Files(files) = &step.work else { continue };
         let restored = apply_despite_failures(context, plan, &mut options, &mut host.jobs)?;
         let step_record = restored.steps.iter().find(|step_record| step_record.id == step.id);
-        let is_given_up = step_record.is_some_and(|step_record| step_record.state == PlanStepState::Assumed);
-        if let Some(job) = job_of(&mut host.jobs, step).filter(|_| !is_given_up) {
+        let is_abandoned = step_record.is_some_and(|step_record| step_record.state == PlanStepState::Assumed);
+        if let Some(job) = job_of(&mut host.jobs, step).filter(|_| !is_abandoned) {
             compare_restored_files(context, plan, (step, files), step_record, job)?;
         }
         if !step_record.is_some_and(|step_record| step_record.is_done()) {
@@ -47,22 +47,22 @@ pub fn execute(
         record = (options.only.len() == steps.len()).then_some(restored);
     }
     if steps.iter().any(is_load) {
-        let mut inspections: Vec<&PlanStep> =
+        let mut pending: Vec<&PlanStep> =
             steps.iter().filter(|step| step.performs(&LoadTask::Preflight)).collect();
-        while let Some(inspection) = inspections.pop() {
+        while let Some(inspection) = pending.pop() {
             options.only.push(inspection.id.clone());
-            inspections.extend(
+            pending.extend(
                 steps
                     .iter()
                     .filter(|step| inspection.needs.contains(&step.id) && !options.only.contains(&step.id)),
             );
         }
-        let looked = if options.only.is_empty() {
+        let preflight_record = if options.only.is_empty() {
             None
         } else {
             Some(apply_despite_failures(context, plan, &mut options, &mut host.jobs)?)
         };
-        before_load(loadable_dumps(plan, looked.as_ref()))?;
+        before_load(loadable_dumps(plan, preflight_record.as_ref()))?;
     }
     options.only.clear();
     let record = match record {
@@ -78,13 +78,13 @@ pub fn execute(
 
 /// The steps that load a dump, or wait for one that does. They run after all files were compared.
 fn deferred_steps(steps: &[PlanStep]) -> BTreeSet<&str> {
-    let mut late = BTreeSet::new();
+    let mut deferred = BTreeSet::new();
     for step in steps {
-        if step.dump().is_some() || step.needs.iter().any(|need| late.contains(need.as_str())) {
-            late.insert(step.id.as_str());
+        if step.dump().is_some() || step.needs.iter().any(|need| deferred.contains(need.as_str())) {
+            deferred.insert(step.id.as_str());
         }
     }
-    late
+    deferred
 }
 
 /// Applies the plan, and continues after failed steps. Failures to set up the machine, such as an unavailable package,
@@ -95,25 +95,25 @@ fn apply_despite_failures(
     options: &mut ApplyOptions,
     jobs: &mut [JobRecovery],
 ) -> Result<RunRecord, RescueError> {
-    let mut done: Vec<StepRecord> = Vec::new();
+    let mut earlier_records: Vec<StepRecord> = Vec::new();
     loop {
         let mut record = apply_plan(context, plan, options)?;
         for step_record in &mut record.steps {
-            if let Some(earlier) = done.iter().find(|earlier| earlier.id == step_record.id) {
+            if let Some(earlier) = earlier_records.iter().find(|earlier| earlier.id == step_record.id) {
                 step_record.clone_from(earlier);
             }
         }
         let mut should_continue = false;
         for (step, step_record) in plan.content.steps.iter().zip(&record.steps) {
-            let is_other = matches!(step.work, StepWork::Files(_)) || step.dump().is_some();
-            if is_other || step_record.state != PlanStepState::Failed {
+            let is_data_step = matches!(step.work, StepWork::Files(_)) || step.dump().is_some();
+            if is_data_step || step_record.state != PlanStepState::Failed {
                 continue;
             }
             // Installers are verbose, and print the cause of a failure on the last line.
             let why = step_record.why.as_deref().unwrap_or_default();
             let why = why.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
-            let is_machine = ["users", "packages", "services"].contains(&step.component.as_str());
-            let problem = if is_machine { FindingCause::SystemSetup } else { FindingCause::Other };
+            let is_system_setup = ["users", "packages", "services"].contains(&step.component.as_str());
+            let problem = if is_system_setup { FindingCause::SystemSetup } else { FindingCause::Other };
             let finding = RecoveryFinding::new(RecoveryVerdict::Partial, &step.id, &step.title, why)
                 .with_cause(problem);
             job_of(jobs, step).into_iter().for_each(|job| job.add_finding(finding.clone()));
@@ -124,8 +124,8 @@ fn apply_despite_failures(
             return Ok(record);
         }
         // A run ends once every step has been attempted, and the next run would repeat them all.
-        done = record.steps.into_iter().filter(StepRecord::is_done).collect();
-        options.assume_done.extend(done.iter().map(|step_record| step_record.id.clone()));
+        earlier_records = record.steps.into_iter().filter(StepRecord::is_done).collect();
+        options.assume_done.extend(earlier_records.iter().map(|step_record| step_record.id.clone()));
     }
 }
 
@@ -142,18 +142,19 @@ fn steps_to_abandon(failed: &PlanStep, steps: &[PlanStep]) -> Vec<String> {
 }
 
 /// The dumps that are safe to load, because their databases do not exist yet or were created by this rescue.
-/// A dump qualifies if the inspection of its server succeeded in `looked`.
-fn loadable_dumps(plan: &BuiltPlan, looked: Option<&RunRecord>) -> BTreeSet<DumpKey> {
+/// A dump qualifies if the inspection of its server succeeded in `preflight_record`.
+fn loadable_dumps(plan: &BuiltPlan, preflight_record: Option<&RunRecord>) -> BTreeSet<DumpKey> {
     let has_failed = |step: &PlanStep| {
-        let step_record =
-            looked.and_then(|record| record.steps.iter().find(|step_record| step_record.id == step.id));
+        let step_record = preflight_record
+            .and_then(|record| record.steps.iter().find(|step_record| step_record.id == step.id));
         step.performs(&LoadTask::Preflight) && !step_record.is_some_and(|step_record| step_record.is_done())
     };
     let steps = || plan.content.steps.iter();
-    let taken: BTreeSet<DumpKey> = steps().filter(|step| has_failed(step)).filter_map(dump_key_of).collect();
-    steps().filter_map(dump_key_of).filter(|dump| !taken.contains(dump)).collect()
+    let blocked: BTreeSet<DumpKey> =
+        steps().filter(|step| has_failed(step)).filter_map(dump_key_of).collect();
+    steps().filter_map(dump_key_of).filter(|dump| !blocked.contains(dump)).collect()
 }
 
 fn job_of<'a>(jobs: &'a mut [JobRecovery], step: &PlanStep) -> Option<&'a mut JobRecovery> {
-    jobs.iter_mut().find(|job| job.uses(step.snapshot))
+    jobs.iter_mut().find(|job| job.uses_snapshot(step.snapshot))
 }

@@ -22,36 +22,36 @@ const DATA_DIR_ROOTS: [(&str, usize); 3] =
 const MARKER_FILES: [&str; 2] = ["PG_VERSION", "ibdata1"];
 
 /// The data directories in `snapshot`.
-pub(crate) fn directories(
-    reading: &BrowseContext<'_>,
+pub(crate) fn data_directories(
+    browse_context: &BrowseContext<'_>,
     snapshot: &Snapshot,
 ) -> Result<Vec<PathBuf>, BrowseError> {
-    let mut found = Vec::new();
-    for (place, levels) in DATA_DIR_ROOTS {
-        let mut level = vec![PathBuf::from(place)];
-        for _ in 0..levels {
-            let inside: Result<Vec<_>, _> =
-                level.iter().map(|dir| list_entries(reading, snapshot, dir)).collect();
-            let dirs = inside?.into_iter().flatten().filter(|(_, kind)| *kind == EntryKind::Dir);
-            level = dirs.map(|(path, _)| path).collect();
+    let mut data_dirs = Vec::new();
+    for (base, depth) in DATA_DIR_ROOTS {
+        let mut candidates = vec![PathBuf::from(base)];
+        for _ in 0..depth {
+            let children: Result<Vec<_>, _> =
+                candidates.iter().map(|dir| list_entries(browse_context, snapshot, dir)).collect();
+            let dirs = children?.into_iter().flatten().filter(|(_, kind)| *kind == EntryKind::Dir);
+            candidates = dirs.map(|(path, _)| path).collect();
         }
-        for dir in level {
-            let entries = list_entries(reading, snapshot, &dir)?;
+        for dir in candidates {
+            let entries = list_entries(browse_context, snapshot, &dir)?;
             if MARKER_FILES.iter().any(|mark| entries.iter().any(|(path, _)| path.ends_with(mark))) {
-                found.push(dir);
+                data_dirs.push(dir);
             }
         }
     }
-    Ok(found)
+    Ok(data_dirs)
 }
 
 /// Whether `snapshot` has a server's data in `dir` that was copied while the server was stopped.
 pub(crate) fn was_stopped(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     snapshot: &Snapshot,
     dir: &Path,
 ) -> Result<bool, BrowseError> {
-    let entries = list_entries(reading, snapshot, dir)?;
+    let entries = list_entries(browse_context, snapshot, dir)?;
     let has = |name: &[u8]| entries.iter().any(|(path, _)| path.ends_with(path_of(name)));
     Ok(ServerFamily::stored_in(has).is_some()
         && ServerFamily::running_in(|name| has(name).then_some(1)).is_none())
@@ -59,22 +59,22 @@ pub(crate) fn was_stopped(
 
 /// The path and kind of each entry in `dir`, or of `dir` itself if it is a file; empty if it does not exist.
 pub(crate) fn list_entries(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     snapshot: &Snapshot,
     dir: &Path,
 ) -> Result<Vec<(PathBuf, EntryKind)>, BrowseError> {
     let list = || {
         let root = root_of(snapshot)?;
-        let tree = match look_up(reading, &root, &SnapPath::parse(bytes_of(dir))?)? {
+        let tree = match look_up(browse_context, &root, &SnapPath::parse(bytes_of(dir))?)? {
             Some(entry) if entry.kind != EntryKind::Dir => return Ok(vec![(dir.to_owned(), entry.kind)]),
             entry => entry.map_or(root, |entry| entry.chunks),
         };
-        let entries = reading.tree(bytes_of(dir), &tree)?.into_iter();
+        let entries = browse_context.read_tree(bytes_of(dir), &tree)?.into_iter();
         Ok::<_, BrowseError>(entries.map(|entry| (dir.join(path_of(entry.name)), entry.kind)).collect())
     };
     match list() {
         // Unreadable directories are reported when they are restored.
-        Err(error) if error.is_partial() => Ok(Vec::new()),
+        Err(error) if error.is_localized_damage() => Ok(Vec::new()),
         Err(BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. }) => Ok(Vec::new()),
         listed => listed,
     }

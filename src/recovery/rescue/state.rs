@@ -19,10 +19,10 @@ use crate::rescue::error::RescueError;
 const RESCUE_MAX_BYTES: u64 = 1 << 20;
 
 /// The file in the state directory that lists all fully loaded dumps.
-const LOADED: &str = "loaded.json";
+const LOADED_FILE: &str = "loaded.json";
 
 /// The file in the state directory with the dumps that are loaded in part.
-const PARTLY_LOADED: &str = "partly-loaded.json";
+const PARTLY_LOADED_FILE: &str = "partly-loaded.json";
 
 /// A dump: its snapshot and its name.
 pub type DumpKey = (SnapshotId, String);
@@ -83,19 +83,19 @@ impl RescueState {
     /// again.
     pub fn record_loaded(&mut self, loads: &LoadedDumps, state_dir: &Path) -> Result<(), RescueError> {
         let dumps = &loads.complete;
-        let mut all = loaded(state_dir);
-        if !dumps.is_subset(&all) {
-            all.extend(dumps.iter().cloned());
-            let text = serde_json::to_vec(&all).map_err(RescueError::Encode)?;
-            atomic_write(&state_dir.join(LOADED), &text)?;
+        let mut all_loaded = loaded_dumps(state_dir);
+        if !dumps.is_subset(&all_loaded) {
+            all_loaded.extend(dumps.iter().cloned());
+            let text = serde_json::to_vec(&all_loaded).map_err(RescueError::Encode)?;
+            atomic_write(&state_dir.join(LOADED_FILE), &text)?;
         }
-        let before = partly_loaded(state_dir);
-        let mut partly = before.clone();
-        partly.extend(loads.partial.clone());
-        partly.retain(|dump, _| !dumps.contains(dump));
-        if partly != before {
-            let text = serde_json::to_vec(&Vec::from_iter(partly)).map_err(RescueError::Encode)?;
-            atomic_write(&state_dir.join(PARTLY_LOADED), &text)?;
+        let previous = partly_loaded_dumps(state_dir);
+        let mut partial = previous.clone();
+        partial.extend(loads.partial.clone());
+        partial.retain(|dump, _| !dumps.contains(dump));
+        if partial != previous {
+            let text = serde_json::to_vec(&Vec::from_iter(partial)).map_err(RescueError::Encode)?;
+            atomic_write(&state_dir.join(PARTLY_LOADED_FILE), &text)?;
         }
         self.loading.retain(|dump| !dumps.contains(dump));
         self.save(state_dir)
@@ -111,20 +111,20 @@ fn directory(state_dir: &Path) -> PathBuf {
 }
 
 /// The dumps that rescues have loaded completely on this machine.
-pub fn loaded(state_dir: &Path) -> BTreeSet<DumpKey> {
+pub fn loaded_dumps(state_dir: &Path) -> BTreeSet<DumpKey> {
     // Losing the file is safe: an existing database is then treated as foreign and still left alone.
-    read_json(&state_dir.join(LOADED), RESCUE_MAX_BYTES).unwrap_or_default()
+    read_json(&state_dir.join(LOADED_FILE), RESCUE_MAX_BYTES).unwrap_or_default()
 }
 
 /// The dumps of which rescues on this machine have loaded only a part. Losing the file is safe, too.
-pub(crate) fn partly_loaded(state_dir: &Path) -> RestoredDatabases {
+pub(crate) fn partly_loaded_dumps(state_dir: &Path) -> RestoredDatabases {
     let pairs =
-        read_json::<Vec<(DumpKey, BTreeSet<String>)>>(&state_dir.join(PARTLY_LOADED), RESCUE_MAX_BYTES);
+        read_json::<Vec<(DumpKey, BTreeSet<String>)>>(&state_dir.join(PARTLY_LOADED_FILE), RESCUE_MAX_BYTES);
     pairs.into_iter().flatten().collect()
 }
 
 /// All unfinished rescues, oldest first. Unreadable files are skipped.
-pub fn unfinished(state_dir: &Path) -> Vec<RescueState> {
+pub fn unfinished_rescues(state_dir: &Path) -> Vec<RescueState> {
     let mut all: Vec<RescueState> = read_json_files(&directory(state_dir), RESCUE_MAX_BYTES);
     all.sort_by(|one, other| one.id.cmp(&other.id));
     all

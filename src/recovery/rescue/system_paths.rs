@@ -15,38 +15,41 @@ use crate::rescue::plan_file::system_excludes;
 use crate::rescue::servers::list_entries;
 
 /// Directories whose contents are made by the kernel, at boot, or by Lifeboat.
-const NO_DATA: [&str; 5] = ["/.lifeboat", "/dev", "/proc", "/run", "/sys"];
+const NO_DATA_DIRS: [&str; 5] = ["/.lifeboat", "/dev", "/proc", "/run", "/sys"];
 
-/// The files and directories in the sources of `part` that are left out on an installed system.
+/// The files and directories in the sources of `snapshot` that are left out on an installed system.
 pub(crate) fn unrestored_paths(
-    reading: &BrowseContext<'_>,
-    part: &Snapshot,
+    browse_context: &BrowseContext<'_>,
+    snapshot: &Snapshot,
 ) -> Result<Vec<PathBuf>, BrowseError> {
-    let sources = part.source_paths();
+    let sources = snapshot.source_paths();
     let patterns = system_excludes(&sources);
     // The patterns are built in, so they are valid.
-    let rule = EntryPatterns::new(&patterns).unwrap_or_default();
-    let mut found = Vec::new();
+    let excludes = EntryPatterns::new(&patterns).unwrap_or_default();
+    let mut unrestored = Vec::new();
     for pattern in patterns.iter().filter(|pattern| pattern.starts_with('/')) {
         let path = pattern.trim_end_matches("/*");
-        if NO_DATA.contains(&path) || !sources.iter().any(|source| Path::new(path).starts_with(source)) {
+        if NO_DATA_DIRS.contains(&path) || !sources.iter().any(|source| Path::new(path).starts_with(source)) {
             continue;
         }
-        let above = Path::new(path).parent().unwrap_or(Path::new("/"));
-        match list_entries(reading, part, above)?.into_iter().find(|(other, _)| other == Path::new(path)) {
-            Some((path, EntryKind::File)) => found.push(path),
+        let parent = Path::new(path).parent().unwrap_or(Path::new("/"));
+        match list_entries(browse_context, snapshot, parent)?
+            .into_iter()
+            .find(|(other, _)| other == Path::new(path))
+        {
+            Some((path, EntryKind::File)) => unrestored.push(path),
             Some((path, EntryKind::Dir)) => {
-                let entries = list_entries(reading, part, &path)?.into_iter();
-                let (kept, restored): (Vec<_>, Vec<_>) =
-                    entries.partition(|(path, kind)| rule.covers(bytes_of(path), 0, *kind == EntryKind::Dir));
+                let entries = list_entries(browse_context, snapshot, &path)?.into_iter();
+                let (kept, restored): (Vec<_>, Vec<_>) = entries
+                    .partition(|(path, kind)| excludes.covers(bytes_of(path), 0, *kind == EntryKind::Dir));
                 if !restored.is_empty() {
-                    found.extend(kept.into_iter().map(|(path, _)| path));
+                    unrestored.extend(kept.into_iter().map(|(path, _)| path));
                 } else if !kept.is_empty() {
-                    found.push(path);
+                    unrestored.push(path);
                 }
             }
             _ => {}
         }
     }
-    Ok(found)
+    Ok(unrestored)
 }

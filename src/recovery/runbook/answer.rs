@@ -23,11 +23,11 @@ pub(crate) const NOTE_MAX_CHARS: usize = 16_384;
 
 impl OperatorAnswer {
     /// A new answer with a random id.
-    pub fn new(step: &str, deed: OperatorAction, by: &str, via: &str, time: Timestamp) -> Self {
+    pub fn new(step: &str, action: OperatorAction, by: &str, via: &str, time: Timestamp) -> Self {
         Self {
             id: hex::encode(&random_bytes::<8>()),
             step: step.to_owned(),
-            deed,
+            deed: action,
             by: by.to_owned(),
             via: via.to_owned(),
             time,
@@ -78,7 +78,7 @@ pub fn find_step(state: &RunState, name: &str) -> Option<String> {
             matches!(step.progress, StepStatus::Waiting | StepStatus::InDoubt | StepStatus::Ended(_))
         })
     };
-    let mut candidates = state.order.iter().filter(is_selected).filter(is_open);
+    let mut candidates = state.step_order.iter().filter(is_selected).filter(is_open);
     match (candidates.next(), candidates.next()) {
         (Some(path), None) => Some(path.clone()),
         _ => None,
@@ -116,25 +116,29 @@ pub fn validate_answer(state: &RunState, answer: &OperatorAnswer) -> Result<(), 
     }
     if matches!(answer.deed, OperatorAction::Done | OperatorAction::Repeat) {
         let is_open = matches!(step.progress, StepStatus::InDoubt | StepStatus::Ended(_))
-            && state.ended(path).is_none_or(|end| end == StepEnd::Failed);
+            && state.step_end(path).is_none_or(|end| end == StepEnd::Failed);
         return if is_open {
             Ok(())
         } else {
             Err(format!("step {path} is {}; there is nothing to decide", step.progress.as_str()))
         };
     }
-    let asked = step.asked.as_ref().filter(|_| step.progress == StepStatus::Waiting);
-    let Some(asked) = asked else {
+    let question = step.question_state.as_ref().filter(|_| step.progress == StepStatus::Waiting);
+    let Some(question) = question else {
         return Err(format!("step {path} is {} and needs no answer", step.progress.as_str()));
     };
-    check_answer_kind(&asked.ask, answer, path)?;
-    if !asked.ask.who.is_empty() && !asked.ask.who.contains(&answer.by) {
-        return Err(format!("{} may not answer this step; it must be answered by: {}", answer.by, asked.ask.who.join(", ")));
+    check_answer_kind(&question.question, answer, path)?;
+    if !question.question.who.is_empty() && !question.question.who.contains(&answer.by) {
+        return Err(format!(
+            "{} may not answer this step; it must be answered by: {}",
+            answer.by,
+            question.question.who.join(", ")
+        ));
     }
-    let same = |other: &&OperatorAnswer| {
+    let is_same_person = |other: &&OperatorAnswer| {
         other.by == answer.by || (answer.slot.is_some() && other.slot.as_ref() == answer.slot.as_ref())
     };
-    if answer.deed == OperatorAction::Approve && asked.answers.iter().any(|other| same(&other)) {
+    if answer.deed == OperatorAction::Approve && question.answers.iter().any(|other| is_same_person(&other)) {
         return Err(format!("{} has already answered", answer.by));
     }
     Ok(())
@@ -144,30 +148,31 @@ pub fn validate_answer(state: &RunState, answer: &OperatorAnswer) -> Result<(), 
 fn pending_approval<'a>(state: &'a RunState, path: &str) -> Option<&'a str> {
     let is_part =
         |at: &str| at.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-    let is_pending = |at: &str| !matches!(state.ended(at), Some(StepEnd::Done | StepEnd::Skipped));
+    let is_pending =
+        |step_path: &str| !matches!(state.step_end(step_path), Some(StepEnd::Done | StepEnd::Skipped));
     let mut approvals = state.steps.iter().filter(|(_, step)| step.kind == "approval");
     approvals.find(|(at, _)| is_part(at) && is_pending(at)).map(|(at, _)| at.as_str())
 }
 
 /// Whether the answer is valid for this question.
-fn check_answer_kind(ask: &OperatorQuestion, answer: &OperatorAnswer, path: &str) -> Result<(), String> {
-    let allowed: &[OperatorAction] = match ask.kind {
+fn check_answer_kind(question: &OperatorQuestion, answer: &OperatorAnswer, path: &str) -> Result<(), String> {
+    let allowed: &[OperatorAction] = match question.kind {
         QuestionKind::Approval => &[OperatorAction::Approve, OperatorAction::Refuse],
         QuestionKind::Acknowledgement => &[OperatorAction::Ack],
         QuestionKind::Manual => &[OperatorAction::Ack, OperatorAction::Fail],
         QuestionKind::Choice => &[OperatorAction::Choose],
     };
     if !allowed.contains(&answer.deed) {
-        let how = match ask.kind {
+        let hint = match question.kind {
             QuestionKind::Approval => "must be approved or refused",
             QuestionKind::Acknowledgement => "must be acknowledged",
             QuestionKind::Manual => "must be acknowledged when it is done, or reported as failed",
             QuestionKind::Choice => "must be answered by choosing an option",
         };
-        return Err(format!("step {path} {how}"));
+        return Err(format!("step {path} {hint}"));
     }
-    if ask.kind == QuestionKind::Choice {
-        let values: Vec<&str> = ask.options.iter().map(|(value, _)| value.as_str()).collect();
+    if question.kind == QuestionKind::Choice {
+        let values: Vec<&str> = question.options.iter().map(|(value, _)| value.as_str()).collect();
         let chosen = answer.value.as_deref().unwrap_or_default();
         if !values.contains(&chosen) {
             return Err(format!(
@@ -178,7 +183,7 @@ fn check_answer_kind(ask: &OperatorQuestion, answer: &OperatorAnswer, path: &str
     }
     if answer.deed == OperatorAction::Ack {
         let has_note = answer.note.as_ref().is_some_and(|note| !note.trim().is_empty());
-        match ask.evidence {
+        match question.evidence {
             EvidenceForm::Text if !has_note && answer.file.is_none() => {
                 return Err(format!("step {path} requires a note that describes the result"));
             }

@@ -24,7 +24,7 @@ use crate::runbook::evidence::{RunArchive, parse_sequence_number};
 const GAP_MAX: u64 = 100;
 const NUMBER_MAX: u64 = 99_999_999;
 /// Maximum numbers to try when invalid claims have taken the names.
-const TRIES: u32 = 100;
+const ATTEMPTS_MAX: u32 = 100;
 /// Claims fetched concurrently, since the last valid claim may be followed by many invalid ones.
 const CONCURRENCY: usize = 16;
 
@@ -63,7 +63,7 @@ impl RunArchive {
     pub(crate) fn claim_status(&self, runbook: &str) -> Result<ClaimStatus, EvidenceError> {
         let keys = evidence::list(&self.client, &claim_prefix(runbook))?;
         let mut status = ClaimStatus::default();
-        let mut following = Vec::new();
+        let mut in_sequence = Vec::new();
         for key in &keys {
             let Some(number) = parse_sequence_number(key.split().1) else { continue };
             if number.saturating_sub(status.number) > GAP_MAX {
@@ -72,11 +72,11 @@ impl RunArchive {
                 continue;
             }
             status.number = number;
-            following.push(key);
+            in_sequence.push(key);
         }
-        following.reverse();
+        in_sequence.reverse();
         // Try the newest claim on its own first, as it is usually valid.
-        let (last, earlier) = following.split_at(following.len().min(1));
+        let (last, earlier) = in_sequence.split_at(in_sequence.len().min(1));
         'found: for keys in iter::once(last).chain(earlier.chunks(CONCURRENCY)) {
             for claim in self.trusted_claims(keys) {
                 match claim {
@@ -112,27 +112,27 @@ impl RunArchive {
         force: bool,
         time: Timestamp,
     ) -> Result<AcquiredClaim, RunbookError> {
-        for _ in 0..TRIES {
-            let ClaimStatus { number, claim: present, ignored } = self.claim_status(runbook)?;
-            let is_ours = |present: &RunClaim| present.run == claim.run && present.host == claim.host;
-            let present = present.filter(|present| !present.released);
-            if present.as_ref().is_some_and(is_ours) {
+        for _ in 0..ATTEMPTS_MAX {
+            let ClaimStatus { number, claim: current, ignored } = self.claim_status(runbook)?;
+            let is_ours = |current: &RunClaim| current.run == claim.run && current.host == claim.host;
+            let current = current.filter(|present| !present.released);
+            if current.as_ref().is_some_and(is_ours) {
                 return Ok(AcquiredClaim { overridden: None, ignored });
             }
-            if let Some(present) = present.as_ref().filter(|_| !force) {
-                return Err(busy(runbook, present));
+            if let Some(current) = current.as_ref().filter(|_| !force) {
+                return Err(busy_error(runbook, current));
             }
             let key = claim_key(runbook, number)?;
             match self.put(&key, EvidenceAudience::Everyone, time, claim) {
-                Ok(()) => return Ok(AcquiredClaim { overridden: present, ignored }),
+                Ok(()) => return Ok(AcquiredClaim { overridden: current, ignored }),
                 // An invalid claim must not block anybody, so try the next number.
-                Err(EvidenceError::Taken { .. }) if self.trusted_claim(&key).is_err() => {}
-                Err(EvidenceError::Taken { .. }) => {
+                Err(EvidenceError::AlreadyExists { .. }) if self.trusted_claim(&key).is_err() => {}
+                Err(EvidenceError::AlreadyExists { .. }) => {
                     let what = format!(
                         "somebody else started {runbook} at the same moment; see `lifeboat runbook \
                          status`, then try again"
                     );
-                    return Err(RunbookError::Busy { what });
+                    return Err(RunbookError::Busy { message: what });
                 }
                 Err(error) => return Err(error.into()),
             }
@@ -141,15 +141,15 @@ impl RunArchive {
     }
 
     pub fn release(&self, runbook: &str, run: &str, time: Timestamp) -> Result<(), EvidenceError> {
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS_MAX {
             let status = self.claim_status(runbook)?;
-            let Some(present) = status.claim.filter(|present| present.run == run && !present.released) else {
+            let Some(current) = status.claim.filter(|present| present.run == run && !present.released) else {
                 return Ok(());
             };
             let key = claim_key(runbook, status.number)?;
-            match self.put(&key, EvidenceAudience::Everyone, time, &RunClaim { released: true, ..present }) {
+            match self.put(&key, EvidenceAudience::Everyone, time, &RunClaim { released: true, ..current }) {
                 // Check again: either somebody else now holds the claim, or the next number must be tried.
-                Err(EvidenceError::Taken { .. }) => {}
+                Err(EvidenceError::AlreadyExists { .. }) => {}
                 result => return result,
             }
         }
@@ -159,7 +159,7 @@ impl RunArchive {
 
 fn names_exhausted(runbook: &str) -> EvidenceError {
     let what = "cannot find an unused name for the claim".to_owned();
-    EvidenceError::Encode { key: claim_prefix(runbook), what }
+    EvidenceError::Encode { key: claim_prefix(runbook), reason: what }
 }
 
 fn claim_prefix(runbook: &str) -> String {
@@ -170,15 +170,15 @@ fn claim_prefix(runbook: &str) -> String {
 fn claim_key(runbook: &str, number: u64) -> Result<ObjectKey, EvidenceError> {
     if number >= NUMBER_MAX {
         let what = "no claim number is left".to_owned();
-        return Err(EvidenceError::Encode { key: claim_prefix(runbook), what });
+        return Err(EvidenceError::Encode { key: claim_prefix(runbook), reason: what });
     }
     evidence::key(EVIDENCE_PREFIX, &["claims", runbook, &format!("{:08}", number + 1)])
 }
 
-fn busy(runbook: &str, present: &RunClaim) -> RunbookError {
-    let RunClaim { run, operator, host, .. } = present;
+fn busy_error(runbook: &str, current: &RunClaim) -> RunbookError {
+    let RunClaim { run, operator, host, .. } = current;
     RunbookError::Busy {
-        what: format!(
+        message: format!(
             "{operator} on {host} is already running {runbook} (run {run}); watch it with `lifeboat \
              runbook status {run}`, or take it over with `lifeboat runbook resume {run} --take-over \
              --reason …`; if that run no longer exists, start another with `lifeboat runbook run \
@@ -229,7 +229,10 @@ mod tests {
         fixture.forge(&writer, 4, &RunClaim { released: true, ..claim("r-1", "a") });
         let there = fixture.archive(Role::Maintainer, "b");
         let error = there.claim("r", &claim("r-2", "b"), false, TIME).unwrap_err();
-        assert!(matches!(&error, RunbookError::Busy { what } if what.contains("run r-1")), "{error}");
+        assert!(
+            matches!(&error, RunbookError::Busy { message: what } if what.contains("run r-1")),
+            "{error}"
+        );
         here.release("r", "r-1", TIME).unwrap();
         assert_eq!(there.claim("r", &claim("r-2", "b"), false, TIME).unwrap().overridden, None);
         assert_eq!(here.claim_status("r").unwrap().claim, Some(claim("r-2", "b")));
@@ -255,7 +258,10 @@ mod tests {
         assert!(claimed.ignored[0].contains("00000001 is not valid evidence"), "{:?}", claimed.ignored);
         fixture.client.create(&key(3), huge()).unwrap();
         let error = there.claim("r", &claim("r-2", "b"), false, TIME).unwrap_err();
-        assert!(matches!(&error, RunbookError::Busy { what } if what.contains("run r-1")), "{error}");
+        assert!(
+            matches!(&error, RunbookError::Busy { message: what } if what.contains("run r-1")),
+            "{error}"
+        );
         here.release("r", "r-1", TIME).unwrap();
         there.claim("r", &claim("r-2", "b"), false, TIME).unwrap();
     }

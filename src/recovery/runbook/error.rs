@@ -22,13 +22,13 @@ pub enum RunbookError {
     #[error("{spec:?} matches several runs: {}", runs.join(", "))]
     Ambiguous { spec: String, runs: Vec<String> },
     /// Another process or person is running the runbook.
-    #[error("{what}")]
+    #[error("{message}")]
     Busy {
         /// A message that says who is running it and what to do.
-        what: String,
+        message: String,
     },
-    #[error("run {run} has ended: {how}")]
-    AlreadyEnded { run: String, how: String },
+    #[error("run {run} has ended: {outcome}")]
+    AlreadyEnded { run: String, outcome: String },
     /// The journal cannot be used, or was tampered with.
     #[error(transparent)]
     Journal(#[from] JournalError),

@@ -60,8 +60,8 @@ pub struct RunArchive {
 
 /// Parses a name of exactly eight digits. Other names may come from any key slot, and are ignored.
 pub(crate) fn parse_sequence_number(name: &str) -> Option<u64> {
-    let is_ours = name.len() == 8 && name.bytes().all(|byte| byte.is_ascii_digit());
-    name.parse().ok().filter(|_| is_ours)
+    let is_valid = name.len() == 8 && name.bytes().all(|byte| byte.is_ascii_digit());
+    name.parse().ok().filter(|_| is_valid)
 }
 
 impl RunArchive {
@@ -73,11 +73,11 @@ impl RunArchive {
         time: Timestamp,
         body: &T,
     ) -> Result<(), EvidenceError> {
-        let new = NewEvidence { key, audience, host: &self.host, time };
-        evidence::put(&self.client, &self.keyring, &new, body)
+        let new_evidence = NewEvidence { key, audience, host: &self.host, time };
+        evidence::put(&self.client, &self.keyring, &new_evidence, body)
     }
 
-    fn parts(&self, run: &str) -> Result<Vec<(u64, ObjectKey)>, EvidenceError> {
+    fn list_parts(&self, run: &str) -> Result<Vec<(u64, ObjectKey)>, EvidenceError> {
         let keys = evidence::list(&self.client, &format!("{EVIDENCE_PREFIX}runs/{run}/"))?;
         let number = |key: &ObjectKey| parse_sequence_number(key.split().1.strip_prefix("journal-")?);
         Ok(keys.into_iter().filter_map(|key| Some((number(&key)?, key))).collect())
@@ -89,16 +89,16 @@ impl RunArchive {
     }
 
     /// Reads one part of a journal. Runs need at least a maintainer's slot, so a writer's part is invalid.
-    fn part(&self, key: &ObjectKey) -> Result<VerifiedEvidence<JournalPart>, EvidenceError> {
+    fn read_part(&self, key: &ObjectKey) -> Result<VerifiedEvidence<JournalPart>, EvidenceError> {
         evidence::get_trusted(&self.client, &self.keyring, key, Role::Maintainer)
     }
 
     /// Reads the journal of a run from the repository.
     pub fn fetch_journal(&self, run: &str) -> Result<FetchedJournal, EvidenceError> {
         let (mut bytes, mut ignored) = (Vec::new(), Vec::new());
-        let (mut next, mut signer) = (0, None);
-        for (number, key) in self.parts(run)? {
-            let found = match self.part(&key) {
+        let (mut next_line, mut signer) = (0, None);
+        for (number, key) in self.list_parts(run)? {
+            let evidence = match self.read_part(&key) {
                 // An unauthorised object must not make the rest unreadable. If it replaced a real part, the
                 // gap is detected at the next part. If it comes after the last part, it is only reported.
                 Err(error) if error.is_invalid_object() => {
@@ -107,26 +107,26 @@ impl RunArchive {
                 }
                 found => found?,
             };
-            if number != next {
-                let what = format!("line {} of the run is missing before it", next + 1);
+            if number != next_line {
+                let what = format!("line {} of the run is missing before it", next_line + 1);
                 return Err(EvidenceError::Damaged { key: key.to_string(), what });
             }
-            let part = found.record.body;
-            signer.get_or_insert(found.signer);
-            next += part.lines.len() as u64;
+            let part = evidence.record.body;
+            signer.get_or_insert(evidence.signer);
+            next_line += part.lines.len() as u64;
             for line in part.lines {
                 bytes.extend_from_slice(line.as_bytes());
                 bytes.push(b'\n');
             }
         }
-        let place = format!("{EVIDENCE_PREFIX}runs/{run}/");
-        let ignored = evidence::summarise_ignored(ignored, &place);
-        let signer = signer.ok_or(EvidenceError::NotFound { key: place })?;
+        let prefix = format!("{EVIDENCE_PREFIX}runs/{run}/");
+        let ignored = evidence::summarise_ignored(ignored, &prefix);
+        let signer = signer.ok_or(EvidenceError::NotFound { key: prefix })?;
         Ok(FetchedJournal { lines: bytes, signer, ignored })
     }
 
     /// Stores an answer, to be collected by whichever machine is executing the run.
-    pub fn answer(&self, run: &str, answer: &OperatorAnswer) -> Result<(), EvidenceError> {
+    pub fn put_answer(&self, run: &str, answer: &OperatorAnswer) -> Result<(), EvidenceError> {
         let key = evidence::key(EVIDENCE_PREFIX, &["runs", run, &format!("answer-{}", answer.id)])?;
         self.put(&key, EvidenceAudience::Everyone, answer.time, answer)
     }
@@ -139,9 +139,9 @@ pub struct JournalSync {
     journal: PathBuf,
     inbox: PathBuf,
     /// The number of journal lines in the repository; `None` if not yet known.
-    copied: Option<u64>,
+    uploaded_line_count: Option<u64>,
     /// Answers that were already fetched.
-    seen: std::collections::BTreeSet<ObjectKey>,
+    fetched_answers: std::collections::BTreeSet<ObjectKey>,
 }
 
 impl JournalSync {
@@ -151,20 +151,21 @@ impl JournalSync {
             run: run.to_owned(),
             journal: journal.to_owned(),
             inbox: inbox.to_owned(),
-            copied: None,
-            seen: Default::default(),
+            uploaded_line_count: None,
+            fetched_answers: Default::default(),
         }
     }
 
     /// Uploads complete lines that the repository lacks. Fails with `Taken` if another host has the run.
     pub fn upload(&mut self, time: Timestamp) -> Result<u64, EvidenceError> {
         let bytes = std::fs::read(&self.journal).unwrap_or_default();
-        let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+        let complete_len = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
         // A journal is JSON, so anything that is not UTF-8 is not a journal.
-        let lines: Vec<&str> = std::str::from_utf8(&bytes[..whole]).unwrap_or_default().lines().collect();
-        let mut copied = match self.copied {
+        let lines: Vec<&str> =
+            std::str::from_utf8(&bytes[..complete_len]).unwrap_or_default().lines().collect();
+        let mut copied = match self.uploaded_line_count {
             Some(copied) => copied,
-            None => self.copied_lines(&lines)?,
+            None => self.count_uploaded_lines(&lines)?,
         };
         while (copied as usize) < lines.len() {
             let mut part = JournalPart { first: copied, lines: Vec::new() };
@@ -180,14 +181,14 @@ impl JournalSync {
             let key = evidence::key(EVIDENCE_PREFIX, &["runs", &self.run, &name])?;
             copied += match self.archive.put(&key, EvidenceAudience::Maintainers, time, &part) {
                 Ok(()) => part.lines.len() as u64,
-                Err(EvidenceError::Taken { .. }) => {
-                    self.matching_lines(&self.archive.part(&key)?, &lines[copied as usize..])?
+                Err(EvidenceError::AlreadyExists { .. }) => {
+                    self.matching_lines(&self.archive.read_part(&key)?, &lines[copied as usize..])?
                 }
                 Err(error) => return Err(error),
             };
-            self.copied = Some(copied);
+            self.uploaded_line_count = Some(copied);
         }
-        self.copied = Some(copied);
+        self.uploaded_line_count = Some(copied);
         Ok(copied)
     }
 
@@ -196,17 +197,18 @@ impl JournalSync {
     /// the run.
     fn matching_lines(
         &self,
-        found: &VerifiedEvidence<JournalPart>,
+        evidence: &VerifiedEvidence<JournalPart>,
         lines: &[&str],
     ) -> Result<u64, EvidenceError> {
-        let key = &found.record.key;
-        let there = &found.record.body.lines;
-        let is_ours = lines.len() >= there.len() && there.iter().zip(lines).all(|(one, other)| one == other);
-        if is_ours && !there.is_empty() {
-            return Ok(there.len() as u64);
+        let key = &evidence.record.key;
+        let stored_lines = &evidence.record.body.lines;
+        let is_prefix = lines.len() >= stored_lines.len()
+            && stored_lines.iter().zip(lines).all(|(one, other)| one == other);
+        if is_prefix && !stored_lines.is_empty() {
+            return Ok(stored_lines.len() as u64);
         }
-        if found.record.host != self.archive.host || self.is_claimed_by_another()? {
-            return Err(EvidenceError::Taken { key: key.clone() });
+        if evidence.record.host != self.archive.host || self.is_claimed_by_another()? {
+            return Err(EvidenceError::AlreadyExists { key: key.clone() });
         }
         // This happens if a machine lost its last lines in a power failure and then wrote different ones.
         let what = "it differs from the journal on this machine".to_owned();
@@ -215,19 +217,19 @@ impl JournalSync {
 
     /// Whether another machine has claimed the runbook for this run.
     fn is_claimed_by_another(&self) -> Result<bool, EvidenceError> {
-        let read = journal::read(&self.journal).ok().and_then(|read| replay(&self.run, &read).ok());
-        let Some(state) = read.map(|read| read.state) else { return Ok(false) };
+        let loaded = journal::read(&self.journal).ok().and_then(|read| replay(&self.run, &read).ok());
+        let Some(state) = loaded.map(|read| read.state) else { return Ok(false) };
         let claim = self.archive.claim_status(&state.header.runbook)?.claim;
         Ok(claim.is_some_and(|claim| claim.run == self.run && claim.host != state.host))
     }
 
     /// How many of `lines` the repository has, according to its last valid part.
-    fn copied_lines(&self, lines: &[&str]) -> Result<u64, EvidenceError> {
-        for (number, key) in self.archive.parts(&self.run)?.into_iter().rev() {
-            match self.archive.part(&key) {
+    fn count_uploaded_lines(&self, lines: &[&str]) -> Result<u64, EvidenceError> {
+        for (number, key) in self.archive.list_parts(&self.run)?.into_iter().rev() {
+            match self.archive.read_part(&key) {
                 Ok(part) => {
-                    let own = lines.get(number as usize..).unwrap_or_default();
-                    return Ok(number + self.matching_lines(&part, own)?);
+                    let local_lines = lines.get(number as usize..).unwrap_or_default();
+                    return Ok(number + self.matching_lines(&part, local_lines)?);
                 }
                 Err(error) if error.is_invalid_object() => {}
                 Err(error) => return Err(error),
@@ -239,9 +241,9 @@ impl JournalSync {
     /// Fetches new answers. An unreadable answer does not block the others, and is retried later.
     pub fn fetch_answers(&mut self) -> Result<usize, RunbookError> {
         let prefix = format!("{EVIDENCE_PREFIX}runs/{}/", self.run);
-        let (mut count, mut unread) = (0, None);
+        let (mut count, mut read_error) = (0, None);
         for key in evidence::list(&self.archive.client, &prefix)? {
-            if !key.split().1.starts_with("answer-") || self.seen.contains(&key) {
+            if !key.split().1.starts_with("answer-") || self.fetched_answers.contains(&key) {
                 continue;
             }
             match evidence::get::<OperatorAnswer>(&self.archive.client, &self.archive.keyring, &key) {
@@ -257,13 +259,13 @@ impl JournalSync {
                 // An invalid object must not hide the others.
                 Err(EvidenceError::Damaged { .. }) => {}
                 Err(error) => {
-                    unread.get_or_insert(error);
+                    read_error.get_or_insert(error);
                     continue;
                 }
             }
-            self.seen.insert(key);
+            self.fetched_answers.insert(key);
         }
-        unread.map_or(Ok(count), |error| Err(error.into()))
+        read_error.map_or(Ok(count), |error| Err(error.into()))
     }
 }
 
@@ -311,8 +313,8 @@ mod tests {
         fn journal_sync(&self) -> JournalSync {
             let archive = self.site.archive(Role::Maintainer, "here");
             let mut journal_sync =
-                JournalSync::new(archive, "r-1", &self.runs.journal("r-1"), &self.runs.inbox("r-1"));
-            journal_sync.copied = Some(0);
+                JournalSync::new(archive, "r-1", &self.runs.journal_path("r-1"), &self.runs.inbox_dir("r-1"));
+            journal_sync.uploaded_line_count = Some(0);
             journal_sync
         }
 
@@ -322,7 +324,7 @@ mod tests {
         }
 
         fn own(&self) -> Vec<u8> {
-            std::fs::read(self.runs.journal("r-1")).unwrap()
+            std::fs::read(self.runs.journal_path("r-1")).unwrap()
         }
 
         fn lines(&self) -> Vec<String> {
@@ -368,7 +370,7 @@ mod tests {
         assert_eq!((read.lines, read.signer.role), (fixture.own(), Role::Maintainer));
         assert!(read.ignored[0].contains("only a maintainer"), "{:?}", read.ignored);
         fixture.go_on();
-        journal_sync.copied = None;
+        journal_sync.uploaded_line_count = None;
         let error = journal_sync.upload(TIME).unwrap_err();
         assert!(matches!(error, EvidenceError::Signer { .. }), "{error}");
     }
@@ -401,12 +403,12 @@ mod tests {
         let keeper = fixture.site.archive(Role::Maintainer, "m");
         keeper.put(&key("answer-0000000000000001"), EvidenceAudience::Maintainers, TIME, &"x").unwrap();
         let answer = OperatorAnswer::new("a", OperatorAction::Ack, "ann", "command", TIME);
-        writer.answer("r-1", &answer).unwrap();
+        writer.put_answer("r-1", &answer).unwrap();
         let mut journal_sync = fixture.journal_sync();
         journal_sync.archive = writer;
         let error = journal_sync.fetch_answers().unwrap_err();
         assert!(error.to_string().contains("maintainer"), "{error}");
-        let brought = fixture.runs.inbox("r-1").join(format!("{}.json", answer.id));
+        let brought = fixture.runs.inbox_dir("r-1").join(format!("{}.json", answer.id));
         assert!(brought.exists(), "{}", brought.display());
     }
 
@@ -419,9 +421,9 @@ mod tests {
         fixture.put(&there, 0, lines);
         for copied in [Some(0), None] {
             let mut journal_sync = fixture.journal_sync();
-            journal_sync.copied = copied;
+            journal_sync.uploaded_line_count = copied;
             let error = journal_sync.upload(TIME).unwrap_err();
-            assert!(matches!(error, EvidenceError::Taken { .. }), "{error}");
+            assert!(matches!(error, EvidenceError::AlreadyExists { .. }), "{error}");
         }
     }
 
@@ -442,7 +444,7 @@ mod tests {
         // The same identity, on another machine.
         archive.claim("r", &claim("there"), true, TIME).unwrap();
         let error = fixture.journal_sync().upload(TIME).unwrap_err();
-        assert!(matches!(error, EvidenceError::Taken { .. }), "{error}");
+        assert!(matches!(error, EvidenceError::AlreadyExists { .. }), "{error}");
     }
 
     #[test]
@@ -455,10 +457,10 @@ mod tests {
             writer.put(&key(name), EvidenceAudience::Everyone, TIME, &answer).unwrap();
         }
         answer.id = "good".into();
-        writer.answer("r-1", &answer).unwrap();
+        writer.put_answer("r-1", &answer).unwrap();
         let mut journal_sync = fixture.journal_sync();
         assert_eq!((journal_sync.fetch_answers().unwrap(), journal_sync.fetch_answers().unwrap()), (1, 0));
-        let inbox = fixture.runs.inbox("r-1");
+        let inbox = fixture.runs.inbox_dir("r-1");
         let names = |dir: &std::path::Path| {
             let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name());
             let mut names: Vec<String> = entries.map(|name| name.into_string().unwrap()).collect();

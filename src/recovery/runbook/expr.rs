@@ -64,7 +64,7 @@ fn error_message(text: &str, why: impl std::fmt::Display) -> String {
     format!("`{}` {why}", text.chars().take(80).collect::<String>())
 }
 
-fn error(text: &str, error: &minijinja::Error) -> String {
+fn describe_error(text: &str, error: &minijinja::Error) -> String {
     match error.kind() {
         minijinja::ErrorKind::UndefinedError => error_message(text, "uses a name that does not exist"),
         minijinja::ErrorKind::OutOfFuel => error_message(text, "takes too long"),
@@ -87,19 +87,19 @@ impl TextTemplate {
     }
 
     /// Whether the template has no placeholders.
-    pub(crate) fn is_plain(&self) -> bool {
+    pub(crate) fn is_literal(&self) -> bool {
         !self.text.contains("{{") && !self.text.contains("{%") && !self.text.contains("{#")
     }
 
     /// Fills in all placeholders from `scope`.
     pub(crate) fn render(&self, scope: &Value) -> Result<String, String> {
-        if self.is_plain() {
+        if self.is_literal() {
             return Ok(self.text.clone());
         }
         size::check_template(&self.text).map_err(|why| error_message(&self.text, why))?;
         let rendered = environment()
             .render_str(&self.text, Serde(scope))
-            .map_err(|source| error(&self.text, &source))?;
+            .map_err(|source| describe_error(&self.text, &source))?;
         if rendered.len() > TEXT_MAX_BYTES {
             Err(error_message(&self.text, "expands to text that is too long"))
         } else {
@@ -110,28 +110,29 @@ impl TextTemplate {
     /// Fills in the known values, and leaves other placeholders unchanged.
     pub(crate) fn preview(&self, scope: &Value) -> String {
         self.render(scope).unwrap_or_else(|_| {
-            let mut shown = String::new();
+            let mut output = String::new();
             let mut rest = self.text.as_str();
             while let Some((before, after)) = rest.split_once("{{") {
-                let Some((inside, behind)) = after.split_once("}}") else { break };
-                let part = format!("{{{{{inside}}}}}");
-                shown.push_str(before);
-                shown.push_str(&Self::of(part.as_str()).render(scope).unwrap_or(part));
-                rest = behind;
+                let Some((expression, remainder)) = after.split_once("}}") else { break };
+                let placeholder = format!("{{{{{expression}}}}}");
+                output.push_str(before);
+                output.push_str(&Self::of(placeholder.as_str()).render(scope).unwrap_or(placeholder));
+                rest = remainder;
             }
-            shown + rest
+            output + rest
         })
     }
 
     /// Every name that the template refers to.
     pub(crate) fn references(&self) -> Result<BTreeSet<NameReference>, String> {
-        if self.is_plain() {
+        if self.is_literal() {
             return Ok(BTreeSet::new());
         }
         size::check_template(&self.text).map_err(|why| error_message(&self.text, why))?;
         let environment = environment();
-        let template =
-            environment.template_from_str(&self.text).map_err(|source| error(&self.text, &source))?;
+        let template = environment
+            .template_from_str(&self.text)
+            .map_err(|source| describe_error(&self.text, &source))?;
         Ok(references(template.undeclared_variables(true)))
     }
 }
@@ -141,7 +142,7 @@ impl BoolExpression {
     pub(crate) fn evaluate(&self, scope: &Value) -> Result<bool, String> {
         size::check_condition(&self.text).map_err(|why| error_message(&self.text, why))?;
         let environment = environment();
-        let fail = |source: minijinja::Error| error(&self.text, &source);
+        let fail = |source: minijinja::Error| describe_error(&self.text, &source);
         let compiled = environment.compile_expression(&self.text).map_err(fail)?;
         let value = compiled.eval(Serde(scope)).map_err(fail)?;
         bool::try_from(value.clone())
@@ -152,8 +153,9 @@ impl BoolExpression {
     pub(crate) fn references(&self) -> Result<BTreeSet<NameReference>, String> {
         size::check_condition(&self.text).map_err(|why| error_message(&self.text, why))?;
         let environment = environment();
-        let compiled =
-            environment.compile_expression(&self.text).map_err(|source| error(&self.text, &source))?;
+        let compiled = environment
+            .compile_expression(&self.text)
+            .map_err(|source| describe_error(&self.text, &source))?;
         Ok(references(compiled.undeclared_variables(true)))
     }
 

@@ -58,11 +58,11 @@ pub fn is_runbook_name(name: &str) -> bool {
 /// Names and files of the runbooks in a directory, sorted by name; empty if there is no directory.
 pub fn files(dir: &Path) -> Vec<(String, PathBuf)> {
     let entries = std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
-    let named = |path: PathBuf| {
+    let with_name = |path: PathBuf| {
         let name = path.file_name()?.to_str()?.strip_suffix(".toml")?.to_owned();
         is_runbook_name(&name).then_some((name, path))
     };
-    let mut files: Vec<(String, PathBuf)> = entries.filter_map(named).collect();
+    let mut files: Vec<(String, PathBuf)> = entries.filter_map(with_name).collect();
     files.sort();
     files
 }
@@ -86,24 +86,24 @@ pub fn load_all(dir: &Path) -> BTreeMap<String, String> {
 
 /// The source of the runbook `name` and of every runbook nested in it.
 pub fn load_with_nested(name: &str, dir: &Path) -> Result<BTreeMap<String, String>, RunbookError> {
-    let known = load_all(dir);
-    let mut found = BTreeMap::new();
-    let mut open = vec![name.to_owned()];
-    while let Some(name) = open.pop() {
-        if found.contains_key(&name) {
+    let available = load_all(dir);
+    let mut sources = BTreeMap::new();
+    let mut pending = vec![name.to_owned()];
+    while let Some(name) = pending.pop() {
+        if sources.contains_key(&name) {
             continue;
         }
         let path = dir.join(format!("{name}.toml"));
-        let text = match known.get(&name) {
+        let text = match available.get(&name) {
             Some(text) => text.clone(),
             None if path.exists() => load(&path)?,
             None => return Err(RunbookError::NoRunbook { name, dir: dir.to_owned() }),
         };
         let (runbook, _) = read::read(&name, &text);
-        open.extend(runbook.nested().into_iter().map(|nested| nested.name.clone()));
-        found.insert(name, text);
+        pending.extend(runbook.nested_runbooks().into_iter().map(|nested| nested.name.clone()));
+        sources.insert(name, text);
     }
-    Ok(found)
+    Ok(sources)
 }
 
 /// Versions of the runbook `name` in a repository, oldest first.
@@ -147,14 +147,16 @@ pub fn copy(
 ) -> Result<Vec<PublishResult>, EvidenceError> {
     let names = evidence::names(source.client(), RUNBOOKS_PREFIX)?.into_iter();
     let copy = |name: &str| {
-        let theirs = fetch(source.client(), source.keyring(), name, None)?;
-        let ours = fetch(target.client(), target.keyring(), name, None).ok();
-        if ours.is_some_and(|ours| ours.published.text == theirs.published.text || ours.time > theirs.time) {
+        let source_file = fetch(source.client(), source.keyring(), name, None)?;
+        let target_file = fetch(target.client(), target.keyring(), name, None).ok();
+        if target_file.is_some_and(|ours| {
+            ours.published.text == source_file.published.text || ours.time > source_file.time
+        }) {
             return Ok(false);
         }
         if !is_dry_run {
             let host = target.keyring().host_or(name.split_once('@').map_or("copy", |(_, host)| host));
-            publish(target, &host, name, &theirs.published.text, theirs.time)?;
+            publish(target, &host, name, &source_file.published.text, source_file.time)?;
         }
         Ok(true)
     };
@@ -178,8 +180,9 @@ fn store(
         _ => versions(client, name)?.last().map_or(1, |last| last + 1),
     };
     let published = PublishedFile { name: name.to_owned(), version: next, text: text.to_owned() };
-    let new = NewEvidence { key: &key_of(name, next)?, audience: EvidenceAudience::Maintainers, host, time };
-    evidence::put(client, keyring, &new, &published)?;
+    let new_evidence =
+        NewEvidence { key: &key_of(name, next)?, audience: EvidenceAudience::Maintainers, host, time };
+    evidence::put(client, keyring, &new_evidence, &published)?;
     Ok((next, true))
 }
 
@@ -196,10 +199,10 @@ pub fn first_untrusted<'a>(
 ) -> Result<Option<&'a str>, EvidenceError> {
     for (name, text) in texts {
         let file = dir.filter(|_| is_runbook_name(name)).map(|dir| dir.join(format!("{name}.toml")));
-        let is_here = file.is_some_and(|file| {
+        let matches_local_file = file.is_some_and(|file| {
             load(&file).is_ok_and(|own| text_decode::is_same_text(own.as_bytes(), text.as_bytes()))
         });
-        if !is_here && !is_published(client, keyring, name, text)? {
+        if !matches_local_file && !is_published(client, keyring, name, text)? {
             return Ok(Some(name));
         }
     }
@@ -228,15 +231,18 @@ pub fn fetch(
     name: &str,
     version: Option<u64>,
 ) -> Result<SignedRunbook, EvidenceError> {
-    let known = versions(client, name)?;
-    let wanted = version.or_else(|| known.last().copied()).unwrap_or(1);
-    let key = key_of(name, wanted)?;
-    let found = evidence::get_trusted::<PublishedFile>(client, keyring, &key, Role::Restorer)?;
-    let published = found.record.body;
-    if published.name != name || published.version != wanted {
-        return Err(EvidenceError::Damaged { key: key.to_string(), what: "it contains a different runbook".into() });
+    let available = versions(client, name)?;
+    let selected_version = version.or_else(|| available.last().copied()).unwrap_or(1);
+    let key = key_of(name, selected_version)?;
+    let evidence = evidence::get_trusted::<PublishedFile>(client, keyring, &key, Role::Restorer)?;
+    let published = evidence.record.body;
+    if published.name != name || published.version != selected_version {
+        return Err(EvidenceError::Damaged {
+            key: key.to_string(),
+            what: "it contains a different runbook".into(),
+        });
     }
-    Ok(SignedRunbook { published, signer: found.signer.label, time: found.record.time })
+    Ok(SignedRunbook { published, signer: evidence.signer.label, time: evidence.record.time })
 }
 
 #[cfg(test)]

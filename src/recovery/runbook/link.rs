@@ -22,7 +22,7 @@ use crate::runbook::record::OperatorAction;
 const TOKEN_MAX_BYTES: usize = 4096;
 const KEY_BYTES: usize = 32;
 /// How many times to try reading a key file that another process may be writing.
-const KEY_TRIES: u32 = 10;
+const KEY_READ_ATTEMPTS: u32 = 10;
 
 /// The action that a link allows. An approval link can also be used to refuse.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -53,7 +53,7 @@ pub(crate) enum LinkError {
 /// Reads the key from the file at `path`. An incomplete key, which could be guessed, is rejected.
 fn read_key(path: &Path) -> Result<[u8; KEY_BYTES], SysError> {
     // Retry, as another process may still be writing the file.
-    for _ in 1..KEY_TRIES {
+    for _ in 1..KEY_READ_ATTEMPTS {
         if let Ok(key) = read_bounded(path, 64)?.try_into() {
             return Ok(key);
         }
@@ -83,21 +83,21 @@ impl LinkSigner {
         create_private_dir(&dir)?;
         let path = dir.join("links.key");
         if !path.exists() {
-            let made = create_private(&path, random_secret().expose());
+            let created = create_private(&path, random_secret().expose());
             // Another process may have created the key at the same moment.
-            if made.is_err() && !path.exists() {
-                made?;
+            if created.is_err() && !path.exists() {
+                created?;
             }
         }
         Ok(Self { key: hmac::Key::new(hmac::HMAC_SHA256, &read_key(&path)?) })
     }
 
     /// A new grant with a random id.
-    pub fn grant(run: &str, step: &str, deed: OperatorAction, who: &str, expires: i64) -> LinkGrant {
+    pub fn grant(run: &str, step: &str, action: OperatorAction, who: &str, expires: i64) -> LinkGrant {
         LinkGrant {
             run: run.to_owned(),
             step: step.to_owned(),
-            deed,
+            deed: action,
             value: None,
             who: who.to_owned(),
             expires,

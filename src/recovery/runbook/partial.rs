@@ -1,7 +1,7 @@
 //! Says what is missing after a step in which one of Lifeboat's own commands succeeded only in part.
 
 use engine::base::error_kind::ErrorKind;
-use engine::text::format::counted;
+use engine::text::format::pluralize;
 use serde_json::Value;
 
 const BUILTIN_KINDS: [&str; 7] = ["recover", "backup", "restore", "rescue", "drill", "database", "plan"];
@@ -23,7 +23,7 @@ impl PartialSuccess {
             (Some(summary), _, _) => summary.to_owned(),
             (None, ErrorKind::Partial, "restore") => describe_unrestored(output),
             (None, ErrorKind::Partial, other) if other != "backup" => "a part of it was not done".to_owned(),
-            _ => kind.meaning().to_owned(),
+            _ => kind.description().to_owned(),
         };
         Some(Self { kind, why })
     }
@@ -41,8 +41,8 @@ fn describe_unrestored(restore: &Value) -> String {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let target = text(&restore["target"]);
     let entries = [list("refusals"), list("incomplete")].concat();
-    let named = entries.iter().take(NAMED_MAX);
-    let mut missing: Vec<String> = named
+    let listed = entries.iter().take(NAMED_MAX);
+    let mut missing: Vec<String> = listed
         .map(|entry| {
             format!("{}{}: {}", target.trim_end_matches('/'), text(&entry["path"]), text(&entry["why"]))
         })
@@ -50,7 +50,7 @@ fn describe_unrestored(restore: &Value) -> String {
     let count: u64 =
         ["refused", "incomplete_count"].into_iter().filter_map(|name| restore[name].as_u64()).sum();
     if count > missing.len() as u64 {
-        missing.push(format!("{} in all, missing or incomplete", counted(count, "entry", "entries")));
+        missing.push(format!("{} in all, missing or incomplete", pluralize(count, "entry", "entries")));
     }
     missing.extend(list("unmatched").iter().map(|pattern| format!("nothing matches {}", text(pattern))));
     if missing.is_empty() { "not everything was restored".to_owned() } else { missing.join("; ") }

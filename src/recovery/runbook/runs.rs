@@ -18,7 +18,7 @@ use crate::runbook::error::RunbookError;
 use crate::runbook::record::{RunHeader, RunbookEntry, RunbookRecord};
 use crate::runbook::state::RunState;
 
-const REPOSITORY: &str = "repository";
+const REPOSITORY_FILE: &str = "repository";
 const ADDRESS_MAX_BYTES: u64 = 64 << 10;
 
 /// The runs of one state directory.
@@ -33,7 +33,7 @@ pub struct LoadedRun {
     pub entries: Vec<RunbookEntry>,
     pub state: RunState,
     /// The hash of the journal's last line.
-    pub head: [u8; 32],
+    pub head_hash: [u8; 32],
 }
 
 impl RunStore {
@@ -65,41 +65,41 @@ impl RunStore {
         self.dir.join(run)
     }
 
-    pub fn journal(&self, run: &str) -> PathBuf {
+    pub fn journal_path(&self, run: &str) -> PathBuf {
         self.dir(run).join("journal")
     }
 
     /// The directory in which answers to a run arrive.
-    pub fn inbox(&self, run: &str) -> PathBuf {
+    pub fn inbox_dir(&self, run: &str) -> PathBuf {
         self.dir(run).join("inbox")
     }
 
     /// The repository last chosen for a run on this machine, if any was.
     pub fn repository(&self, run: &str) -> SysResult<Option<String>> {
-        match read_bounded(&self.dir(run).join(REPOSITORY), ADDRESS_MAX_BYTES) {
+        match read_bounded(&self.dir(run).join(REPOSITORY_FILE), ADDRESS_MAX_BYTES) {
             Err(error) if error.is_not_found() => Ok(None),
             read => Ok(Some(String::from_utf8_lossy(&read?).into_owned())),
         }
     }
 
-    pub fn set_repository(&self, run: &str, named: &str) -> SysResult<()> {
-        atomic_write(&self.dir(run).join(REPOSITORY), named.as_bytes())
+    pub fn set_repository(&self, run: &str, location: &str) -> SysResult<()> {
+        atomic_write(&self.dir(run).join(REPOSITORY_FILE), location.as_bytes())
     }
 
     pub fn ids(&self) -> Vec<String> {
         let entries = std::fs::read_dir(&self.dir).into_iter().flatten().flatten();
-        let is_run = |name: &String| self.journal(name).exists();
-        let mut found: Vec<(Timestamp, String)> = entries
+        let is_run = |name: &String| self.journal_path(name).exists();
+        let mut runs: Vec<(Timestamp, String)> = entries
             .filter_map(|entry| entry.file_name().into_string().ok())
             .filter(is_run)
-            .map(|run| (self.began(&run).unwrap_or_default(), run))
+            .map(|run| (self.start_time(&run).unwrap_or_default(), run))
             .collect();
-        found.sort();
-        found.into_iter().map(|(_, run)| run).collect()
+        runs.sort();
+        runs.into_iter().map(|(_, run)| run).collect()
     }
 
-    fn began(&self, run: &str) -> Option<Timestamp> {
-        journal::read(&self.journal(run)).ok()?.records.first().map(|record| record.time)
+    fn start_time(&self, run: &str) -> Option<Timestamp> {
+        journal::read(&self.journal_path(run)).ok()?.records.first().map(|record| record.time)
     }
 
     /// Resolves `spec`, which is a run id, an id prefix or `latest`.
@@ -124,12 +124,12 @@ impl RunStore {
 
     /// Reads a run, which may be active, and verifies its journal.
     pub fn read(&self, run: &str) -> Result<LoadedRun, RunbookError> {
-        replay(run, &journal::read(&self.journal(run))?)
+        replay(run, &journal::read(&self.journal_path(run))?)
     }
 
     /// Whether a process is executing the run now.
     pub fn is_active(&self, run: &str) -> bool {
-        matches!(Journal::open(&self.journal(run)), Err(JournalError::Busy { .. }))
+        matches!(Journal::open(&self.journal_path(run)), Err(JournalError::Busy { .. }))
     }
 
     pub fn open_runs(&self, runbook: Option<&str>) -> Vec<String> {
@@ -146,7 +146,7 @@ impl RunStore {
         create_private_dir(&self.dir)?;
         FileLock::acquire(&self.dir.join(format!("{runbook}.lock"))).map_err(|error| match error {
             FileLockError::Busy { .. } => {
-                RunbookError::Busy { what: format!("another process is starting a run of {runbook}") }
+                RunbookError::Busy { message: format!("another process is starting a run of {runbook}") }
             }
             FileLockError::Sys(error) => RunbookError::Sys(error),
         })
@@ -156,8 +156,8 @@ impl RunStore {
     pub fn begin(&self, header: RunHeader, time: Timestamp) -> Result<(Journal, RunState), RunbookError> {
         let dir = self.dir(&header.run);
         create_private_dir(&dir)?;
-        create_private_dir(&self.inbox(&header.run))?;
-        let mut journal = Journal::create(&self.journal(&header.run))?;
+        create_private_dir(&self.inbox_dir(&header.run))?;
+        let mut journal = Journal::create(&self.journal_path(&header.run))?;
         journal.append(time, &RunbookRecord::Began(Box::new(header.clone())))?;
         Ok((journal, RunState::begin(header, time)))
     }
@@ -170,10 +170,10 @@ impl RunStore {
         host: &str,
         time: Timestamp,
     ) -> Result<(Journal, RunState), RunbookError> {
-        let opened = open_with_retries(&self.journal(run));
+        let opened = open_with_retries(&self.journal_path(run));
         let (mut journal, contents) = opened.map_err(|error| match error {
             JournalError::Busy { .. } => RunbookError::Busy {
-                what: format!(
+                message: format!(
                     "another process is executing run {run}; watch it with `lifeboat runbook status \
                      {run} --watch`"
                 ),
@@ -182,12 +182,12 @@ impl RunStore {
         })?;
         let mut state = replay(run, &contents)?.state;
         if let Some((end, _, _)) = &state.end {
-            return Err(RunbookError::AlreadyEnded { run: run.to_owned(), how: end.as_str().to_owned() });
+            return Err(RunbookError::AlreadyEnded { run: run.to_owned(), outcome: end.as_str().to_owned() });
         }
         let record = RunbookRecord::Resumed { operator: operator.to_owned(), host: host.to_owned() };
         journal.append(time, &record)?;
         state.apply(&RunbookEntry { time, record });
-        create_private_dir(&self.inbox(run))?;
+        create_private_dir(&self.inbox_dir(run))?;
         Ok((journal, state))
     }
 
@@ -206,12 +206,12 @@ impl RunStore {
     /// Takes over a run from another machine. A shorter local journal must be a prefix of `lines`.
     pub fn adopt(&self, run: &str, lines: &[u8]) -> Result<(), RunbookError> {
         create_private_dir(&self.dir(run))?;
-        let path = self.journal(run);
-        let own = std::fs::read(&path).unwrap_or_default();
-        if own.len() >= lines.len() {
+        let path = self.journal_path(run);
+        let local_journal = std::fs::read(&path).unwrap_or_default();
+        if local_journal.len() >= lines.len() {
             return Ok(());
         }
-        if !lines.starts_with(&own) {
+        if !lines.starts_with(&local_journal) {
             let what = "the local journal and its copy in the repository have diverged".to_owned();
             return Err(RunbookError::InvalidJournal { run: run.to_owned(), what });
         }
@@ -222,8 +222,8 @@ impl RunStore {
 
 /// Opens a journal for writing, with retries: other processes lock it briefly to see if it is in use.
 fn open_with_retries(path: &Path) -> Result<(Journal, JournalContents), JournalError> {
-    const TRIES: u32 = 20;
-    for _ in 1..TRIES {
+    const ATTEMPTS: u32 = 20;
+    for _ in 1..ATTEMPTS {
         match Journal::open(path) {
             Err(JournalError::Busy { .. }) => std::thread::sleep(std::time::Duration::from_millis(25)),
             opened => return opened,
@@ -234,20 +234,20 @@ fn open_with_retries(path: &Path) -> Result<(Journal, JournalContents), JournalE
 
 /// Reconstructs a run's state from a verified journal.
 pub fn replay(run: &str, contents: &JournalContents) -> Result<LoadedRun, RunbookError> {
-    let unknown = |what: String| RunbookError::InvalidJournal { run: run.to_owned(), what };
+    let invalid = |what: String| RunbookError::InvalidJournal { run: run.to_owned(), what };
     let mut entries = Vec::with_capacity(contents.records.len());
     for line in &contents.records {
         let record: RunbookRecord =
-            line.parse().map_err(|error| unknown(format!("line {}: {error}", line.sequence + 1)))?;
+            line.parse().map_err(|error| invalid(format!("line {}: {error}", line.sequence + 1)))?;
         entries.push(RunbookEntry { time: line.time, record });
     }
-    let state =
-        RunState::of(&entries).ok_or_else(|| unknown("its first record is not the start of a run".into()))?;
+    let state = RunState::from_entries(&entries)
+        .ok_or_else(|| invalid("its first record is not the start of a run".into()))?;
     // The run id is used in paths, so a journal from elsewhere must match the requested id.
     if state.header.run != run {
-        return Err(unknown(format!("it is the journal of run {:?}", state.header.run)));
+        return Err(invalid(format!("it is the journal of run {:?}", state.header.run)));
     }
-    Ok(LoadedRun { entries, state, head: contents.head })
+    Ok(LoadedRun { entries, state, head_hash: contents.head })
 }
 
 /// A new run's id: the runbook name, the date, and a random suffix.

@@ -1,7 +1,7 @@
 //! Every key of a runbook. Used for validation and for the manual page lifeboat-runbook-file(5).
 
 use monitoring::notify::event::EventSeverity;
-use support::schema::values::command;
+use support::schema::values::validate_command;
 use support::schema::{SchemaField, TableVariant, ValueKind, field, join, required, variant};
 use toml::de::DeValue;
 
@@ -21,7 +21,7 @@ const TEMPLATES: ValueKind = ValueKind::CheckedList(
 );
 const ARGUMENTS: ValueKind = ValueKind::Value(
     "a list: the program and its arguments, such as [\"systemctl\", \"start\", \"nginx\"]",
-    command,
+    validate_command,
 );
 const STEP: ValueKind = ValueKind::Checked("the id of another step of this runbook", |_| Ok(()));
 const STEPS: ValueKind =
@@ -96,7 +96,7 @@ pub const FILE: &[SchemaField] = &[
 ];
 
 const INPUT: &[SchemaField] = &[
-    field("type", ValueKind::Word(InputKind::WORDS), "The type (default: text)."),
+    field("type", ValueKind::Word(InputKind::NAMES), "The type (default: text)."),
     field("choices", ValueKind::Texts, "The allowed values, if the type is choice."),
     field(
         "default",
@@ -118,7 +118,7 @@ const STEP_COMMON: &[SchemaField] = &[
     required("id", ID, "The step's id, unique in the runbook."),
     required("kind", ValueKind::Variant(KINDS), "The kind of step."),
     field("title", ValueKind::Text, "The step's title, which may use inputs (default: the id)."),
-    field("phase", ValueKind::Word(Phase::WORDS), "The step's phase (default: the previous step's)."),
+    field("phase", ValueKind::Word(Phase::NAMES), "The step's phase (default: the previous step's)."),
     field("needs", STEPS, "Steps that must finish first; if one of them failed, this one is skipped."),
     field("when", EXPRESSION, "A condition; the step is skipped if it is false."),
     field(
@@ -163,7 +163,11 @@ const RETRY: &[SchemaField] = &[
 const ANSWER_POLICY: &[SchemaField] = &[
     field("who", TEMPLATES, "Who may answer, by name (default: anybody)."),
     field("notify", TEMPLATES, "Contacts, groups or channels that are notified that an answer is needed."),
-    field("escalate", STEP, "A step that runs if nobody answers within `timeout`; the timeout then restarts."),
+    field(
+        "escalate",
+        STEP,
+        "A step that runs if nobody answers within `timeout`; the timeout then restarts.",
+    ),
     field(
         "on_timeout",
         ValueKind::Checked("\"fail\", \"proceed\" or, in a `choice` step, an option", |_| Ok(())),
@@ -174,12 +178,20 @@ const ANSWER_POLICY: &[SchemaField] = &[
 const NOTIFY: &[SchemaField] = &[
     required("to", TEMPLATES, "Contacts, groups or channels."),
     required("message", TEMPLATE, "The text below the title."),
-    field("severity", ValueKind::Word(EventSeverity::WORDS), "The severity (default: info)."),
+    field("severity", ValueKind::Word(EventSeverity::NAMES), "The severity (default: info)."),
     field("required", ValueKind::Bool, "Whether the step fails if nobody can be reached."),
-    field("acknowledge", ValueKind::Bool, "Whether somebody has to acknowledge the message within `timeout`."),
+    field(
+        "acknowledge",
+        ValueKind::Bool,
+        "Whether somebody has to acknowledge the message within `timeout`.",
+    ),
     field("who", TEMPLATES, "Who may acknowledge, by name (default: anybody)."),
     field("escalate", STEP, "A step that runs if nobody acknowledges; `timeout` then restarts."),
-    field("on_timeout", ValueKind::Word(&["fail", "proceed"]), "What happens if nobody acknowledges (default: fail)."),
+    field(
+        "on_timeout",
+        ValueKind::Word(&["fail", "proceed"]),
+        "What happens if nobody acknowledges (default: fail).",
+    ),
     field("drill", NOTIFY_DRILL, "In a drill messages are marked [DRILL], unless suppressed or redirected."),
 ];
 
@@ -312,7 +324,11 @@ const DATABASE: &[SchemaField] = &[
     field("at", TEMPLATE, "Recover a PostgreSQL cluster to this point in time, unless the value is empty."),
     field("as", TEMPLATE, "Load the single selected database under this name, alongside the live one."),
     field("tables", TEMPLATES, "Only these tables of the single selected database."),
-    field("accept", ValueKind::Bool, "Keep a database that loaded with known errors; the command exits with status 3."),
+    field(
+        "accept",
+        ValueKind::Bool,
+        "Keep a database that loaded with known errors; the command exits with status 3.",
+    ),
     field("replace", ValueKind::Bool, "Replace an existing database; engine `command` always needs it."),
     TRUSTED,
     field("dry_run", ValueKind::Bool, "Load nothing; `output.snapshot` is the snapshot that would be used."),

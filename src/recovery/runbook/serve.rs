@@ -30,7 +30,7 @@ const STEPS_SHOWN_MAX: usize = 3;
 
 pub struct LinkServerContext {
     pub runs: RunStore,
-    pub links: LinkSigner,
+    pub signer: LinkSigner,
     pub clock: Box<dyn Clock>,
 }
 
@@ -66,13 +66,13 @@ async fn handle_request(
             ),
         };
     };
-    let mut refuses = false;
+    let mut is_refusal = false;
     let note = match parts.method {
         Method::GET | Method::HEAD => None,
         Method::POST => match Limited::new(body, BODY_MAX_BYTES).collect().await {
             Ok(body) => {
                 let body = body.to_bytes();
-                refuses = body.split(|byte| *byte == b'&').any(|field| field == b"refuse=");
+                is_refusal = body.split(|byte| *byte == b'&').any(|field| field == b"refuse=");
                 Some(note_of(&body))
             }
             Err(_) => return page(StatusCode::PAYLOAD_TOO_LARGE, "The request is too large", ""),
@@ -80,8 +80,8 @@ async fn handle_request(
         _ => return page(StatusCode::METHOD_NOT_ALLOWED, "Not supported", ""),
     };
     // Reading a journal and writing an answer may block.
-    let worked = tokio::task::spawn_blocking(move || handle(&context, &token, note, refuses)).await;
-    worked.unwrap_or_else(|_| page(StatusCode::INTERNAL_SERVER_ERROR, "Something went wrong", ""))
+    let result = tokio::task::spawn_blocking(move || handle(&context, &token, note, is_refusal)).await;
+    result.unwrap_or_else(|_| page(StatusCode::INTERNAL_SERVER_ERROR, "Something went wrong", ""))
 }
 
 /// Shows a link's form, or submits the answer if `note` is `Some`. An approval link may also refuse.
@@ -89,11 +89,11 @@ fn handle(
     context: &LinkServerContext,
     token: &str,
     note: Option<Option<String>>,
-    refuses: bool,
+    is_refusal: bool,
 ) -> Response<Full<Bytes>> {
     let now = context.clock.now();
-    let grant = match context.links.verify(token, now) {
-        Ok(grant) if refuses && grant.deed == OperatorAction::Approve => {
+    let grant = match context.signer.verify(token, now) {
+        Ok(grant) if is_refusal && grant.deed == OperatorAction::Approve => {
             LinkGrant { deed: OperatorAction::Refuse, ..grant }
         }
         Ok(grant) => grant,
@@ -102,31 +102,31 @@ fn handle(
             return page(StatusCode::FORBIDDEN, &error.to_string(), advice);
         }
     };
-    let read = match context.runs.read(&grant.run) {
+    let run = match context.runs.read(&grant.run) {
         Ok(read) => read,
         Err(error) => {
             return page(StatusCode::NOT_FOUND, "The run cannot be read", &html(&error.to_string()));
         }
     };
-    if read.state.processed_answers.contains(&grant.id) {
+    if run.state.processed_answers.contains(&grant.id) {
         return page(StatusCode::CONFLICT, "This link has been used", "<p>A link works only once.</p>");
     }
     let mut answer = OperatorAnswer::new(&grant.step, grant.deed, &grant.who, "link", now);
     (answer.id, answer.value) = (grant.id.clone(), grant.value.clone());
     answer.note = note.clone().flatten();
-    let mut validated = validate_answer(&read.state, &answer);
+    let mut validated = validate_answer(&run.state, &answer);
     if note.is_none() && validated.is_err() && grant.deed == OperatorAction::Ack {
         // If only the note is missing, still show the form, where it can be entered.
         let with_note = OperatorAnswer { note: Some("x".into()), ..answer.clone() };
-        validated = validate_answer(&read.state, &with_note);
+        validated = validate_answer(&run.state, &with_note);
     }
     if let Err(why) = validated {
         return page(StatusCode::CONFLICT, "This cannot be answered now", &format!("<p>{}</p>", html(&why)));
     }
     if note.is_none() {
-        return form(&grant, &read.state);
+        return form(&grant, &run.state);
     }
-    match write_answer(&context.runs.inbox(&grant.run), &answer) {
+    match write_answer(&context.runs.inbox_dir(&grant.run), &answer) {
         Ok(()) => {
             let text = format!("<p>{} {}. Thank you.</p>", html(&grant.who), grant.deed.past_tense());
             page(StatusCode::OK, "Your answer was recorded", &text)
@@ -143,7 +143,9 @@ fn handle(
 fn form(grant: &LinkGrant, state: &RunState) -> Response<Full<Bytes>> {
     let step = state.steps.get(&grant.step);
     let title = step.map_or("", |step| step.title.as_str());
-    let question = step.and_then(|step| step.asked.as_ref()).map_or("", |asked| asked.ask.question.as_str());
+    let question = step
+        .and_then(|step| step.question_state.as_ref())
+        .map_or("", |asked| asked.question.question.as_str());
     let button = match grant.deed {
         OperatorAction::Approve => "Approve".to_owned(),
         OperatorAction::Refuse => "Refuse".to_owned(),
@@ -152,16 +154,17 @@ fn form(grant: &LinkGrant, state: &RunState) -> Response<Full<Bytes>> {
         OperatorAction::Abort => "Abort the run".to_owned(),
         _ => "Acknowledge".to_owned(),
     };
-    let refuse = if grant.deed == OperatorAction::Approve {
+    let refuse_button = if grant.deed == OperatorAction::Approve {
         "&emsp;<button name=\"refuse\">Refuse</button>"
     } else {
         ""
     };
-    let drill = if state.header.mode == RunMode::Drill { "<p><b>This is a drill.</b></p>" } else { "" };
+    let drill_notice =
+        if state.header.mode == RunMode::Drill { "<p><b>This is a drill.</b></p>" } else { "" };
     let body = format!(
-        "{drill}<p style=\"white-space:pre-wrap\">{}</p>{}\
+        "{drill_notice}<p style=\"white-space:pre-wrap\">{}</p>{}\
          <form method=\"post\"><p><label>Remarks<br><textarea name=\"note\" rows=\"4\" cols=\"60\" \
-         maxlength=\"{NOTE_MAX_CHARS}\"></textarea></label></p><p><button>{}</button>{refuse}</p></form>\
+         maxlength=\"{NOTE_MAX_CHARS}\"></textarea></label></p><p><button>{}</button>{refuse_button}</p></form>\
          <p>You are {}. Runbook {}, run {}, step {}.</p>",
         html(question),
         recent_steps_html(state),
@@ -178,8 +181,8 @@ fn form(grant: &LinkGrant, state: &RunState) -> Response<Full<Bytes>> {
 /// output is omitted, because a link can be opened without a key.
 fn recent_steps_html(state: &RunState) -> String {
     let item = |step: &RunStepState| {
-        let by = step.by.as_ref().map(|by| format!(" ({by})")).unwrap_or_default();
-        let answers = step.asked.iter().flat_map(|asked| &asked.answers);
+        let by = step.decided_by.as_ref().map(|by| format!(" ({by})")).unwrap_or_default();
+        let answers = step.question_state.iter().flat_map(|asked| &asked.answers);
         let texts = answers.flat_map(|answer| [answer.value.as_deref(), answer.note.as_deref()]).flatten();
         let summary =
             step.output["summary"].as_str().filter(|_| step.kind == "rescue" || step.kind == "drill");
@@ -192,9 +195,9 @@ fn recent_steps_html(state: &RunState) -> String {
             lines.join("<br>")
         )
     };
-    let steps = state.order.iter().filter_map(|path| state.steps.get(path));
+    let steps = state.step_order.iter().filter_map(|path| state.steps.get(path));
     let items: Vec<String> =
-        steps.filter(|step| step.ended.is_some() && !step.title.is_empty()).map(item).collect();
+        steps.filter(|step| step.ended_at.is_some() && !step.title.is_empty()).map(item).collect();
     let last = items[items.len().saturating_sub(STEPS_SHOWN_MAX)..].concat();
     if last.is_empty() { last } else { format!("<h2>Before this step</h2>{last}") }
 }
@@ -212,11 +215,11 @@ fn page(status: StatusCode, title: &str, body: &str) -> Response<Full<Bytes>> {
     respond(status, whole_page(title, body), "text/html; charset=utf-8")
 }
 
-fn respond(status: StatusCode, text: String, kind: &'static str) -> Response<Full<Bytes>> {
+fn respond(status: StatusCode, text: String, content_type: &'static str) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::new(Bytes::from(text)));
     *response.status_mut() = status;
     let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(kind));
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     // The page contains a policy of its own, but this directive only works in a header.
     headers.insert("content-security-policy", HeaderValue::from_static("frame-ancestors 'none'"));

@@ -34,7 +34,7 @@ pub struct RunMessage {
 pub struct OpenQuestion {
     pub run: String,
     pub step: String,
-    pub ask: OperatorQuestion,
+    pub question: OperatorQuestion,
 }
 
 /// The result of submitting a message.
@@ -43,7 +43,7 @@ pub struct SubmitResult {
     /// The recipients who were, or may have been, reached.
     pub recipients: Vec<String>,
     /// Describes who was not reached and why. Delivery to them is retried.
-    pub unreached: Option<String>,
+    pub delivery_error: Option<String>,
 }
 
 pub trait RunServices: Sync {
@@ -51,7 +51,7 @@ pub trait RunServices: Sync {
     fn notify(&self, message: &RunMessage) -> Result<SubmitResult, String>;
 
     /// Prepares `lifeboat ARGUMENTS` with the same configuration and repository.
-    fn lifeboat(&self, arguments: &[String], repository: Option<&str>) -> Invocation;
+    fn lifeboat_invocation(&self, arguments: &[String], repository: Option<&str>) -> Invocation;
 
     fn secret(&self, source: &SecretSource) -> Result<SecretText, String>;
 

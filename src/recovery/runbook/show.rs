@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::runbook::engine::{PlannedStep, RunbookScope};
 use crate::runbook::model::{Phase, Runbook, RunbookFailurePolicy, RunbookStep, StepAction};
-use crate::runbook::order::order;
+use crate::runbook::order::order_steps;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunbookFormat {
@@ -34,13 +34,13 @@ pub struct ContactLine {
 pub fn show(
     runbook: &Runbook,
     planned: &[PlannedStep],
-    people: &[ContactLine],
+    contacts: &[ContactLine],
     format: RunbookFormat,
 ) -> String {
     match format {
         RunbookFormat::Tree => tree(runbook),
-        RunbookFormat::Markdown => checklist::checklist(runbook, planned, people).markdown(),
-        RunbookFormat::Html => checklist::checklist(runbook, planned, people).html(),
+        RunbookFormat::Markdown => checklist::checklist(runbook, planned, contacts).markdown(),
+        RunbookFormat::Html => checklist::checklist(runbook, planned, contacts).html(),
         RunbookFormat::Mermaid => mermaid(runbook),
     }
 }
@@ -62,26 +62,27 @@ fn tree(runbook: &Runbook) -> String {
             writeln!(text, "  --input {}=…  {}", input.name, escape::text(&checklist::describe_input(input)));
     }
     let handlers = runbook.handler_ids();
-    let ordered = order(&runbook.steps, &handlers).unwrap_or_else(|_| runbook.steps.iter().collect());
+    let ordered = order_steps(&runbook.steps, &handlers).unwrap_or_else(|_| runbook.steps.iter().collect());
     for phase in Phase::ALL {
         let steps: Vec<&RunbookStep> = ordered.iter().copied().filter(|step| step.phase == phase).collect();
         if !steps.is_empty() {
             let _ = writeln!(text, "{}", phase.title());
-            branches(&steps, "", &mut text);
+            write_branches(&steps, "", &mut text);
         }
     }
-    let only: Vec<&RunbookStep> = runbook.steps.iter().filter(|step| handlers.contains(&step.id)).collect();
-    if !only.is_empty() {
+    let handler_steps: Vec<&RunbookStep> =
+        runbook.steps.iter().filter(|step| handlers.contains(&step.id)).collect();
+    if !handler_steps.is_empty() {
         let _ = writeln!(text, "Only if needed");
-        branches(&only, "", &mut text);
+        write_branches(&handler_steps, "", &mut text);
     }
     text
 }
 
-fn branches(steps: &[&RunbookStep], indent: &str, text: &mut String) {
+fn write_branches(steps: &[&RunbookStep], indent: &str, text: &mut String) {
     for (index, step) in steps.iter().enumerate() {
         let is_last = index + 1 == steps.len();
-        let (branch, below) = if is_last { ("└─", "  ") } else { ("├─", "│ ") };
+        let (branch, child_indent) = if is_last { ("└─", "  ") } else { ("├─", "│ ") };
         let mut remarks = Vec::new();
         remarks.extend(step.when.as_ref().map(|when| format!("when {}", when.text)));
         if !step.needs.is_empty() {
@@ -106,29 +107,29 @@ fn branches(steps: &[&RunbookStep], indent: &str, text: &mut String) {
             escape::text(&remarks)
         );
         let children: Vec<&RunbookStep> = step.children().iter().collect();
-        branches(&children, &format!("{indent}{below} "), text);
+        write_branches(&children, &format!("{indent}{child_indent} "), text);
     }
 }
 
 fn mermaid(runbook: &Runbook) -> String {
     let label = |text: &str| {
-        let harmless = |c: char| c.is_alphanumeric() || " .,:()-/_".contains(c);
-        text.chars().map(|c| if harmless(c) { c } else { ' ' }).collect::<String>()
+        let is_safe = |c: char| c.is_alphanumeric() || " .,:()-/_".contains(c);
+        text.chars().map(|c| if is_safe(c) { c } else { ' ' }).collect::<String>()
     };
     let mut text = "flowchart TD\n".to_owned();
     let handlers = runbook.handler_ids();
-    let ordered = order(&runbook.steps, &handlers).unwrap_or_else(|_| runbook.steps.iter().collect());
+    let ordered = order_steps(&runbook.steps, &handlers).unwrap_or_else(|_| runbook.steps.iter().collect());
     for phase in Phase::ALL {
         let steps: Vec<&&RunbookStep> = ordered.iter().filter(|step| step.phase == phase).collect();
         if steps.is_empty() {
             continue;
         }
         let _ = writeln!(text, "  subgraph {}[\"{}\"]", phase.as_str(), phase.title());
-        steps.iter().for_each(|step| node(step, &label, &mut text));
+        steps.iter().for_each(|step| write_node(step, &label, &mut text));
         let _ = writeln!(text, "  end");
     }
     for step in runbook.steps.iter().filter(|step| handlers.contains(&step.id)) {
-        node(step, &label, &mut text);
+        write_node(step, &label, &mut text);
     }
     for pair in ordered.windows(2) {
         let condition = pair[1].when.as_ref().map(|when| format!("|\"{}\"|", label(&when.text)));
@@ -145,7 +146,7 @@ fn mermaid(runbook: &Runbook) -> String {
     text
 }
 
-fn node(step: &RunbookStep, label: &dyn Fn(&str) -> String, text: &mut String) {
+fn write_node(step: &RunbookStep, label: &dyn Fn(&str) -> String, text: &mut String) {
     let title = format!("{}: {}", step.action.kind(), label(&step.title));
     let (open, close) = match &step.action {
         StepAction::Approval(_) | StepAction::Choice(_) => ("{{", "}}"),
@@ -157,7 +158,7 @@ fn node(step: &RunbookStep, label: &dyn Fn(&str) -> String, text: &mut String) {
         return;
     }
     let _ = writeln!(text, "    subgraph s_{}[\"{title}\"]", step.id);
-    step.children().iter().for_each(|child| node(child, label, text));
+    step.children().iter().for_each(|child| write_node(child, label, text));
     let _ = writeln!(text, "    end");
 }
 

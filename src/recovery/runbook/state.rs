@@ -48,34 +48,34 @@ pub struct RunStepState {
     /// Attempts since the run began or was last resumed.
     pub attempts: u32,
     /// When the first attempt began.
-    pub began: Timestamp,
+    pub started_at: Timestamp,
     /// When the current attempt began.
-    pub attempt_began: Timestamp,
-    pub ended: Option<Timestamp>,
+    pub attempt_started_at: Timestamp,
+    pub ended_at: Option<Timestamp>,
     /// The open question.
-    pub asked: Option<QuestionState>,
+    pub question_state: Option<QuestionState>,
     pub output: Value,
     /// The exit status of a command, or the status code of a response.
-    pub status: Option<i64>,
+    pub status_code: Option<i64>,
     /// Why the step failed or was skipped.
     pub error: Option<String>,
-    pub skip: Option<SkipReason>,
+    pub skip_reason: Option<SkipReason>,
     /// The person who decided the step's outcome.
-    pub by: Option<String>,
+    pub decided_by: Option<String>,
     /// Time spent waiting for people.
     pub answer_wait: Duration,
     /// The id of the latest answer that asked for this step to be repeated.
-    pub repeated: Option<String>,
+    pub repeat_answer_id: Option<String>,
 }
 
 /// A question, open or answered.
 #[derive(Clone, Debug)]
 pub struct QuestionState {
-    pub ask: OperatorQuestion,
+    pub question: OperatorQuestion,
     /// When the question was asked, or asked again after an escalation.
-    pub since: Timestamp,
+    pub last_asked_at: Timestamp,
     /// When the question was first asked.
-    pub first: Timestamp,
+    pub first_asked_at: Timestamp,
     pub escalated: bool,
     pub answers: Vec<OperatorAnswer>,
 }
@@ -84,18 +84,18 @@ pub struct QuestionState {
 pub struct RunState {
     /// The run's first record.
     pub header: RunHeader,
-    pub began: Timestamp,
+    pub started_at: Timestamp,
     /// The time of the last event.
-    pub latest: Timestamp,
+    pub last_event_at: Timestamp,
     pub steps: BTreeMap<String, RunStepState>,
     /// The paths of the steps, in the order in which they began.
-    pub order: Vec<String>,
+    pub step_order: Vec<String>,
     /// How, when and why the run ended.
     pub end: Option<(RunEnd, Timestamp, Option<String>)>,
     /// The step at which the run has stopped, and why.
-    pub halted: Option<(String, String)>,
+    pub halted_at_step: Option<(String, String)>,
     /// The step whose failure caused the rollback.
-    pub rolling_back: Option<String>,
+    pub rollback_cause: Option<String>,
     /// Answers that have been processed.
     pub processed_answers: BTreeSet<String>,
     /// Operators' decisions on steps that failed or are in doubt, by step path.
@@ -116,7 +116,7 @@ pub fn duration_between(from: Timestamp, to: Timestamp) -> Duration {
 
 impl RunState {
     /// Computes the state from `entries`; `None` if the first one is not the beginning of a run.
-    pub(crate) fn of(entries: &[RunbookEntry]) -> Option<Self> {
+    pub(crate) fn from_entries(entries: &[RunbookEntry]) -> Option<Self> {
         let (first, rest) = entries.split_first()?;
         let RunbookRecord::Began(header) = &first.record else { return None };
         let mut state = Self::begin(header.as_ref().clone(), first.time);
@@ -134,7 +134,7 @@ impl RunState {
             let why = self.steps.get(path)?.partial_success()?.incomplete_reason()?;
             Some(format!("step {path} did not fully succeed: {why}"))
         };
-        self.order.iter().filter_map(sentence).collect()
+        self.step_order.iter().filter_map(sentence).collect()
     }
 
     /// The state of a run that has just begun.
@@ -143,8 +143,8 @@ impl RunState {
             operator: header.operator.clone(),
             host: header.host.clone(),
             header,
-            began: time,
-            latest: time,
+            started_at: time,
+            last_event_at: time,
             ..Self::default()
         }
     }
@@ -152,21 +152,21 @@ impl RunState {
     /// Updates the state with one more record.
     pub(crate) fn apply(&mut self, entry: &RunbookEntry) {
         let time = entry.time;
-        self.latest = self.latest.max(time);
+        self.last_event_at = self.last_event_at.max(time);
         match &entry.record {
             RunbookRecord::Began(_) => {}
             RunbookRecord::Resumed { operator, host } => self.resume(operator, host),
             RunbookRecord::Intent { step, kind, title, phase, attempt, .. } => {
-                let order = &mut self.order;
+                let order = &mut self.step_order;
                 let step_state = self.steps.entry(step.clone()).or_insert_with(|| {
                     order.push(step.clone());
                     RunStepState::new(kind, title, phase, time)
                 });
-                (step_state.progress, step_state.attempts, step_state.attempt_began) =
+                (step_state.progress, step_state.attempts, step_state.attempt_started_at) =
                     (StepStatus::Running, *attempt, time);
                 // A new attempt asks its question again: an earlier refusal or timeout no longer applies.
-                (step_state.ended, step_state.error, step_state.asked) = (None, None, None);
-                self.halted = None;
+                (step_state.ended_at, step_state.error, step_state.question_state) = (None, None, None);
+                self.halted_at_step = None;
                 self.decisions.remove(step);
             }
             RunbookRecord::Retrying { step, error, .. } => self.update_step(step, |step_state| {
@@ -175,21 +175,21 @@ impl RunState {
             }),
             RunbookRecord::Asked { step, ask } => self.update_step(step, |step_state| {
                 step_state.progress = StepStatus::Waiting;
-                step_state.asked = Some(QuestionState {
-                    ask: ask.clone(),
-                    since: time,
-                    first: time,
+                step_state.question_state = Some(QuestionState {
+                    question: ask.clone(),
+                    last_asked_at: time,
+                    first_asked_at: time,
                     escalated: false,
                     answers: Vec::new(),
                 });
             }),
-            RunbookRecord::Answered { answer } => self.answer(answer),
+            RunbookRecord::Answered { answer } => self.apply_answer(answer),
             RunbookRecord::Ignored { answer, .. } => {
                 self.processed_answers.insert(answer.id.clone());
             }
             RunbookRecord::Escalated { step, .. } => self.update_step(step, |step_state| {
-                if let Some(asked) = &mut step_state.asked {
-                    (asked.escalated, asked.since) = (true, time);
+                if let Some(question) = &mut step_state.question_state {
+                    (question.escalated, question.last_asked_at) = (true, time);
                 }
             }),
             RunbookRecord::Doubt { step, why } => self.update_step(step, |step_state| {
@@ -199,23 +199,23 @@ impl RunState {
             RunbookRecord::Settled { .. } | RunbookRecord::PassedOver { .. } => {}
             RunbookRecord::Ended(FinishedStep { step, end, output, status, error, by, skip }) => self
                 .update_step(step, |step_state| {
-                    if let Some(asked) = &step_state.asked {
-                        step_state.answer_wait = duration_between(asked.first, time);
+                    if let Some(question) = &step_state.question_state {
+                        step_state.answer_wait = duration_between(question.first_asked_at, time);
                     }
-                    (step_state.progress, step_state.ended) = (StepStatus::Ended(*end), Some(time));
-                    (step_state.output, step_state.status) = (output.clone(), *status);
-                    (step_state.error, step_state.by) = (error.clone(), by.clone());
-                    let older = error
+                    (step_state.progress, step_state.ended_at) = (StepStatus::Ended(*end), Some(time));
+                    (step_state.output, step_state.status_code) = (output.clone(), *status);
+                    (step_state.error, step_state.decided_by) = (error.clone(), by.clone());
+                    let legacy_reason = error
                         .as_deref()
                         .filter(|_| *end == StepEnd::Skipped)
                         .map(SkipReason::from_legacy_error);
-                    step_state.skip = skip.or(older);
+                    step_state.skip_reason = skip.or(legacy_reason);
                 }),
-            RunbookRecord::Halted { step, why } => self.halted = Some((step.clone(), why.clone())),
-            RunbookRecord::RollingBack { step } => self.rolling_back = Some(step.clone()),
+            RunbookRecord::Halted { step, why } => self.halted_at_step = Some((step.clone(), why.clone())),
+            RunbookRecord::RollingBack { step } => self.rollback_cause = Some(step.clone()),
             RunbookRecord::Finished { end, why, .. } => {
                 self.end = Some((*end, time, why.clone()));
-                self.halted = None;
+                self.halted_at_step = None;
             }
         }
     }
@@ -231,16 +231,16 @@ impl RunState {
     }
 
     fn update_step(&mut self, step: &str, change: impl FnOnce(&mut RunStepState)) {
-        let order = &mut self.order;
+        let order = &mut self.step_order;
         let step_state = self.steps.entry(step.to_owned()).or_insert_with(|| {
             order.push(step.to_owned());
             let (kind, phase) = declared_kind_and_phase(&self.header, step).unwrap_or_default();
-            RunStepState::new(kind, step, phase, self.latest)
+            RunStepState::new(kind, step, phase, self.last_event_at)
         });
         change(step_state);
     }
 
-    fn answer(&mut self, answer: &OperatorAnswer) {
+    fn apply_answer(&mut self, answer: &OperatorAnswer) {
         self.processed_answers.insert(answer.id.clone());
         match answer.deed {
             OperatorAction::Abort => self.abort = Some(answer.clone()),
@@ -248,20 +248,22 @@ impl RunState {
                 if let Some(step) =
                     self.steps.get_mut(&answer.step).filter(|_| answer.deed == OperatorAction::Repeat)
                 {
-                    step.repeated = Some(answer.id.clone());
+                    step.repeat_answer_id = Some(answer.id.clone());
                 }
                 self.decisions.insert(answer.step.clone(), answer.clone());
             }
             _ => {
-                if let Some(asked) = self.steps.get_mut(&answer.step).and_then(|step| step.asked.as_mut()) {
-                    asked.answers.push(answer.clone());
+                if let Some(question) =
+                    self.steps.get_mut(&answer.step).and_then(|step| step.question_state.as_mut())
+                {
+                    question.answers.push(answer.clone());
                 }
             }
         }
     }
 
     /// How the step at `path` ended; `None` if it has not ended.
-    pub fn ended(&self, path: &str) -> Option<StepEnd> {
+    pub fn step_end(&self, path: &str) -> Option<StepEnd> {
         match self.steps.get(path)?.progress {
             StepStatus::Ended(end) => Some(end),
             _ => None,
@@ -269,9 +271,10 @@ impl RunState {
     }
 
     /// Steps that wait for an answer or a decision.
-    pub fn waiting(&self) -> impl Iterator<Item = (&str, &RunStepState)> {
-        let open = |step: &RunStepState| matches!(step.progress, StepStatus::Waiting | StepStatus::InDoubt);
-        self.steps.iter().filter(move |(_, step)| open(step)).map(|(path, step)| (path.as_str(), step))
+    pub fn waiting_steps(&self) -> impl Iterator<Item = (&str, &RunStepState)> {
+        let is_waiting =
+            |step: &RunStepState| matches!(step.progress, StepStatus::Waiting | StepStatus::InDoubt);
+        self.steps.iter().filter(move |(_, step)| is_waiting(step)).map(|(path, step)| (path.as_str(), step))
     }
 
     /// The values of finished steps that later steps at `prefix` (empty, or ending in `/`) can use.
@@ -280,26 +283,26 @@ impl RunState {
         for (path, step) in &self.steps {
             let Some(id) = path.strip_prefix(prefix).filter(|id| !id.contains('/')) else { continue };
             let end = if let StepStatus::Ended(end) = step.progress { Some(end) } else { None };
-            let seen = json!({
+            let values = json!({
                 "output": step.output,
                 "state": step.progress.as_str(),
                 "done": end == Some(StepEnd::Done),
                 "failed": end == Some(StepEnd::Failed),
                 "skipped": end == Some(StepEnd::Skipped),
                 "error": step.error.clone().unwrap_or_default(),
-                "status": step.status.unwrap_or(0),
-                "by": step.by.clone().unwrap_or_default(),
+                "status": step.status_code.unwrap_or(0),
+                "by": step.decided_by.clone().unwrap_or_default(),
             });
-            steps.insert(id.to_owned(), seen);
+            steps.insert(id.to_owned(), values);
         }
         Value::Object(steps)
     }
 
     pub fn status_label(&self) -> &'static str {
-        match (&self.end, &self.halted) {
+        match (&self.end, &self.halted_at_step) {
             (Some((end, _, _)), _) => end.as_str(),
             (None, Some(_)) => "halted",
-            (None, None) if self.waiting().next().is_some() => "waiting",
+            (None, None) if self.waiting_steps().next().is_some() => "waiting",
             (None, None) => "running",
         }
     }
@@ -322,20 +325,20 @@ fn declared_kind_and_phase(header: &RunHeader, path: &str) -> Option<(&'static s
 impl RunStepState {
     /// Whether the step was skipped because a dependency failed.
     pub(crate) fn is_blocked(&self) -> bool {
-        self.progress == StepStatus::Ended(StepEnd::Skipped) && self.skip == Some(SkipReason::Blocked)
+        self.progress == StepStatus::Ended(StepEnd::Skipped) && self.skip_reason == Some(SkipReason::Blocked)
     }
 
     /// Whether the step continued because nobody answered. A person who answers under the name "time-out" does not
     /// count.
     pub(crate) fn has_timed_out(&self) -> bool {
-        let mut answers = self.asked.iter().flat_map(|asked| &asked.answers);
-        self.by.as_deref() == Some(BY_TIME_OUT) && answers.all(|answer| answer.by != BY_TIME_OUT)
+        let mut answers = self.question_state.iter().flat_map(|asked| &asked.answers);
+        self.decided_by.as_deref() == Some(BY_TIME_OUT) && answers.all(|answer| answer.by != BY_TIME_OUT)
     }
 
     /// Why the step was not a full success, if it counts as done.
     pub(crate) fn partial_success(&self) -> Option<PartialSuccess> {
         let is_done = self.progress == StepStatus::Ended(StepEnd::Done);
-        PartialSuccess::of(&self.kind, self.status.filter(|_| is_done), &self.output)
+        PartialSuccess::of(&self.kind, self.status_code.filter(|_| is_done), &self.output)
     }
 
     fn new(kind: &str, title: &str, phase: &str, time: Timestamp) -> Self {
@@ -343,8 +346,8 @@ impl RunStepState {
             kind: kind.to_owned(),
             title: title.to_owned(),
             phase: phase.to_owned(),
-            began: time,
-            attempt_began: time,
+            started_at: time,
+            attempt_started_at: time,
             ..Self::default()
         }
     }

@@ -5,10 +5,10 @@ use std::time::Duration;
 use chrono::NaiveDate;
 use engine::text::zone::Zone;
 
-use crate::schedule::cron::{self, CronExpression, WEEK};
+use crate::schedule::cron::{self, CronExpression, WEEKDAYS};
 
 /// A human-readable description of the schedule syntax.
-pub const EXPECTED: &str = "\"hourly\", or days and times such as \"daily 02:17\", \"daily 06:00,18:00\", \
+pub const EXPECTED_SYNTAX: &str = "\"hourly\", or days and times such as \"daily 02:17\", \"daily 06:00,18:00\", \
                             \"mon,thu 22:00\" or \"monthly 04:30\", or a cron expression such as \"17 2 * * *\"";
 
 pub const FORGET_DAILY: &str = "daily 04:20";
@@ -22,7 +22,7 @@ pub struct CalendarSchedule {
     /// The five time fields of each crontab line.
     pub cron: Vec<String>,
     /// Runs are at most this far apart.
-    gap_hours: u64,
+    max_gap_hours: u64,
     days: CronExpression,
     /// Hour and minute of each run on these days, in ascending order.
     times: Vec<(u32, u32)>,
@@ -32,25 +32,26 @@ impl CalendarSchedule {
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim().to_lowercase();
         if text == "hourly" {
-            return Self::of_cron("@hourly");
+            return Self::from_cron("@hourly");
         }
         if text.starts_with(|c: char| c.is_ascii_digit() || c == '*' || c == '@') && !text.contains(':') {
-            return Self::of_cron(&text);
+            return Self::from_cron(&text);
         }
         let (days, times) = text.split_once(' ').ok_or("a schedule needs both days and times")?;
         let (date, cron_days) = match days {
             "daily" => ("*-*-*".to_owned(), "* * *".to_owned()),
             "monthly" => ("*-*-01".to_owned(), "1 * *".to_owned()),
             days => {
-                let number = |day| WEEK.iter().position(|known| *known == day).map(|at| at.to_string());
+                let number = |day| WEEKDAYS.iter().position(|known| *known == day).map(|at| at.to_string());
                 let numbers: Option<Vec<String>> = days.split(',').map(number).collect();
-                let numbers = numbers.ok_or_else(|| format!("`{days}` is not daily, monthly or a list of weekdays"))?;
+                let numbers =
+                    numbers.ok_or_else(|| format!("`{days}` is not daily, monthly or a list of weekdays"))?;
 
                 (format!("{days} *-*-*"), format!("* * {}", numbers.join(",")))
             }
         };
-        let of_days = Self::of_cron(&format!("0 0 {cron_days}"))?;
-        let mut calendar = Self { systemd: Vec::new(), cron: Vec::new(), times: Vec::new(), ..of_days };
+        let day_schedule = Self::from_cron(&format!("0 0 {cron_days}"))?;
+        let mut calendar = Self { systemd: Vec::new(), cron: Vec::new(), times: Vec::new(), ..day_schedule };
         for time in times.split(',') {
             let (hour, minute) =
                 parse_clock_time(time.trim()).ok_or_else(|| format!("`{time}` is not a time of day"))?;
@@ -62,25 +63,25 @@ impl CalendarSchedule {
         Ok(calendar)
     }
 
-    fn of_cron(text: &str) -> Result<Self, String> {
+    fn from_cron(text: &str) -> Result<Self, String> {
         let line = cron::normalise(text)?;
         let days = CronExpression::parse(&line)?;
-        let gap_days = days.gap_days().ok_or("the cron expression matches no date")?;
-        let gap_hours = if gap_days == 1 && days.hours.len() == 24 { 1 } else { gap_days * 24 };
+        let gap_days = days.max_gap_days().ok_or("the cron expression matches no date")?;
+        let max_gap_hours = if gap_days == 1 && days.hours.len() == 24 { 1 } else { gap_days * 24 };
         let times =
             days.hours.iter().flat_map(|hour| days.minutes.iter().map(|minute| (*hour, *minute))).collect();
-        Ok(Self { systemd: days.systemd(), cron: vec![line], gap_hours, days, times })
+        Ok(Self { systemd: days.to_on_calendar(), cron: vec![line], max_gap_hours, days, times })
     }
 
     /// The runs after `seconds` since 1970, in ascending order, with times of day in `zone`.
     pub fn runs_after(&self, seconds: i64, zone: Zone) -> impl Iterator<Item = i64> {
         let days = zone.to_local(seconds).into_iter().flat_map(|clock| clock.date().iter_days());
-        let of_day = move |day: NaiveDate| {
+        let runs_on_day = move |day: NaiveDate| {
             self.times
                 .iter()
                 .filter_map(move |(hour, minute)| zone.to_seconds(day.and_hms_opt(*hour, *minute, 0)?))
         };
-        days.filter(|day| self.days.runs_on(*day)).flat_map(of_day).filter(move |run| *run > seconds)
+        days.filter(|day| self.days.runs_on(*day)).flat_map(runs_on_day).filter(move |run| *run > seconds)
     }
 
     /// The schedule of `forget` for a job with this backup schedule: weekly, unless there are several backups a day.
@@ -91,7 +92,7 @@ impl CalendarSchedule {
 
     /// The age at which a backup is overdue: two hours are allowed for jitter and for the run itself.
     pub fn overdue_hours(&self) -> u64 {
-        self.gap_hours + 2
+        self.max_gap_hours + 2
     }
 }
 
@@ -162,7 +163,7 @@ mod tests {
         ] {
             let calendar = CalendarSchedule::parse(text).unwrap();
             let runs: Vec<String> =
-                calendar.runs_after(friday, zone).take(3).map(|run| zone.show(run)).collect();
+                calendar.runs_after(friday, zone).take(3).map(|run| zone.format_time(run)).collect();
             assert_eq!(runs, wanted.map(|run| format!("2026-{run}")), "{text}");
         }
     }

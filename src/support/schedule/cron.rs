@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use chrono::{Datelike as _, NaiveDate};
 
-pub(crate) const WEEK: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
+pub(crate) const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 const MONTHS: [&str; 12] =
     ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 
@@ -32,13 +32,14 @@ pub(crate) fn normalise(text: &str) -> Result<String, String> {
         text => text,
     };
     let [minute, hour, day, month, weekday] = fields(text)?;
-    let numbered = |field: &str, names: &[&str], first: u32| {
+    let replace_names = |field: &str, names: &[&str], first: u32| {
         names
             .iter()
             .zip(first..)
             .fold(field.to_owned(), |field, (name, number)| field.replace(name, &number.to_string()))
     };
-    let (month, weekday) = (numbered(month, &MONTHS, 1), numbered(&weekday.replace("-sun", "-7"), &WEEK, 0));
+    let (month, weekday) =
+        (replace_names(month, &MONTHS, 1), replace_names(&weekday.replace("-sun", "-7"), &WEEKDAYS, 0));
     Ok(format!("{minute} {hour} {day} {month} {weekday}"))
 }
 
@@ -51,11 +52,11 @@ impl CronExpression {
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let [minute, hour, day, month, weekday] = fields(text)?;
         Ok(Self {
-            minutes: values(minute, "minute", 0, 59)?,
-            hours: values(hour, "hour", 0, 23)?,
-            days: values(day, "day", 1, 31)?,
-            months: values(month, "month", 1, 12)?,
-            weekdays: values(weekday, "weekday", 0, 7)?.into_iter().map(|day| day % 7).collect(),
+            minutes: parse_field(minute, "minute", 0, 59)?,
+            hours: parse_field(hour, "hour", 0, 23)?,
+            days: parse_field(day, "day", 1, 31)?,
+            months: parse_field(month, "month", 1, 12)?,
+            weekdays: parse_field(weekday, "weekday", 0, 7)?.into_iter().map(|day| day % 7).collect(),
             matches_either_day: !day.starts_with('*') && !weekday.starts_with('*'),
         })
     }
@@ -68,7 +69,7 @@ impl CronExpression {
     }
 
     /// The longest gap between runs, in days; `None` if it hardly ever runs.
-    pub(crate) fn gap_days(&self) -> Option<u64> {
+    pub(crate) fn max_gap_days(&self) -> Option<u64> {
         // Dates fall on the same weekdays every 28 years.
         let span_days = if self.days.len() == 31 && self.months.len() == 12 { 14 } else { 29 * 366 };
         let dates = NaiveDate::default().iter_days().zip(0..span_days);
@@ -77,12 +78,12 @@ impl CronExpression {
     }
 
     /// The same times as values of `OnCalendar=`, where date and weekday must both match.
-    pub(crate) fn systemd(&self) -> Vec<String> {
-        let list = |values: &BTreeSet<u32>, all: usize| {
+    pub(crate) fn to_on_calendar(&self) -> Vec<String> {
+        let list = |values: &BTreeSet<u32>, full_count: usize| {
             let numbers: Vec<String> = values.iter().map(|value| format!("{value:02}")).collect();
-            if numbers.len() == all { "*".to_owned() } else { numbers.join(",") }
+            if numbers.len() == full_count { "*".to_owned() } else { numbers.join(",") }
         };
-        let weekdays = Vec::from_iter(self.weekdays.iter().map(|day| WEEK[*day as usize])).join(",");
+        let weekdays = Vec::from_iter(self.weekdays.iter().map(|day| WEEKDAYS[*day as usize])).join(",");
         let (days, months) = (list(&self.days, 31), list(&self.months, 12));
         let time = format!("{}:{}", list(&self.hours, 24), list(&self.minutes, 60));
         let dated = format!("*-{months}-{days} {time}");
@@ -94,21 +95,21 @@ impl CronExpression {
     }
 }
 
-fn values(field: &str, what: &str, least: u32, most: u32) -> Result<BTreeSet<u32>, String> {
+fn parse_field(field: &str, field_name: &str, min: u32, max: u32) -> Result<BTreeSet<u32>, String> {
     let number = |text: &str| text.parse::<u32>().ok().filter(|_| !text.starts_with('+'));
-    let of_item = |item: &str| {
+    let parse_item = |item: &str| {
         let (range, step) = item.split_once('/').unwrap_or((item, "1"));
         let (from, to) = match range.split_once('-') {
             Some((from, to)) => (number(from)?, number(to)?),
-            None if range == "*" => (least, most),
+            None if range == "*" => (min, max),
             None => (number(item)?, number(item)?),
         };
-        let step = number(step).filter(|step| (1..=most + 1).contains(step))?;
-        (least <= from && from <= to && to <= most).then(|| (from..=to).step_by(step as usize))
+        let step = number(step).filter(|step| (1..=max + 1).contains(step))?;
+        (min <= from && from <= to && to <= max).then(|| (from..=to).step_by(step as usize))
     };
-    let items: Option<Vec<_>> = field.split(',').map(of_item).collect();
+    let items: Option<Vec<_>> = field.split(',').map(parse_item).collect();
     Ok(items
-        .ok_or_else(|| format!("`{field}` is not a valid {what} in a cron expression"))?
+        .ok_or_else(|| format!("`{field}` is not a valid {field_name} in a cron expression"))?
         .into_iter()
         .flatten()
         .collect())

@@ -13,19 +13,19 @@ use crate::schedule::quote::{self, unit_argument, unit_word};
 pub const GENERATED_HEADER: &str = "# Written by `lifeboat schedule install`";
 
 /// The task that reports missed objectives.
-pub const WATCH: &str = "watch";
+pub const WATCH_TASK: &str = "watch";
 
 pub const CRON_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const KEEP_SERVERS: &str = "# A server that a hook has started must outlive the backup.\nKillMode=process\n";
-const RESUME: &str = "# Resumes the project even if every process of the backup was killed.\n\
+const RESUME_DIRECTIVE: &str = "# Resumes the project even if every process of the backup was killed.\n\
     ExecStopPost=-/bin/sh -c 'test ! -e \"$$1\" || sh \"$$1\" orphaned' sh";
 /// The capabilities needed to write in other users' directories, and to give those users access to new files.
 const FOREIGN_DIR_CAPABILITIES: &str = " CAP_CHOWN CAP_FSETID CAP_DAC_OVERRIDE";
-const SERVICE: &str = include_str!("lifeboat.service");
-const TIMER: &str = include_str!("lifeboat.timer");
-const CRON: &str = include_str!("lifeboat.cron");
-const FILES: &str = include_str!("files.conf");
-const SYSTEM: &str = include_str!("system.conf");
+const SERVICE_TEMPLATE: &str = include_str!("lifeboat.service");
+const TIMER_TEMPLATE: &str = include_str!("lifeboat.timer");
+const CRON_TEMPLATE: &str = include_str!("lifeboat.cron");
+const FILES_PRIVILEGES: &str = include_str!("files.conf");
+const SYSTEM_PRIVILEGES: &str = include_str!("system.conf");
 
 #[derive(Debug, thiserror::Error)]
 #[error("cannot use the path {} with systemd or cron: it is not printable text", escape::path(.0))]
@@ -58,7 +58,7 @@ pub struct ScheduledTask {
     pub calendar: CalendarSchedule,
     pub privileges: TaskPrivileges,
     /// The script that resumes what the task has paused, if it pauses anything.
-    pub resume: Option<PathBuf>,
+    pub resume_script: Option<PathBuf>,
 }
 
 /// The environment that all runs share.
@@ -103,79 +103,90 @@ impl ScheduledTask {
         let name = &self.name;
         Ok(match scheduler {
             Scheduler::Systemd => {
-                let calendar = lines("OnCalendar=", &self.calendar.systemd);
+                let calendar = prefixed_lines("OnCalendar=", &self.calendar.systemd);
                 vec![
-                    (format!("lifeboat-{name}.service"), self.service(installation)),
-                    (format!("lifeboat-{name}.timer"), self.fill(TIMER, &[("calendar", &calendar)])),
+                    (format!("lifeboat-{name}.service"), self.render_service(installation)),
+                    (format!("lifeboat-{name}.timer"), self.fill(TIMER_TEMPLATE, &[("calendar", &calendar)])),
                 ]
             }
-            Scheduler::Cron => vec![(format!("lifeboat-{name}"), self.cron(installation))],
+            Scheduler::Cron => vec![(format!("lifeboat-{name}"), self.render_cron(installation))],
         })
     }
 
     /// Fills in each `{name}` of `template`. It takes one pass, so braces in a value stay as they are.
     fn fill(&self, template: &str, values: &[(&str, &str)]) -> String {
-        let (what, when) = (quote::description(&self.arguments.join(" ")), quote::description(&self.when));
-        let own = [("what", what.as_str()), ("when", when.as_str()), ("name", self.name.as_str())];
+        let (what, when) =
+            (quote::escape_description(&self.arguments.join(" ")), quote::escape_description(&self.when));
+        let task_values = [("what", what.as_str()), ("when", when.as_str()), ("name", self.name.as_str())];
         let mut parts = template.split('{');
         let mut text = parts.next().unwrap_or_default().to_owned();
         for (name, rest) in parts.filter_map(|part| part.split_once('}')) {
-            let value = values.iter().chain(&own).find(|(known, _)| *known == name);
+            let value = values.iter().chain(&task_values).find(|(known, _)| *known == name);
             text.extend([value.map_or("", |(_, value)| *value), rest]);
         }
         text
     }
 
-    fn service(&self, installation: &Installation) -> String {
+    fn render_service(&self, installation: &Installation) -> String {
         let variable = |(name, value): &(&str, PathBuf)| unit_word(&format!("{name}={}", value.display()));
         let variables: Vec<String> = installation.variables.iter().map(variable).collect();
         let privileges = match &self.privileges {
             _ if !installation.is_root => String::new(),
-            TaskPrivileges::System => SYSTEM.to_owned(),
+            TaskPrivileges::System => SYSTEM_PRIVILEGES.to_owned(),
             TaskPrivileges::Files(writable) => {
                 // `-` makes a path optional, so the run still starts and can report a missing disk.
                 let paths = writable.iter().map(|path| unit_word(&format!("-{}", path.display())));
                 let paths = paths.collect::<Vec<_>>().join(" ");
-                let own = [&installation.state_dir, &installation.cache_dir];
-                let own = own.map(|path| unit_argument(&path.to_string_lossy())).join(" ");
-                let (more, no_setgid) = if installation.writes_foreign_dirs {
+                let own_dirs = [&installation.state_dir, &installation.cache_dir];
+                let own_dirs = own_dirs.map(|path| unit_argument(&path.to_string_lossy())).join(" ");
+                let (extra_capabilities, no_setgid) = if installation.writes_foreign_dirs {
                     (FOREIGN_DIR_CAPABILITIES, "false")
                 } else {
                     ("", "true")
                 };
                 self.fill(
-                    FILES,
-                    &[("override", more), ("no_setgid", no_setgid), ("own", &own), ("writable", &paths)],
+                    FILES_PRIVILEGES,
+                    &[
+                        ("override", extra_capabilities),
+                        ("no_setgid", no_setgid),
+                        ("own", &own_dirs),
+                        ("writable", &paths),
+                    ],
                 )
             }
         };
-        let servers =
+        let kill_mode =
             if self.privileges == TaskPrivileges::System && self.job().is_some() { KEEP_SERVERS } else { "" };
-        let (program, variables) = (executable(&installation.program), lines("Environment=", &variables));
-        let resume = |script: &PathBuf| format!("{RESUME} {}\n", unit_argument(&script.to_string_lossy()));
-        let resume = self.resume.as_ref().map(resume).unwrap_or_default();
-        let privileges = format!("{}\n{servers}{resume}{privileges}", lines("", &installation.credentials));
-        let text =
-            self.fill(SERVICE, &[("program", &program), ("variables", &variables), ("rights", &privileges)]);
+        let (program, variables) =
+            (executable(&installation.program), prefixed_lines("Environment=", &variables));
+        let resume =
+            |script: &PathBuf| format!("{RESUME_DIRECTIVE} {}\n", unit_argument(&script.to_string_lossy()));
+        let resume = self.resume_script.as_ref().map(resume).unwrap_or_default();
+        let privileges =
+            format!("{}\n{kill_mode}{resume}{privileges}", prefixed_lines("", &installation.credentials));
+        let text = self.fill(
+            SERVICE_TEMPLATE,
+            &[("program", &program), ("variables", &variables), ("rights", &privileges)],
+        );
         format!("{}\n", text.trim_end())
     }
 
     /// The command with which cron runs the task, in crontab syntax.
     pub fn cron_command(&self, installation: &Installation) -> String {
-        let word = |path: &Path| quote::cron_word(&path.to_string_lossy());
-        let lock = word(&installation.state_dir.join(format!("schedule-{}.lock", self.name)));
-        let program = word(&installation.program);
+        let quote_path = |path: &Path| quote::cron_word(&path.to_string_lossy());
+        let lock = quote_path(&installation.state_dir.join(format!("schedule-{}.lock", self.name)));
+        let program = quote_path(&installation.program);
         // Without -o, a server that a hook starts would inherit the lock, and keep it.
         format!("flock -n -o -E 11 {lock} nice -n 10 ionice -c 3 {program} schedule run {}", self.name)
     }
 
     /// Renders the cron file. Cron mails any output, so the command is silent on success, when busy (status
     /// 11) and when not due (14).
-    fn cron(&self, installation: &Installation) -> String {
+    fn render_cron(&self, installation: &Installation) -> String {
         // `watch` sends its own alarms (status 5); cron would mail them again every hour.
-        let silent = if self.name == WATCH { "5|11" } else { "11|14" };
+        let silent_statuses = if self.name == WATCH_TASK { "5|11" } else { "11|14" };
         let command = format!(
-            "sleep $(shuf -n 1 -i 0-1200); mkdir -p -m 700 {}; out=$({} 2>&1) || case $? in {silent}) ;; \
+            "sleep $(shuf -n 1 -i 0-1200); mkdir -p -m 700 {}; out=$({} 2>&1) || case $? in {silent_statuses}) ;; \
              *) echo \"$out\" ;; esac",
             quote::cron_word(&installation.state_dir.to_string_lossy()),
             self.cron_command(installation)
@@ -187,7 +198,7 @@ impl ScheduledTask {
         };
         let variables = installation.variables.iter().map(variable).collect::<Vec<_>>().join("\n");
         let lines = self.calendar.cron.iter().map(line).collect::<Vec<_>>().join("\n");
-        self.fill(CRON, &[("path", CRON_PATH), ("variables", &variables), ("lines", &lines)])
+        self.fill(CRON_TEMPLATE, &[("path", CRON_PATH), ("variables", &variables), ("lines", &lines)])
     }
 }
 
@@ -195,8 +206,11 @@ impl ScheduledTask {
 pub fn configuration_of(text: &str) -> Option<PathBuf> {
     let value = |start: &str| text.lines().find_map(|line| line.strip_prefix(start));
     let quoted = |start: &str| value(start)?.strip_suffix('"');
-    let of_cron = || quoted("LIFEBOAT_CONFIG=\"").or_else(|| value("LIFEBOAT_CONFIG=")).map(str::to_owned);
-    quoted("Environment=\"LIFEBOAT_CONFIG=").map(quote::unquote_unit_word).or_else(of_cron).map(PathBuf::from)
+    let from_cron = || quoted("LIFEBOAT_CONFIG=\"").or_else(|| value("LIFEBOAT_CONFIG=")).map(str::to_owned);
+    quoted("Environment=\"LIFEBOAT_CONFIG=")
+        .map(quote::unquote_unit_word)
+        .or_else(from_cron)
+        .map(PathBuf::from)
 }
 
 /// Whether a generated service may write into directories of other users.
@@ -225,6 +239,6 @@ fn executable(path: &Path) -> String {
     }
 }
 
-fn lines(key: &str, values: &[String]) -> String {
+fn prefixed_lines(key: &str, values: &[String]) -> String {
     values.iter().map(|value| format!("{key}{value}")).collect::<Vec<_>>().join("\n")
 }

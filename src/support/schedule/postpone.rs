@@ -10,19 +10,19 @@ use engine::sys::command::{ChildInput, Invocation};
 pub const POWER_SUPPLY_DIR: &str = "/sys/class/power_supply";
 
 /// Whether the machine is on battery power. Mouse and keyboard batteries are ignored.
-pub fn is_on_battery(power: &Path) -> bool {
-    let (mut discharges, mut has_mains) = (false, false);
-    for supply in fs::read_dir(power).into_iter().flatten().flatten() {
+pub fn is_on_battery(supply_dir: &Path) -> bool {
+    let (mut is_discharging, mut has_mains) = (false, false);
+    for supply in fs::read_dir(supply_dir).into_iter().flatten().flatten() {
         let read = |name: &str| fs::read_to_string(supply.path().join(name)).unwrap_or_default();
         match read("type").trim() {
             "Battery" if read("scope").trim() != "Device" => {
-                discharges |= read("status").trim() == "Discharging";
+                is_discharging |= read("status").trim() == "Discharging";
             }
             "Mains" | "USB" => has_mains |= read("online").trim() == "1",
             _ => {}
         }
     }
-    discharges && !has_mains
+    is_discharging && !has_mains
 }
 
 /// Whether the machine has a battery of its own, and so is probably often off or away.
@@ -38,10 +38,10 @@ pub fn is_metered() -> bool {
     let name = "org.freedesktop.NetworkManager";
     let words =
         ["--system", "--timeout=2", "get-property", name, "/org/freedesktop/NetworkManager", name, "Metered"];
-    let asked =
+    let result =
         Invocation::new("busctl", words).with_timeout(Duration::from_secs(5)).run(ChildInput::Nothing, None);
     // 1 means yes, 3 probably yes.
-    asked.is_ok_and(|answer| answer.is_success() && matches!(answer.text().trim(), "u 1" | "u 3"))
+    result.is_ok_and(|answer| answer.is_success() && matches!(answer.text().trim(), "u 1" | "u 3"))
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ pub(crate) fn is_representable(path: &Path) -> bool {
 }
 
 /// Escapes text for a unit's description or a comment. A backslash at the end would continue the line.
-pub(crate) fn description(text: &str) -> String {
+pub(crate) fn escape_description(text: &str) -> String {
     escape::text(text).replace('\\', "\\\\").replace('%', "%%")
 }
 
@@ -52,13 +52,13 @@ pub fn cron_word(word: &str) -> String {
 
 /// Undoes [`cron_word`].
 pub(crate) fn unquote_cron_word(quoted: &str) -> String {
-    let (mut word, mut is_inside) = (String::new(), false);
+    let (mut word, mut in_quotes) = (String::new(), false);
     let quoted = quoted.replace("\\%", "%");
     let mut chars = quoted.chars();
     while let Some(c) = chars.next() {
         match c {
-            '\'' => is_inside = !is_inside,
-            '\\' if !is_inside => word.extend(chars.next()),
+            '\'' => in_quotes = !in_quotes,
+            '\\' if !in_quotes => word.extend(chars.next()),
             c => word.push(c),
         }
     }

@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
-use crate::schema::diagnostic::{DIAGNOSTICS_MAX, Diagnostic, UNCLOSED, locate_and_sort};
+use crate::schema::diagnostic::{DIAGNOSTICS_MAX, Diagnostic, UNCLOSED_PREFIXES, locate_and_sort};
 use crate::schema::values::{integer, items, number};
 use crate::schema::{SchemaField, ValueKind, join_alternatives, lints};
 
@@ -21,7 +21,7 @@ pub type TomlValue<'i> = Spanned<DeValue<'i>>;
 /// Parses as much of the file as possible, and reports the errors and warnings that the schema alone can detect.
 pub fn parse<'s>(source: &'s str, fields: &[SchemaField]) -> (Spanned<DeTable<'s>>, Vec<Diagnostic>) {
     let (document, errors) = DeTable::parse_recoverable(source);
-    if let Some(diagnostic) = unclosed(&errors) {
+    if let Some(diagnostic) = find_unclosed_bracket(&errors) {
         return (document, vec![diagnostic]);
     }
     let diagnostics = errors
@@ -30,7 +30,7 @@ pub fn parse<'s>(source: &'s str, fields: &[SchemaField]) -> (Spanned<DeTable<'s
         .map(|error| explain(from_parse_error(error), source))
         .collect();
     let mut checker = SchemaChecker { file: document.get_ref(), errors: diagnostics, warnings: Vec::new() };
-    checker.table(document.get_ref(), fields, "the file", 0..0);
+    checker.check_table(document.get_ref(), fields, "the file", 0..0);
     let diagnostics = [checker.errors, checker.warnings].concat();
     (document, diagnostics)
 }
@@ -58,12 +58,11 @@ fn dedup_by_position(mut diagnostics: Vec<Diagnostic>) -> Vec<Diagnostic> {
 }
 
 /// Finds an unclosed bracket, which makes the parser's later errors meaningless.
-fn unclosed(errors: &[toml::de::Error]) -> Option<Diagnostic> {
-    let mut unclosed = from_parse_error(
-        errors
-            .iter()
-            .find(|error| UNCLOSED.iter().any(|beginning| error.message().starts_with(beginning)))?,
-    );
+fn find_unclosed_bracket(errors: &[toml::de::Error]) -> Option<Diagnostic> {
+    let mut unclosed =
+        from_parse_error(errors.iter().find(|error| {
+            UNCLOSED_PREFIXES.iter().any(|beginning| error.message().starts_with(beginning))
+        })?);
     let is_inside = |error: &&toml::de::Error| {
         ["array", "inline table", "key-value"].iter().any(|word| error.message().contains(word))
     };
@@ -82,7 +81,7 @@ fn from_parse_error(error: &toml::de::Error) -> Diagnostic {
 fn explain(diagnostic: Diagnostic, source: &str) -> Diagnostic {
     let why = match source.get(diagnostic.span.start..).and_then(|rest| rest.chars().next()) {
         Some('“' | '”' | '„' | '‘' | '’') => "this is a typographic quote; use \" or '",
-        Some(c) if !c.is_ascii() && text_decode::is_blank(c) => {
+        Some(c) if !c.is_ascii() && text_decode::is_whitespace_or_invisible(c) => {
             "this is a non-breaking or invisible space; use a regular space"
         }
         _ => return diagnostic,
@@ -91,9 +90,9 @@ fn explain(diagnostic: Diagnostic, source: &str) -> Diagnostic {
 }
 
 /// The named tables of one kind, such as all `[job.NAME]` tables.
-pub fn named_tables<'t, 'i>(file: &'t DeTable<'i>, sort: &str) -> Vec<(&'t TomlKey<'i>, &'t DeTable<'i>)> {
-    let all = file.get(sort).and_then(|value| value.get_ref().as_table());
-    let items = all.into_iter().flat_map(|all| all.iter());
+pub fn named_tables<'t, 'i>(file: &'t DeTable<'i>, kind: &str) -> Vec<(&'t TomlKey<'i>, &'t DeTable<'i>)> {
+    let parent = file.get(kind).and_then(|value| value.get_ref().as_table());
+    let items = parent.into_iter().flat_map(|all| all.iter());
     items.filter_map(|(key, value)| Some((key, value.get_ref().as_table()?))).collect()
 }
 
@@ -122,44 +121,46 @@ impl SchemaChecker<'_, '_> {
     }
 
     /// Checks a table against its fields. Missing keys are reported at `span`.
-    fn table(&mut self, table: &DeTable<'_>, fields: &[SchemaField], of: &str, span: Range<usize>) {
-        let (known, of) = known_fields(table, fields, of);
+    fn check_table(&mut self, table: &DeTable<'_>, fields: &[SchemaField], label: &str, span: Range<usize>) {
+        let (allowed_fields, label) = known_fields(table, fields, label);
         for (key, value) in table {
             if self.is_full() {
                 return;
             }
             let name = key.get_ref().as_ref();
-            match known.iter().find(|field| field.name == name) {
-                Some(field) => self.value(value, field.kind, name, fields),
+            match allowed_fields.iter().find(|field| field.name == name) {
+                Some(field) => self.check_value(value, field.kind, name, fields),
                 None => {
-                    let current = known.iter().filter(|field| !field.is_former);
+                    let current = allowed_fields.iter().filter(|field| !field.is_deprecated);
                     let names: Vec<&str> = current.map(|field| field.name).collect();
-                    let diagnostic = Diagnostic::at(key.span(), format!("{of} has no key `{name}`"));
+                    let diagnostic = Diagnostic::at(key.span(), format!("{label} has no key `{name}`"));
                     let expected = format!("one of {}", names.join(", "));
                     self.errors.push(diagnostic.expected(expected).suggest(name, names));
                 }
             }
         }
-        for field in known.iter().filter(|field| field.is_required && !table.contains_key(field.name)) {
-            let diagnostic = Diagnostic::at(span.clone(), format!("{of} lacks the key `{}`", field.name));
+        for field in
+            allowed_fields.iter().filter(|field| field.is_required && !table.contains_key(field.name))
+        {
+            let diagnostic = Diagnostic::at(span.clone(), format!("{label} lacks the key `{}`", field.name));
             self.errors.push(diagnostic.expected(field.kind.expected()));
         }
     }
 
-    fn value(&mut self, value: &TomlValue<'_>, kind: ValueKind, name: &str, siblings: &[SchemaField]) {
-        let (inner, of) = (value.get_ref(), format!("`{name}`"));
+    fn check_value(&mut self, value: &TomlValue<'_>, kind: ValueKind, name: &str, siblings: &[SchemaField]) {
+        let (inner, label) = (value.get_ref(), format!("`{name}`"));
         match (kind, inner) {
             (ValueKind::Table(fields) | ValueKind::Rules(fields), DeValue::Table(table)) => {
-                self.table(table, fields, &of, value.span());
+                self.check_table(table, fields, &label, value.span());
             }
             (ValueKind::List(fields) | ValueKind::Rules(fields), DeValue::Array(items)) => {
-                items.iter().for_each(|item| self.item(item, kind, fields, name));
+                items.iter().for_each(|item| self.check_item(item, kind, fields, name));
             }
             (ValueKind::Nested, DeValue::Array(items)) => {
-                items.iter().for_each(|item| self.item(item, kind, siblings, name));
+                items.iter().for_each(|item| self.check_item(item, kind, siblings, name));
             }
             (ValueKind::Named(fields), DeValue::Table(tables)) => {
-                tables.iter().for_each(|(key, value)| self.named(key, value, fields, name));
+                tables.iter().for_each(|(key, value)| self.check_named_table(key, value, fields, name));
             }
             (ValueKind::Map, DeValue::Table(texts)) => {
                 for value in texts.values().filter(|value| !value.get_ref().is_str()) {
@@ -174,46 +175,52 @@ impl SchemaChecker<'_, '_> {
                 | ValueKind::Names(_)
                 | ValueKind::Integers(..),
                 DeValue::Array(items),
-            ) => items.iter().for_each(|item| self.scalar(item, kind, name)),
-            _ => self.scalar(value, kind, name),
+            ) => items.iter().for_each(|item| self.check_scalar(item, kind, name)),
+            _ => self.check_scalar(value, kind, name),
         }
     }
 
     /// Checks one table in a list. Messages identify the table by its id or name, if it has either.
-    fn item(&mut self, item: &TomlValue<'_>, kind: ValueKind, fields: &[SchemaField], name: &str) {
+    fn check_item(&mut self, item: &TomlValue<'_>, kind: ValueKind, fields: &[SchemaField], name: &str) {
         let Some(table) = item.get_ref().as_table() else { return self.type_error(item, kind, name) };
         let own = ["id", "name"].iter().find_map(|key| spanned_strings(table.get(*key)).into_iter().next());
         match own {
-            Some((own, span)) => self.table(table, fields, &format!("{name} {own}"), span),
-            None => self.table(table, fields, &format!("`{name}`"), item.span()),
+            Some((own, span)) => self.check_table(table, fields, &format!("{name} {own}"), span),
+            None => self.check_table(table, fields, &format!("`{name}`"), item.span()),
         }
     }
 
-    fn named(&mut self, key: &TomlKey<'_>, value: &TomlValue<'_>, fields: &[SchemaField], sort: &str) {
+    fn check_named_table(
+        &mut self,
+        key: &TomlKey<'_>,
+        value: &TomlValue<'_>,
+        fields: &[SchemaField],
+        kind: &str,
+    ) {
         let name = key.get_ref().as_ref();
         if name.is_empty() || name.contains('/') || name.starts_with(['.', '-']) {
-            let diagnostic = Diagnostic::at(key.span(), format!("a {sort} cannot be called `{name}`"));
+            let diagnostic = Diagnostic::at(key.span(), format!("a {kind} cannot be called `{name}`"));
             let expected = "a name that contains no slash and does not begin with a dot or a dash";
             self.errors.push(diagnostic.expected(expected));
         }
         match value.get_ref().as_table() {
-            Some(table) => self.table(table, fields, &format!("[{sort}.{name}]"), key.span()),
+            Some(table) => self.check_table(table, fields, &format!("[{kind}.{name}]"), key.span()),
             None => {
-                let diagnostic = Diagnostic::at(value.span(), format!("`{sort}.{name}` must be a table"));
-                let expected = format!("[{sort}.NAME] with its keys on separate lines");
+                let diagnostic = Diagnostic::at(value.span(), format!("`{kind}.{name}` must be a table"));
+                let expected = format!("[{kind}.NAME] with its keys on separate lines");
                 self.errors.push(diagnostic.expected(expected));
             }
         }
     }
 
     /// Checks a single value or list item.
-    fn scalar(&mut self, value: &TomlValue<'_>, kind: ValueKind, name: &str) {
+    fn check_scalar(&mut self, value: &TomlValue<'_>, kind: ValueKind, name: &str) {
         if self.is_full() {
             return;
         }
         let inner = value.get_ref();
         let text = inner.as_str().filter(|text| !text.is_empty());
-        let fault = match kind {
+        let error = match kind {
             ValueKind::Bool => inner.as_bool().map(|_| Ok(())),
             ValueKind::Integer(low, high) | ValueKind::Integers(low, high) => {
                 integer(inner).filter(|number| (low..=high).contains(number)).map(|_| Ok(()))
@@ -227,18 +234,20 @@ impl SchemaChecker<'_, '_> {
             ValueKind::Checked(_, validate) | ValueKind::CheckedList(_, validate) => text.map(validate),
             ValueKind::Value(_, validate) => Some(validate(inner)),
             ValueKind::Text | ValueKind::Texts | ValueKind::Path | ValueKind::Paths => text.map(|_| Ok(())),
-            ValueKind::Word(words) | ValueKind::Words(words) => return self.word(value, words, kind, name),
+            ValueKind::Word(words) | ValueKind::Words(words) => {
+                return self.check_word(value, words, kind, name);
+            }
             ValueKind::Variant(variants) if variants.iter().any(|variant| variant.has_name(text)) => return,
             ValueKind::Variant(variants) => {
                 let words: Vec<&str> = variants.iter().map(|variant| variant.word).collect();
-                return self.word(value, &words, kind, name);
+                return self.check_word(value, &words, kind, name);
             }
             ValueKind::Name(sorts) | ValueKind::Names(sorts) => {
-                return self.reference(value, sorts, kind, name);
+                return self.check_reference(value, sorts, kind, name);
             }
             _ => None,
         };
-        match fault {
+        match error {
             Some(Ok(())) => self.lint(value, kind, name),
             Some(Err(why)) if !why.is_empty() => {
                 let diagnostic = Diagnostic::at(value.span(), format!("`{name}`: {why}"));
@@ -259,7 +268,7 @@ impl SchemaChecker<'_, '_> {
         self.warnings.extend(lint.map(|lint| Diagnostic::warning(value.span(), format!("`{name}`: {lint}"))));
     }
 
-    fn word(&mut self, value: &TomlValue<'_>, words: &[&str], kind: ValueKind, name: &str) {
+    fn check_word(&mut self, value: &TomlValue<'_>, words: &[&str], kind: ValueKind, name: &str) {
         match value.get_ref().as_str().filter(|text| !text.is_empty()) {
             Some(text) if words.contains(&text) => {}
             Some(text) => {
@@ -270,14 +279,15 @@ impl SchemaChecker<'_, '_> {
         }
     }
 
-    fn reference(&mut self, value: &TomlValue<'_>, sorts: &[&str], kind: ValueKind, name: &str) {
+    fn check_reference(&mut self, value: &TomlValue<'_>, table_kinds: &[&str], kind: ValueKind, name: &str) {
         let Some(text) = value.get_ref().as_str() else { return self.type_error(value, kind, name) };
         let file = self.file;
-        let tables = sorts.iter().filter_map(|sort| file.get(*sort)?.get_ref().as_table());
+        let tables = table_kinds.iter().filter_map(|sort| file.get(*sort)?.get_ref().as_table());
         if !tables.clone().any(|table| table.contains_key(text)) {
-            let known = tables.flat_map(|table| table.keys()).map(|key| -> &str { key.get_ref() });
-            let message = format!("there is no {} named `{text}` in this file", join_alternatives(sorts));
-            self.errors.push(Diagnostic::at(value.span(), message).suggest(text, known));
+            let known_names = tables.flat_map(|table| table.keys()).map(|key| -> &str { key.get_ref() });
+            let message =
+                format!("there is no {} named `{text}` in this file", join_alternatives(table_kinds));
+            self.errors.push(Diagnostic::at(value.span(), message).suggest(text, known_names));
         }
     }
 
@@ -291,9 +301,9 @@ impl SchemaChecker<'_, '_> {
             )
             | (DeValue::Float(_), ValueKind::Number(..)) => format!("`{name}` is out of range"),
             (other, _) => {
-                let sort = other.type_str();
-                let article = if sort.starts_with(['a', 'e', 'i', 'o', 'u']) { "an" } else { "a" };
-                format!("`{name}` cannot be {article} {sort}")
+                let type_name = other.type_str();
+                let article = if type_name.starts_with(['a', 'e', 'i', 'o', 'u']) { "an" } else { "a" };
+                format!("`{name}` cannot be {article} {type_name}")
             }
         };
         self.errors.push(Diagnostic::at(value.span(), message).expected(kind.expected()));
@@ -303,24 +313,25 @@ impl SchemaChecker<'_, '_> {
 /// Returns the fields allowed in a table and the name that messages use for it. Fields of the table's variant
 /// override the common fields. If the variant is unknown, the keys of all variants are allowed, but none is
 /// required.
-fn known_fields(table: &DeTable<'_>, fields: &[SchemaField], of: &str) -> (Vec<SchemaField>, String) {
+fn known_fields(table: &DeTable<'_>, fields: &[SchemaField], label: &str) -> (Vec<SchemaField>, String) {
     let tag = fields.iter().find_map(|field| match field.kind {
         ValueKind::Variant(variants) => Some((field.name, variants)),
         _ => None,
     });
-    let Some((tag, variants)) = tag else { return (fields.to_vec(), of.to_owned()) };
+    let Some((tag, variants)) = tag else { return (fields.to_vec(), label.to_owned()) };
     let word = table.get(tag).and_then(|value| value.get_ref().as_str());
     match variants.iter().find(|variant| variant.has_name(word)) {
         Some(variant) => {
-            let own: Vec<SchemaField> = variant.fields.concat();
-            let common = fields.iter().filter(|field| !own.iter().any(|own| own.name == field.name));
-            let known = own.iter().chain(common).copied().collect();
-            (known, format!("{of} of {tag} `{}`", variant.word))
+            let variant_fields: Vec<SchemaField> = variant.fields.concat();
+            let common =
+                fields.iter().filter(|field| !variant_fields.iter().any(|own| own.name == field.name));
+            let known = variant_fields.iter().chain(common).copied().collect();
+            (known, format!("{label} of {tag} `{}`", variant.word))
         }
         None => {
             let all = variants.iter().flat_map(|variant| variant.fields.concat());
             let all = all.map(|field| SchemaField { is_required: false, ..field });
-            (fields.iter().copied().chain(all).collect(), of.to_owned())
+            (fields.iter().copied().chain(all).collect(), label.to_owned())
         }
     }
 }

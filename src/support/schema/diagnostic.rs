@@ -62,9 +62,9 @@ impl Diagnostic {
         self
     }
 
-    /// Suggests the closest match for `typed` among `names`, if any is close enough.
-    pub fn suggest<N: AsRef<str>>(mut self, typed: &str, names: impl IntoIterator<Item = N>) -> Self {
-        self.suggestion = closest_match(typed, names).filter(|near| near != typed);
+    /// Suggests the closest match for `input` among `names`, if any is close enough.
+    pub fn suggest<N: AsRef<str>>(mut self, input: &str, names: impl IntoIterator<Item = N>) -> Self {
+        self.suggestion = closest_match(input, names).filter(|near| near != input);
         self
     }
 
@@ -101,9 +101,10 @@ impl Diagnostic {
         // Writing to a string cannot fail.
         let number = self.line.to_string();
         let _ = writeln!(text, "  {number} | {}", escape::text(&self.source_line));
-        let marks = escape::text(&self.text).chars().count().max(1);
-        let blank = " ".repeat(escape::text(&self.before).chars().count());
-        let _ = writeln!(text, "  {:>2$} | {blank}{}", "", style.red(&"^".repeat(marks)), number.len());
+        let caret_count = escape::text(&self.text).chars().count().max(1);
+        let padding = " ".repeat(escape::text(&self.before).chars().count());
+        let _ =
+            writeln!(text, "  {:>2$} | {padding}{}", "", style.red(&"^".repeat(caret_count)), number.len());
         if let Some(expected) = &self.expected {
             let _ = writeln!(text, "  expected {}", escape::text(expected));
         }
@@ -115,13 +116,14 @@ impl Diagnostic {
 }
 
 /// Prefixes of the parser's messages about unclosed brackets.
-pub(crate) const UNCLOSED: [&str; 2] = ["unclosed array", "unclosed inline table"];
+pub(crate) const UNCLOSED_PREFIXES: [&str; 2] = ["unclosed array", "unclosed inline table"];
 
 /// Adds lines and columns to the diagnostics and sorts them. Those beyond [`DIAGNOSTICS_MAX`] are replaced by one note, and
 /// an unclosed bracket suppresses all the others.
 pub fn locate_and_sort(source: &str, mut diagnostics: Vec<Diagnostic>) -> Vec<Diagnostic> {
-    let is_unclosed =
-        |diagnostic: &Diagnostic| UNCLOSED.iter().any(|beginning| diagnostic.message.starts_with(beginning));
+    let is_unclosed = |diagnostic: &Diagnostic| {
+        UNCLOSED_PREFIXES.iter().any(|beginning| diagnostic.message.starts_with(beginning))
+    };
     if let Some(at) = diagnostics.iter().position(is_unclosed) {
         diagnostics = vec![diagnostics.swap_remove(at)];
     }
@@ -144,9 +146,9 @@ pub fn locate_and_sort(source: &str, mut diagnostics: Vec<Diagnostic>) -> Vec<Di
 }
 
 /// `3 errors`, or `more than 100 errors`.
-pub fn count(diagnostics: &[Diagnostic]) -> String {
+pub fn format_error_count(diagnostics: &[Diagnostic]) -> String {
     match diagnostics.len() {
-        count @ ..=DIAGNOSTICS_MAX => format::counted(count as u64, "error", "errors"),
+        count @ ..=DIAGNOSTICS_MAX => format::pluralize(count as u64, "error", "errors"),
         _ => format!("more than {DIAGNOSTICS_MAX} errors"),
     }
 }
@@ -160,15 +162,15 @@ fn floor_char_boundary(source: &str, at: usize) -> usize {
     at
 }
 
-/// The closest match for `typed` among `names`, if it is close enough to be the intended name.
-pub fn closest_match<N: AsRef<str>>(typed: &str, names: impl IntoIterator<Item = N>) -> Option<String> {
-    let plain = |name: &str| name.to_lowercase().replace('-', "_");
-    let typed = plain(typed);
+/// The closest match for `input` among `names`, if it is close enough to be the intended name.
+pub fn closest_match<N: AsRef<str>>(input: &str, names: impl IntoIterator<Item = N>) -> Option<String> {
+    let normalize = |name: &str| name.to_lowercase().replace('-', "_");
+    let input = normalize(input);
     let (score, name) = names
         .into_iter()
         .take(CANDIDATES_MAX)
-        .filter(|name| typed.len().max(name.as_ref().len()) <= NAME_MAX_BYTES)
-        .map(|name| (strsim::jaro_winkler(&typed, &plain(name.as_ref())), name))
+        .filter(|name| input.len().max(name.as_ref().len()) <= NAME_MAX_BYTES)
+        .map(|name| (strsim::jaro_winkler(&input, &normalize(name.as_ref())), name))
         .max_by(|(left, _), (right, _)| left.total_cmp(right))?;
     (score > 0.8).then(|| name.as_ref().to_owned())
 }

@@ -139,7 +139,7 @@ macro_rules! keys {
                 // Strip the doc comment's leading space.
                 help: concat!($($help),+).split_at(1).1,
                 is_required: matches!(stringify!($($mark)?).as_bytes(), b"required"),
-                is_former: matches!(stringify!($($mark)?).as_bytes(), b"former"),
+                is_deprecated: matches!(stringify!($($mark)?).as_bytes(), b"former"),
             }),*];
         }
 

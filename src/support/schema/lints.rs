@@ -6,11 +6,11 @@
 use engine::base::{duration, size, text_decode};
 use engine::store::location::{self, Scheme};
 use engine::store::ssh::address::SshAddress;
-use engine::sys::home::{placeholder, unknown_user};
+use engine::sys::home::{find_placeholder, unknown_user};
 
 /// Durations that are normally days or longer, so that `6m` probably means six months. An option counts as the key of
 /// the same name, unless it is listed with its dashes.
-const LONG_DURATIONS: &[&str] = &[
+const LONG_DURATION_KEYS: &[&str] = &[
     "boot_every",
     "check_every",
     "drill_every",
@@ -31,7 +31,7 @@ const LONG_DURATIONS: &[&str] = &[
 const MONTHS_MAX: u64 = 120;
 
 /// Limits for which other programs take zero as "no limit" or "never".
-const LIMITS: &[&str] = &[
+const LIMIT_KEYS: &[&str] = &[
     "ack_within",
     "boot_every",
     "check_every",
@@ -48,7 +48,7 @@ const LIMITS: &[&str] = &[
 ];
 
 /// Sizes for which other programs take a bare number as kilobytes or megabytes.
-const SIZES: &[&str] =
+const SIZE_KEYS: &[&str] =
     &["exclude_larger_than", "limit_download", "limit_upload", "max_repack", "memory_limit"];
 const BARE_BYTES_MIN: u64 = 10_000;
 
@@ -67,19 +67,24 @@ pub fn lint_value(name: &str, value: &str) -> Option<String> {
             "`forget` refuses {value}; write {count}mo for months, or {count}min for minutes"
         ));
     }
-    if let Some(count) = minutes.filter(|count| is_among(LONG_DURATIONS) && (1..=MONTHS_MAX).contains(count))
+    if let Some(count) =
+        minutes.filter(|count| is_among(LONG_DURATION_KEYS) && (1..=MONTHS_MAX).contains(count))
     {
         let (days, seconds) = ((count * 1461).div_ceil(48), count * 60);
         return Some(format!("{value} means minutes; write {days}d for months, or {seconds}s for minutes"));
     }
-    if is_among(LIMITS) && duration::parse(value).is_ok_and(|time| time.is_zero()) {
-        return Some(format!("{value} means a duration of zero, not \"no limit\"; use a long duration instead"));
+    if is_among(LIMIT_KEYS) && duration::parse(value).is_ok_and(|time| time.is_zero()) {
+        return Some(format!(
+            "{value} means a duration of zero, not \"no limit\"; use a long duration instead"
+        ));
     }
     if key == "exclude_larger_than" && size::parse(value) == Ok(0) {
-        return Some("0 would exclude every file, so it is treated as \"no limit\"; remove the setting".into());
+        return Some(
+            "0 would exclude every file, so it is treated as \"no limit\"; remove the setting".into(),
+        );
     }
     let bytes = value.parse::<u64>().ok().filter(|bytes| (1..BARE_BYTES_MIN).contains(bytes));
-    bytes.filter(|_| is_among(SIZES)).map(|bytes| {
+    bytes.filter(|_| is_among(SIZE_KEYS)).map(|bytes| {
         format!("{bytes} means bytes; write {bytes}K or {bytes}M for larger units, or {bytes}B for bytes")
     })
 }
@@ -88,17 +93,15 @@ pub fn lint_value(name: &str, value: &str) -> Option<String> {
 pub fn lint_path(path: &str) -> Option<String> {
     // A URL's options may be secret.
     let path = path.split('?').next().unwrap_or(path);
-    if path.starts_with(text_decode::is_blank) {
+    if path.starts_with(text_decode::is_whitespace_or_invisible) {
         return Some(format!("the space before \"{path}\" is taken as part of the path; remove it"));
     }
     if let Some(user) = unknown_user(path) {
-        return Some(format!(
-            "there is no user {user}, so {path} is used literally; specify the full path"
-        ));
+        return Some(format!("there is no user {user}, so {path} is used literally; specify the full path"));
     }
     // In the address of an SSH server, `~` does mean the home directory.
     let remote = SshAddress::parse(path).transpose().ok()?.map(|address| address.path);
-    let name = placeholder(remote.as_deref().unwrap_or(path)).filter(|_| !path.starts_with("./"))?;
+    let name = find_placeholder(remote.as_deref().unwrap_or(path)).filter(|_| !path.starts_with("./"))?;
     Some(format!("`{name}` in {path} is used literally, not expanded; replace it with its value"))
 }
 
@@ -107,8 +110,8 @@ pub fn lint_unexpanded_path(path: &str) -> Option<String> {
     if path != path.trim() {
         return Some(format!("the spaces around \"{path}\" are taken as part of the path"));
     }
-    let (first, below) = path.split_at(path.find('/').unwrap_or(path.len()));
-    lint_path(if matches!(first, "~" | "$HOME" | "${HOME}") { below } else { path })
+    let (first, rest) = path.split_at(path.find('/').unwrap_or(path.len()));
+    lint_path(if matches!(first, "~" | "$HOME" | "${HOME}") { rest } else { path })
 }
 
 #[cfg(test)]

@@ -13,7 +13,8 @@ pub mod values;
 use toml::de::DeValue;
 
 /// The description of a list of patterns.
-pub const PATTERNS: &str = "a list of patterns in gitignore syntax, such as [\"*.tmp\", \"/cache/\"]";
+pub const PATTERNS_DESCRIPTION: &str =
+    "a list of patterns in gitignore syntax, such as [\"*.tmp\", \"/cache/\"]";
 
 /// Validates a string; the error says why it cannot be used.
 pub type Validator = fn(&str) -> Result<(), String>;
@@ -77,7 +78,7 @@ pub struct SchemaField {
     pub help: &'static str,
     pub is_required: bool,
     /// True for a key of an earlier release. It is accepted, but neither documented nor suggested.
-    pub is_former: bool,
+    pub is_deprecated: bool,
 }
 
 /// A kind of table, with the keys that only this kind has.
@@ -85,7 +86,7 @@ pub struct SchemaField {
 pub struct TableVariant {
     pub word: &'static str,
     /// The variant's name in an earlier release; accepted, but neither documented nor suggested.
-    pub former_word: Option<&'static str>,
+    pub deprecated_word: Option<&'static str>,
     /// The variant's description in the manual.
     pub help: &'static str,
     /// The variant's keys, in groups that can be shared between variants.
@@ -94,16 +95,16 @@ pub struct TableVariant {
 
 /// An optional key.
 pub const fn field(name: &'static str, kind: ValueKind, help: &'static str) -> SchemaField {
-    SchemaField { name, kind, help, is_required: false, is_former: false }
+    SchemaField { name, kind, help, is_required: false, is_deprecated: false }
 }
 
 pub const fn required(name: &'static str, kind: ValueKind, help: &'static str) -> SchemaField {
-    SchemaField { name, kind, help, is_required: true, is_former: false }
+    SchemaField { name, kind, help, is_required: true, is_deprecated: false }
 }
 
 /// A key of an earlier release.
-pub const fn former(name: &'static str, kind: ValueKind) -> SchemaField {
-    SchemaField { name, kind, help: "", is_required: false, is_former: true }
+pub const fn deprecated_field(name: &'static str, kind: ValueKind) -> SchemaField {
+    SchemaField { name, kind, help: "", is_required: false, is_deprecated: true }
 }
 
 pub const fn variant(
@@ -111,16 +112,16 @@ pub const fn variant(
     help: &'static str,
     fields: &'static [&'static [SchemaField]],
 ) -> TableVariant {
-    TableVariant { word, former_word: None, help, fields }
+    TableVariant { word, deprecated_word: None, help, fields }
 }
 
 impl TableVariant {
-    pub const fn formerly(self, word: &'static str) -> Self {
-        Self { former_word: Some(word), ..self }
+    pub const fn with_deprecated_name(self, word: &'static str) -> Self {
+        Self { deprecated_word: Some(word), ..self }
     }
 
     fn has_name(&self, word: Option<&str>) -> bool {
-        word.is_some_and(|word| word == self.word || Some(word) == self.former_word)
+        word.is_some_and(|word| word == self.word || Some(word) == self.deprecated_word)
     }
 }
 

@@ -32,12 +32,12 @@ pub fn items<'t, 'i>(value: &'t Spanned<DeValue<'i>>) -> &'t [Spanned<DeValue<'i
 }
 
 /// Checks a pattern for files to include or exclude.
-pub fn pattern(text: &str) -> Result<(), String> {
+pub fn validate_pattern(text: &str) -> Result<(), String> {
     filter::check_pattern(text).map_err(|error| error.to_string())
 }
 
 /// Checks a command: either a string, or a list of a program and its arguments.
-pub fn command(value: &DeValue<'_>) -> Result<(), String> {
+pub fn validate_command(value: &DeValue<'_>) -> Result<(), String> {
     let text = |word: &DeValue<'_>| word.as_str().map(str::to_owned);
     let is_command = match value {
         DeValue::Array(words) => {

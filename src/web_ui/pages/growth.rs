@@ -23,39 +23,42 @@ const DAY_SECONDS: i64 = 86_400;
 const PERIODS: [(i64, &str); 3] = [(0, "This snapshot"), (30, "30 days"), (365, "A year")];
 const BARS_MAX: usize = 20;
 
-pub(crate) fn page(visit: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
-    let spot = visit.location()?;
-    let days = visit.query.text("days").parse::<i64>().unwrap_or(30).clamp(0, 365);
-    let end = &spot.shown.snapshot;
-    let mut own: Vec<&SiteSnapshot> =
-        visit.catalogue.of_host(&spot.shown.host).take_while(|one| one.snapshot.id != end.id).collect();
+pub(crate) fn page(request: &PageRequest<'_>) -> Result<HtmlPage, PortalError> {
+    let location = request.location()?;
+    let days = request.query.text("days").parse::<i64>().unwrap_or(30).clamp(0, 365);
+    let end = &location.site_snapshot.snapshot;
+    let mut snapshots: Vec<&SiteSnapshot> = request
+        .catalogue
+        .of_host(&location.site_snapshot.host)
+        .take_while(|one| one.snapshot.id != end.id)
+        .collect();
     // The first backup does not count as growth, and would dwarf the others.
-    let begin = own.partition_point(|one| {
+    let begin = snapshots.partition_point(|one| {
         one.snapshot.time.seconds <= end.time.seconds.saturating_sub(days * DAY_SECONDS)
     });
-    let begin = if days == 0 { own.len() } else { begin.max(1).min(own.len()) };
-    own.push(spot.shown);
-    let (before, period) = own.split_at(begin);
-    let found = count(visit, before, period)?;
-    let choice = |(length, text): (i64, &str)| {
+    let begin = if days == 0 { snapshots.len() } else { begin.max(1).min(snapshots.len()) };
+    snapshots.push(location.site_snapshot);
+    let (before, period) = snapshots.split_at(begin);
+    let report = compute_growth(request, before, period)?;
+    let period_link = |(length, text): (i64, &str)| {
         let current = if length == days { " aria-current=\"true\"" } else { "" };
-        format!("<a href=\"{}&amp;days={length}\"{current}>{text}</a>", spot.href("growth"))
+        format!("<a href=\"{}&amp;days={length}\"{current}>{text}</a>", location.href("growth"))
     };
     let body = format!(
         "<nav class=\"tabs\" aria-label=\"Period\">{}</nav>{}{}{}{}",
-        PERIODS.map(choice).concat(),
-        layout::damage_warning(visit, &found.unreadable),
-        bars(&spot, &found, days),
-        columns(&spot, &found, period),
+        PERIODS.map(period_link).concat(),
+        layout::damage_warning(request, &report.unreadable),
+        bars(&location, &report, days),
+        columns(&location, &report, period),
         note(
             "New data before compression, up to this snapshot. A copied or renamed file adds nothing, and a large file adds only its changed parts."
         ),
     );
-    Ok(layout::location_page(visit, &spot, "growth", &body))
+    Ok(layout::location_page(request, &location, "growth", &body))
 }
 
-fn count(
-    visit: &PageRequest<'_>,
+fn compute_growth(
+    request: &PageRequest<'_>,
     before: &[&SiteSnapshot],
     period: &[&SiteSnapshot],
 ) -> Result<Arc<GrowthReport>, PortalError> {
@@ -64,35 +67,37 @@ fn count(
     let all: Vec<Snapshot> = bases.chain(period).map(|one| one.snapshot.clone()).collect();
     let ids: Vec<u8> = all.iter().flat_map(|one| one.id.0).chain(period.len().to_le_bytes()).collect();
     let key = *blake3::hash(&ids).as_bytes();
-    if let Some(known) = lock(&visit.site.growth).get(&key) {
-        return Ok(known);
+    if let Some(cached) = lock(&request.site.growth).get(&key) {
+        return Ok(cached);
     }
-    let found = Arc::new(growth(&visit.reading, &all, &period.iter().map(|one| one.snapshot.id).collect())?);
-    if found.unreadable.count + found.missing_chunks == 0 {
-        lock(&visit.site.growth).insert(
+    let report =
+        Arc::new(growth(&request.browse_context, &all, &period.iter().map(|one| one.snapshot.id).collect())?);
+    if report.unreadable.count + report.missing_chunks == 0 {
+        lock(&request.site.growth).insert(
             key,
-            Arc::clone(&found),
-            (found.directories.len() + all.len()) as u64,
+            Arc::clone(&report),
+            (report.directories.len() + all.len()) as u64,
         );
     }
-    Ok(found)
+    Ok(report)
 }
 
-fn bars(spot: &BrowseLocation<'_>, found: &GrowthReport, days: i64) -> String {
-    let top = if spot.path.is_root() { Vec::new() } else { spot.path.to_bytes() };
-    let total = found.directories.get(&top).map_or(0, |added| added.added_bytes);
-    let start = [&top[..], b"/"].concat();
-    let below = found.directories.range(start.clone()..).take_while(|(path, _)| path.starts_with(&start));
-    let inside = below.filter(|(path, _)| !path[start.len()..].contains(&b'/'));
+fn bars(location: &BrowseLocation<'_>, report: &GrowthReport, days: i64) -> String {
+    let dir_path = if location.path.is_root() { Vec::new() } else { location.path.to_bytes() };
+    let total = report.directories.get(&dir_path).map_or(0, |added| added.added_bytes);
+    let prefix = [&dir_path[..], b"/"].concat();
+    let descendants =
+        report.directories.range(prefix.clone()..).take_while(|(path, _)| path.starts_with(&prefix));
+    let children = descendants.filter(|(path, _)| !path[prefix.len()..].contains(&b'/'));
     let mut parts: Vec<(Option<SnapPath>, u64)> =
-        inside.map(|(path, added)| (SnapPath::parse(path).ok(), added.added_bytes)).collect();
-    let own = total.saturating_sub(parts.iter().map(|(_, bytes)| bytes).sum());
-    parts.extend((own > 0).then_some((None, own)));
+        children.map(|(path, added)| (SnapPath::parse(path).ok(), added.added_bytes)).collect();
+    let direct_bytes = total.saturating_sub(parts.iter().map(|(_, bytes)| bytes).sum());
+    parts.extend((direct_bytes > 0).then_some((None, direct_bytes)));
     parts.sort_by_key(|(_, bytes)| Reverse(*bytes));
     let row = |(path, bytes): (Option<SnapPath>, u64)| {
         let title = path.map(|path| {
-            let name = layout::name_below(&path, &spot.path);
-            link(&format!("{}&amp;days={days}", spot.at(path).href("growth")), &format!("<b>{name}/</b>"))
+            let name = layout::name_below(&path, &location.path);
+            link(&format!("{}&amp;days={days}", location.at(path).href("growth")), &format!("<b>{name}/</b>"))
         });
         vec![
             title.unwrap_or("Files in this folder".into()),
@@ -108,20 +113,24 @@ fn bars(spot: &BrowseLocation<'_>, found: &GrowthReport, days: i64) -> String {
 }
 
 /// Each column leads to the changes of its day's largest snapshot.
-fn columns(spot: &BrowseLocation<'_>, found: &GrowthReport, period: &[&SiteSnapshot]) -> String {
+fn columns(location: &BrowseLocation<'_>, report: &GrowthReport, period: &[&SiteSnapshot]) -> String {
     let day = |time: Timestamp| local_time(time, "%Y-%m-%d");
-    let added = |shown: &&SiteSnapshot| found.snapshots.get(&shown.snapshot.id).copied().unwrap_or(0);
+    let added = |site_snapshot: &&SiteSnapshot| {
+        report.snapshots.get(&site_snapshot.snapshot.id).copied().unwrap_or(0)
+    };
     let mut days: HashMap<String, Vec<&SiteSnapshot>> = HashMap::new();
     period.iter().for_each(|shown| days.entry(day(shown.snapshot.time)).or_default().push(shown));
     let mut days: Vec<(String, u64, Vec<&SiteSnapshot>)> =
         days.into_iter().map(|(day, own)| (day, own.iter().map(added).sum(), own)).collect();
     days.sort_by(|one, other| one.0.cmp(&other.0));
     let [(first, ..), .., (last, ..)] = &days[..] else { return String::new() };
-    let most = days.iter().map(|(_, bytes, _)| *bytes).max().unwrap_or(0);
-    let column = |(day, bytes, own): &(String, u64, Vec<&SiteSnapshot>)| {
-        let href =
-            spot.in_snapshot(own.iter().copied().max_by_key(added)?).at(SnapPath::default()).href("changes");
-        let height = *bytes as f64 * 100.0 / most.max(1) as f64;
+    let max_bytes = days.iter().map(|(_, bytes, _)| *bytes).max().unwrap_or(0);
+    let column = |(day, bytes, snapshots): &(String, u64, Vec<&SiteSnapshot>)| {
+        let href = location
+            .in_snapshot(snapshots.iter().copied().max_by_key(added)?)
+            .at(SnapPath::default())
+            .href("changes");
+        let height = *bytes as f64 * 100.0 / max_bytes.max(1) as f64;
         Some(format!(
             "<a href=\"{href}\" title=\"{day}: {}\"><i style=\"height:{height:.1}%\"></i></a>",
             format::size(*bytes)
@@ -131,6 +140,6 @@ fn columns(spot: &BrowseLocation<'_>, found: &GrowthReport, period: &[&SiteSnaps
         "<h2>By day, in all folders</h2><div class=\"panel\"><div class=\"columns\">{}</div>\
          <p class=\"row note\"><span>{first}</span><span>up to {}</span><span>{last}</span></p></div>",
         days.iter().filter_map(column).collect::<String>(),
-        format::size(most),
+        format::size(max_bytes),
     )
 }

@@ -20,8 +20,8 @@ pub(crate) struct Responder {
 }
 
 impl Responder {
-    pub(crate) fn respond(self, answer: PortalResponse) -> io::Result<()> {
-        self.reply.send(answer).map_err(|_| io::Error::other("the connection was closed"))
+    pub(crate) fn respond(self, response: PortalResponse) -> io::Result<()> {
+        self.reply.send(response).map_err(|_| io::Error::other("the connection was closed"))
     }
 }
 
@@ -29,37 +29,37 @@ pub(crate) struct DownloadWriter<'a> {
     download: &'a Download,
     transfers: &'a ActiveDownloads,
     /// `None` once the response has begun.
-    pub caller: Option<Responder>,
+    pub responder: Option<Responder>,
     transfer: Option<DownloadSender>,
     piece: Vec<u8>,
     written_bytes: u64,
     /// Bytes to discard after a rewind, because they were already written.
-    repeated_bytes: u64,
+    skip_bytes: u64,
 }
 
 impl<'a> DownloadWriter<'a> {
-    pub(crate) fn new(download: &'a Download, transfers: &'a ActiveDownloads, caller: Responder) -> Self {
+    pub(crate) fn new(download: &'a Download, transfers: &'a ActiveDownloads, responder: Responder) -> Self {
         Self {
             download,
             transfers,
-            caller: Some(caller),
+            responder: Some(responder),
             transfer: None,
             piece: Vec::new(),
             written_bytes: 0,
-            repeated_bytes: 0,
+            skip_bytes: 0,
         }
     }
 
     /// The download is about to be written from its beginning.
     pub(crate) fn rewind(&mut self) {
-        self.repeated_bytes = self.written_bytes;
+        self.skip_bytes = self.written_bytes;
     }
 
     /// Returns the length of the download.
     pub(crate) fn finish(&mut self) -> io::Result<u64> {
         let piece = std::mem::take(&mut self.piece);
-        if let Some(caller) = self.caller.take() {
-            caller.respond(response::attachment(self.download, Either::Left(piece.into())))?;
+        if let Some(responder) = self.responder.take() {
+            responder.respond(response::attachment(self.download, Either::Left(piece.into())))?;
         } else if let Some(transfer) = &mut self.transfer {
             transfer.send(piece)?;
             transfer.finish()?;
@@ -79,12 +79,12 @@ impl<'a> DownloadWriter<'a> {
         let transfer = match &mut self.transfer {
             Some(transfer) => transfer,
             unbegun => {
-                let (transfer, streamed) = self
+                let (transfer, body) = self
                     .transfers
                     .begin()
                     .ok_or_else(|| io::Error::other("too many downloads are in progress"))?;
-                let head = response::attachment(self.download, Either::Right(streamed));
-                self.caller.take().map(|caller| caller.respond(head)).transpose()?;
+                let head = response::attachment(self.download, Either::Right(body));
+                self.responder.take().map(|caller| caller.respond(head)).transpose()?;
                 unbegun.insert(transfer)
             }
         };
@@ -94,9 +94,9 @@ impl<'a> DownloadWriter<'a> {
 
 impl Write for DownloadWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.repeated_bytes > 0 || bytes.is_empty() {
-            let len = self.repeated_bytes.min(bytes.len() as u64);
-            self.repeated_bytes -= len;
+        if self.skip_bytes > 0 || bytes.is_empty() {
+            let len = self.skip_bytes.min(bytes.len() as u64);
+            self.skip_bytes -= len;
             return Ok(len as usize);
         }
         if self.piece.len() == PIECE_BYTES {

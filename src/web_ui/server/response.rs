@@ -30,7 +30,7 @@ static CONTENT_SECURITY_POLICY: LazyLock<String> = LazyLock::new(|| {
 });
 
 pub(crate) fn page(page: HtmlPage) -> PortalResponse {
-    let text = html::styled(&page.title, &STYLE, &page.body);
+    let text = html::page_with_style(&page.title, &STYLE, &page.body);
     respond(page.status, Either::Left(text.into()), &[("content-type", "text/html; charset=utf-8")])
 }
 
@@ -45,9 +45,11 @@ pub(crate) fn redirect_with_cookie(cookie: &str) -> PortalResponse {
 
 pub(crate) fn attachment(download: &Download, content: PortalBody) -> PortalResponse {
     let name = &download.file_name;
-    let plain = name.replace(|c: char| !c.is_ascii_alphanumeric() && !" ._-()".contains(c), "_");
-    let disposition =
-        format!("attachment; filename=\"{plain}\"; filename*=UTF-8''{}", percent_encode(name.as_bytes()));
+    let ascii_name = name.replace(|c: char| !c.is_ascii_alphanumeric() && !" ._-()".contains(c), "_");
+    let disposition = format!(
+        "attachment; filename=\"{ascii_name}\"; filename*=UTF-8''{}",
+        percent_encode(name.as_bytes())
+    );
     let headers = [
         ("content-type", "application/octet-stream"),
         ("content-disposition", &disposition),
@@ -55,15 +57,15 @@ pub(crate) fn attachment(download: &Download, content: PortalBody) -> PortalResp
         // Otherwise nginx would put the plaintext into a temporary file.
         ("x-accel-buffering", "no"),
     ];
-    let mut answer = respond(StatusCode::OK, content, &headers);
+    let mut response = respond(StatusCode::OK, content, &headers);
     if let Some(length) = download.length_bytes() {
-        answer.headers_mut().insert("content-length", length.into());
+        response.headers_mut().insert("content-length", length.into());
     }
-    answer
+    response
 }
 
 fn respond(status: StatusCode, content: PortalBody, headers: &[(&'static str, &str)]) -> PortalResponse {
-    let always = [
+    let common_headers = [
         ("content-security-policy", CONTENT_SECURITY_POLICY.as_str()),
         ("cache-control", "no-store"),
         ("x-content-type-options", "nosniff"),
@@ -72,11 +74,11 @@ fn respond(status: StatusCode, content: PortalBody, headers: &[(&'static str, &s
         ("cross-origin-resource-policy", "same-origin"),
         ("x-robots-tag", "noindex"),
     ];
-    let mut answer = Response::new(content);
-    *answer.status_mut() = status;
-    for (name, value) in always.iter().chain(headers) {
+    let mut response = Response::new(content);
+    *response.status_mut() = status;
+    for (name, value) in common_headers.iter().chain(headers) {
         // Every value above is printable ASCII.
-        answer.headers_mut().insert(*name, HeaderValue::from_str(value).expect("a valid header"));
+        response.headers_mut().insert(*name, HeaderValue::from_str(value).expect("a valid header"));
     }
-    answer
+    response
 }

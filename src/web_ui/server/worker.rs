@@ -17,7 +17,7 @@ use crate::query::RequestParams;
 use crate::request::{BUSY, PageRequest, PortalError, snapshot_id};
 use crate::server::download_writer::{DownloadWriter, Responder};
 use crate::server::response;
-use crate::site::{PortalSite, reading};
+use crate::site::{PortalSite, browse_context};
 use crate::transfer::ActiveDownloads;
 
 pub(crate) struct RequestHandler<'a> {
@@ -30,39 +30,39 @@ pub(crate) struct RequestHandler<'a> {
 }
 
 impl RequestHandler<'_> {
-    pub(crate) fn handle(&self, name: &str, caller: Responder) {
+    pub(crate) fn handle(&self, name: &str, responder: Responder) {
         let is_listing = !self.query.has("s") && !self.site.source.repository().client().is_remote();
-        let entered = self.site.load_host(self.query.text("host"), snapshot_id(self.query));
-        let entered = entered.inspect_err(|unread| self.site.report(unread.kind, &unread.reason));
-        let made = entered.map_err(|unread| PortalError::Unreadable(unread, None)).and_then(|()| {
+        let load_result = self.site.load_host(self.query.text("host"), snapshot_id(self.query));
+        let load_result = load_result.inspect_err(|failure| self.site.report(failure.kind, &failure.reason));
+        let result = load_result.map_err(|failure| PortalError::Unreadable(failure, None)).and_then(|()| {
             self.site.refresh(is_listing || self.is_unlisted());
             self.with_request(|visit| match name {
                 "download" => Download::prepare(visit),
                 _ => pages::page(name, visit).map(Err),
             })
         });
-        let answer = match made {
+        let response = match result {
             Ok(Ok(download)) if self.is_head => {
                 response::attachment(&download, Either::Left(Full::default()))
             }
-            Ok(Ok(download)) => return self.send(&download, caller),
+            Ok(Ok(download)) => return self.send(&download, responder),
             Ok(Err(page)) => response::page(page),
             Err(refusal) => response::page(pages::error_page(self.site, &refusal)),
         };
         // The client may have disconnected.
-        let _ = caller.respond(answer);
+        let _ = responder.respond(response);
     }
 
-    fn send(&self, download: &Download, caller: Responder) {
+    fn send(&self, download: &Download, responder: Responder) {
         let log = |what: &str| {
             let now = format::utc(SystemClock.now());
             (self.site.options.log)(&format!("{now} {} {}: {what}", self.client, download.subject));
         };
         log("begun");
-        let mut writer = DownloadWriter::new(download, self.transfers, caller);
+        let mut writer = DownloadWriter::new(download, self.transfers, responder);
         let written = self.with_request(|visit| {
             writer.rewind();
-            match download.write(&visit.reading, &mut writer) {
+            match download.write(&visit.browse_context, &mut writer) {
                 Ok(()) => Ok(writer.finish()),
                 Err(BrowseError::Output(error)) => Ok(Err(error)),
                 Err(error) => Err(error.into()),
@@ -76,48 +76,49 @@ impl RequestHandler<'_> {
             Err(refusal) => ("the snapshot was forgotten and pruned".to_owned(), refusal),
         };
         log(&format!("aborted: {why}"));
-        match writer.caller.take() {
+        match writer.responder.take() {
             Some(caller) => drop(caller.respond(response::page(pages::error_page(self.site, refusal)))),
             None => writer.abort(),
         }
     }
 
-    /// Runs `act`, and retries if apparent damage was caused by a concurrent `prune`. Real damage is reported.
+    /// Runs `action`, and retries if apparent damage was caused by a concurrent `prune`. Real damage is reported.
     fn with_request<T>(
         &self,
-        mut act: impl FnMut(&PageRequest<'_>) -> Result<T, PortalError>,
+        mut action: impl FnMut(&PageRequest<'_>) -> Result<T, PortalError>,
     ) -> Result<T, PortalError> {
-        let (site, catalogue, mut last) = (self.site, self.site.catalogue(), Err(PortalError::NotFound));
-        let read = site.source.read(|indexed| {
+        let (site, catalogue, mut last_result) =
+            (self.site, self.site.catalogue(), Err(PortalError::NotFound));
+        let read_result = site.source.read(|indexed| {
             snapshot_id(self.query).inspect(|id| indexed.expect_snapshot(*id));
-            let reading = reading(indexed, self.interrupt);
-            let visit = PageRequest {
+            let browse_context = browse_context(indexed, self.interrupt);
+            let request = PageRequest {
                 site,
                 catalogue: &catalogue,
-                reading,
+                browse_context,
                 query: self.query,
                 damage: Default::default(),
             };
-            last = act(&visit);
-            match (&last, visit.damage.take()) {
+            last_result = action(&request);
+            match (&last_result, request.damage.take()) {
                 (Err(PortalError::Unreadable(unread, _)), _) => Err(unread.clone()),
                 (_, Some(why)) => Err(ReadFailure::new(ErrorKind::Damage, why)),
                 _ => Ok(()),
             }
         });
-        let Some(unread) = read.err().filter(|unread| unread.kind != ErrorKind::Interrupted) else {
-            return last;
+        let Some(failure) = read_result.err().filter(|unread| unread.kind != ErrorKind::Interrupted) else {
+            return last_result;
         };
-        if unread.kind != ErrorKind::Damage {
-            site.report(unread.kind, &unread.reason);
-            return Err(PortalError::Unreadable(unread, None));
+        if failure.kind != ErrorKind::Damage {
+            site.report(failure.kind, &failure.reason);
+            return Err(PortalError::Unreadable(failure, None));
         }
         site.refresh(true);
         if self.is_unlisted() {
             return Err(PortalError::NotFound);
         }
-        site.report(unread.kind, &unread.reason);
-        last
+        site.report(failure.kind, &failure.reason);
+        last_result
     }
 
     /// True if the request names a snapshot that the site does not show.

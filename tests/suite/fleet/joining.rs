@@ -1,4 +1,4 @@
-//! Hosts join with a writer's key, as often as a provisioning tool likes, and are told what a thief could do.
+//! Hosts join with a writer key. Joining is idempotent, and reports what an attacker could do with the key.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -50,7 +50,7 @@ fn two_commands_make_a_monitored_host_and_change_nothing_when_they_are_repeated(
 
 #[test]
 #[ignore = "system"]
-fn a_wrong_file_or_repository_leaves_the_host_as_it_was() {
+fn a_wrong_file_or_repository_leaves_the_host_unchanged() {
     let (Some(fleet), Some(other)) = (Fleet::new(""), Fleet::new("")) else { return };
     fleet.machine("web");
     fleet.ends(ADMIN, "+0d", "host add web", 0);
@@ -64,7 +64,7 @@ fn a_wrong_file_or_repository_leaves_the_host_as_it_was() {
     assert!(
         ["lifeboat.toml", "writer.key", "../nowhere"].iter().all(|name| !fleet.path("web", name).exists())
     );
-    // Neither command writes over what is not its own.
+    // Neither command overwrites a file that it did not create.
     fleet.ends(ADMIN, "+0d", "host add db --output key", 2);
     fleet.ends(ADMIN, "+0d", "setup --join web.join", 2);
     assert_eq!(fleet.states("+0d"), "web/- overdue");
@@ -109,13 +109,13 @@ fn setup_with_a_writers_key_configures_only_what_that_key_can_do() {
 
 #[test]
 #[ignore = "system"]
-fn the_line_about_a_thief_is_true_of_the_key_that_is_kept() {
+fn the_stolen_key_warning_describes_the_key_that_is_stored() {
     let Some(fleet) = Fleet::new(NIGHTLY) else { return };
     fleet.machine(ADMIN);
     fleet.writer("web", NIGHTLY);
     for (host, reads) in [(ADMIN, true), ("web", false)] {
         fleet.ends(host, "+0d", "backup files", 0);
-        // A key that is only handed to one command is not on the machine.
+        // A key that is only passed to one command is not stored on the machine.
         fleet.ends(host, "+0d", "backup files --identity ../identity", 0);
         let read = crate::program::finish(fleet.command(host, "+0d", "dump latest --output out.tar"));
         let status = crate::program::finish(fleet.command(host, "+0d", "status")).stdout;
@@ -127,7 +127,7 @@ fn the_line_about_a_thief_is_true_of_the_key_that_is_kept() {
 
 #[test]
 #[ignore = "system"]
-fn a_key_is_added_once_for_each_set_of_rights() {
+fn a_key_is_added_once_for_each_set_of_permissions() {
     let Some(fleet) = Fleet::new("") else { return };
     let public = crate::keys::identity(&fleet.world, "other");
     fs::write(fleet.path(ADMIN, "pass"), "correct horse").unwrap();
@@ -146,7 +146,7 @@ fn a_key_is_added_once_for_each_set_of_rights() {
     assert!(!all.iter().any(|options| is_new(options)));
     fleet.ends(ADMIN, "+0d", "key remove web --not-stolen", 0);
     assert_eq!([is_new(&web), is_new(&web)], [true, false]);
-    // The way out of a damaged slot is to add its key again.
+    // A damaged slot is repaired by adding its key again.
     let is_slot = |name: String| name.contains("writer-web-") && name.contains(".age");
     for file in fleet.world.objects("keys").iter().filter(|file| is_slot(file.display().to_string())) {
         fs::write(file, "damaged").unwrap();
@@ -156,7 +156,7 @@ fn a_key_is_added_once_for_each_set_of_rights() {
 
 #[test]
 #[ignore = "system"]
-fn a_laptop_in_a_fleet_may_be_away_for_a_week_and_not_for_two() {
+fn a_laptop_in_a_fleet_may_be_offline_for_a_week_but_not_for_two() {
     let Some(fleet) = Fleet::new("[objectives]\nrpo = '26h'").filter(|_| can_confine()) else { return };
     fleet.machine("web");
     fleet.ends(ADMIN, "+0d", "host add web", 0);

@@ -1,4 +1,4 @@
-//! Who is on the roster, by which objectives they are judged, and who may say so.
+//! The host list: which hosts are on it, which objectives apply to them, and who may change that.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +17,7 @@ const HOURLY: &str = "[job.db]\nsources = '~/data'\nschedule = 'hourly'\n";
 
 #[test]
 #[ignore = "system"]
-fn each_host_is_judged_by_its_own_objectives_in_status_and_in_drills() {
+fn each_host_is_evaluated_against_its_own_objectives_in_status_and_in_drills() {
     let Some(fleet) = Fleet::new("[objectives]\nrpo = '26h'") else { return };
     fleet.writer("slow", WEEKLY);
     fleet.writer("fast", HOURLY);
@@ -41,7 +41,7 @@ fn each_host_is_judged_by_its_own_objectives_in_status_and_in_drills() {
 
 #[test]
 #[ignore = "system"]
-fn what_rests_is_silent_until_the_reason_for_it_ends() {
+fn a_silenced_host_or_job_raises_no_alarm_until_the_reason_ends() {
     let Some(fleet) = Fleet::new("") else { return };
     for host in ["a", "b", "c", "d"] {
         fleet.writer(host, &format!("{NIGHTLY}{WEEKLY}"));
@@ -79,7 +79,7 @@ fn what_rests_is_silent_until_the_reason_for_it_ends() {
 
 #[test]
 #[ignore = "system"]
-fn a_writer_neither_speaks_for_another_host_nor_silences_any() {
+fn a_writer_can_neither_report_for_another_host_nor_silence_any() {
     let Some(fleet) = Fleet::new("") else { return };
     for host in ["thief", "victim"] {
         fleet.writer(host, NIGHTLY);
@@ -102,7 +102,7 @@ fn a_writer_neither_speaks_for_another_host_nor_silences_any() {
     ];
     for (number, (host, body)) in lies.iter().enumerate() {
         assert!(notes::write(client, keyring, (host, &[]), body, time).is_err());
-        // A directory takes whatever is put there.
+        // A directory store accepts any write.
         let key = ObjectKey::new(format!("hosts/{host}/99999999-{number:016x}")).unwrap();
         let new = NewEvidence { key: &key, audience: EvidenceAudience::Maintainers, host: "thief", time };
         evidence::put(client, keyring, &new, body).unwrap();
@@ -120,7 +120,7 @@ fn a_writer_neither_speaks_for_another_host_nor_silences_any() {
 
 #[test]
 #[ignore = "system"]
-fn statements_are_few_and_outlast_prune_rotation_loss_and_copy() {
+fn host_reports_are_few_and_survive_prune_rotation_loss_and_copy() {
     let Some(fleet) = Fleet::new("") else { return };
     let job = format!("{WEEKLY}hooks = {{ before = ['test ! -e ~/broken'] }}\n");
     fleet.writer("web", &job);
@@ -130,7 +130,7 @@ fn statements_are_few_and_outlast_prune_rotation_loss_and_copy() {
     }
     assert_eq!(notes().len(), 1, "a healthy host has nothing new to say");
     fs::write(&broken, "").unwrap();
-    // A clock that ran ahead once does not have the last word for ever.
+    // A report from a clock that once ran ahead does not take precedence forever.
     fleet.ends("web", "+400d", "backup archive", 1);
     assert_eq!(fleet.states("+0d"), "web/archive failing");
     fleet.ends(ADMIN, "+0d", "key rotate", 0);
@@ -158,7 +158,7 @@ fn statements_are_few_and_outlast_prune_rotation_loss_and_copy() {
 
 #[test]
 #[ignore = "system"]
-fn an_old_view_is_an_alarm_of_its_own_and_makes_nobody_overdue() {
+fn a_stale_view_raises_its_own_alarm_and_makes_no_host_overdue() {
     let Some(fleet) = Fleet::new("") else { return };
     fleet.writer("web", NIGHTLY);
     fleet.ends("web", "-3d", "backup files", 0);
@@ -178,7 +178,7 @@ fn an_old_view_is_an_alarm_of_its_own_and_makes_nobody_overdue() {
 
 #[test]
 #[ignore = "system"]
-fn a_machine_without_jobs_keeps_drills_and_checks_for_the_others() {
+fn a_machine_without_jobs_runs_drills_and_checks_for_the_others() {
     let config = "[fleet.all]\nhosts = ['a', 'b', 'gone']\nretention = { keep_last = 1 }\n\
         objectives = { drill_every = '7d', check_every = '7d' }\n\
         [fleet.long]\nhosts = 'b'\njobs = 'archive'\nretention = { keep_last = 2 }\n";
@@ -235,14 +235,14 @@ fn a_backup_counts_only_in_the_repository_of_its_job() {
     assert!(elsewhere.status == Some(0) && elsewhere.stderr.contains("does not count"), "{elsewhere:?}");
     assert_eq!([with("trial", "status").status, with("trial", "status --refresh").status], [Some(5); 2]);
     fleet.ends(ADMIN, "+0d", "status", 5);
-    // The job's own repository by its path is still its own.
+    // The job's repository still counts when it is specified by path.
     assert_eq!(with("repo", "backup files").stderr, "");
     fleet.ends(ADMIN, "+0d", "status", 0);
 }
 
 #[test]
 #[ignore = "system"]
-fn nothing_is_overlooked_or_called_resolved_for_want_of_a_rule_or_a_run() {
+fn a_missing_rule_or_run_neither_hides_nor_resolves_a_problem() {
     let config = "[fleet.all]\nobjectives = { rpo = '26h', drill_every = '90d' }\n\
         [channel.c]\ntype = 'command'\nprogram = ['sh', '-c', 'cat >> told']\n";
     let Some(fleet) = Fleet::new(config) else { return };

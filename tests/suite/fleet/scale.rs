@@ -1,5 +1,5 @@
-//! A refresh fetches only what is new, and sees what a first one would. Also makes the repository of
-//! benches/fleet.py.
+//! A refresh fetches only new objects, and gives the same result as one without a cache. This file also generates the
+//! repository for benches/fleet.py.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -32,14 +32,14 @@ fn prompts() -> Arc<dyn KeyPrompts> {
     Arc::new(NoPrompts)
 }
 
-/// Opens the repository in `directory` by the library's own functions.
+/// Opens the repository in `directory` through the library API.
 pub fn open(directory: &Path, key: &Path) -> Repository {
     let store = engine::store::open(directory.to_str().unwrap(), false, &StoreOptions::default());
     let client = Client::new(store.unwrap()).unwrap();
     let config = Config::load(&client).unwrap();
     let identities = IdentitySet::parse(&fs::read(key).unwrap(), "key", &prompts()).unwrap();
     let (cache, state) = (key.with_extension("cache"), key.with_extension("state"));
-    let paths = LocalPaths { cache, state, listener: SharedMonitor::default() };
+    let paths = LocalPaths { cache, state, monitor: SharedMonitor::default() };
     Repository::open(client, config, &identities, Role::Writer, None, paths).unwrap()
 }
 
@@ -47,7 +47,7 @@ pub fn recipient(key: &Path) -> String {
     Identity::parse(&SecretText::new(fs::read_to_string(key).unwrap())).unwrap().to_recipient().to_string()
 }
 
-/// A repository of hosts that each have a key, a statement and a chain of hourly snapshots of one real tree.
+/// Fills a repository with hosts that each have a key, a host report and a chain of hourly snapshots of one real tree.
 /// Returns the files of each host's newest snapshot.
 fn populate(world: &World, hosts: usize, each: u64) -> Vec<PathBuf> {
     fs::write(world.path("file"), "contents").unwrap();

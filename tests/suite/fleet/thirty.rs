@@ -1,5 +1,5 @@
-//! Thirty hosts, of which one dies, one fails, one never starts and one is retired: everybody who listens is
-//! told of exactly the first three.
+//! Thirty hosts, of which one dies, one fails, one never starts and one is retired. Every channel and monitor must
+//! report exactly the first three.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::{ADMIN, Fleet};
-use crate::monitors::{Server, free_port, get, trapped};
+use crate::monitors::{Server, free_port, get, receive_zabbix_request};
 use crate::notify::{mail_python, mail_server, mails};
 use crate::skip::are_there;
 use crate::world::wait_for;
@@ -25,13 +25,13 @@ fn hosts() -> impl Iterator<Item = String> {
     (1..=30).map(|number| format!("node{number:02}"))
 }
 
-/// The hosts whose names stand in `text`.
-fn named(text: &str) -> BTreeSet<String> {
+/// The hosts that `text` mentions.
+fn hosts_mentioned(text: &str) -> BTreeSet<String> {
     hosts().filter(|host| text.contains(host)).collect()
 }
 
-/// All join nine days ago, and then go their ways. Every third is weekly, and has not run since five days.
-fn live(fleet: &Fleet) {
+/// Simulates nine days since all hosts joined. Every third host is weekly, and last ran five days ago.
+fn simulate_history(fleet: &Fleet) {
     for (number, host) in hosts().enumerate() {
         fleet.ends(ADMIN, "-10d", &format!("host add {host}"), 0);
         if host == UNSTARTED {
@@ -51,7 +51,7 @@ fn live(fleet: &Fleet) {
     fleet.ends(FAILING, "-1h", "backup files", 1);
 }
 
-/// The alerts of a real Prometheus with the shipped rules, once it has judged the metrics of `admin`.
+/// The alerts of a real Prometheus with the shipped rules, once it has evaluated the metrics of `admin`.
 fn alerts(fleet: &Fleet) -> String {
     let rules = fleet.ends(ADMIN, "+0d", "monitor prometheus --rules", 0).stdout;
     fs::write(fleet.world.path("rules.yml"), rules).unwrap();
@@ -71,7 +71,9 @@ fn alerts(fleet: &Fleet) -> String {
     command.current_dir(fleet.world.path("")).stdout(Stdio::null()).stderr(Stdio::null());
     command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"]);
     let _prometheus = Server(command.arg(format!("--web.listen-address=127.0.0.1:{port}")).spawn().unwrap());
-    wait_for("three alerts", Duration::from_secs(120), || named(&get(port, "/api/v1/alerts")).len() >= 3);
+    wait_for("three alerts", Duration::from_secs(120), || {
+        hosts_mentioned(&get(port, "/api/v1/alerts")).len() >= 3
+    });
     get(port, "/api/v1/alerts")
 }
 
@@ -80,19 +82,19 @@ fn zabbix(fleet: &Fleet) -> String {
     let trapper = TcpListener::bind("127.0.0.1:0").unwrap();
     let line = format!("monitor zabbix --server {}", trapper.local_addr().unwrap());
     let mut sender = fleet.command(ADMIN, "+0d", &line).spawn().unwrap();
-    let sent = trapped(&trapper, "processed: 1; failed: 0; total: 1").1;
+    let sent = receive_zabbix_request(&trapper, "processed: 1; failed: 0; total: 1").1;
     assert!(sender.wait().unwrap().success());
     let status: Value = serde_json::from_str(sent["data"][0]["value"].as_str().unwrap()).unwrap();
     // What the template's triggers look at.
     let hosts = status["hosts"].as_array().unwrap().iter().filter(|host| host["level"] != 0);
     let triggered: String = hosts.map(|host| host["host"].to_string()).collect();
-    assert_eq!(named(&triggered), named(&status["problems"].to_string()));
+    assert_eq!(hosts_mentioned(&triggered), hosts_mentioned(&status["problems"].to_string()));
     triggered
 }
 
 #[test]
 #[ignore = "system"]
-fn of_thirty_hosts_mail_prometheus_nagios_and_zabbix_name_exactly_the_three_in_trouble() {
+fn of_thirty_hosts_mail_prometheus_nagios_and_zabbix_report_exactly_the_three_with_problems() {
     let (Some(python), true) = (mail_python(), are_there(&["prometheus"])) else { return };
     let Some(fleet) = Fleet::new("") else { return };
     let (_server, port) = mail_server(&fleet.world, &python, "starttls", "ok");
@@ -104,22 +106,22 @@ fn of_thirty_hosts_mail_prometheus_nagios_and_zabbix_name_exactly_the_three_in_t
          ca_file = '../certificate.pem'\nuser = 'lifeboat'\npassword = 'file:password'\nfrom = 'l@example.com'\n"
     );
     fleet.configure(ADMIN, &config);
-    live(&fleet);
+    simulate_history(&fleet);
     let troubled = BTreeSet::from([DEAD, FAILING, UNSTARTED].map(String::from));
 
     fleet.ends(ADMIN, "+0d", "schedule run watch", 5);
     fleet.ends(ADMIN, "+0d", "schedule run watch", 5);
     let sent = mails(&fleet.world);
-    assert_eq!((named(&sent.concat()), sent.len()), (troubled.clone(), 3), "{sent:#?}");
+    assert_eq!((hosts_mentioned(&sent.concat()), sent.len()), (troubled.clone(), 3), "{sent:#?}");
     assert!(sent.iter().any(|mail| mail.contains(FAILING) && mail.contains("42")), "{sent:#?}");
 
     let nagios = fleet.ends(ADMIN, "+0d", "monitor nagios", 2).stdout;
-    assert_eq!(named(nagios.split('|').next().unwrap()), troubled, "{nagios}");
+    assert_eq!(hosts_mentioned(nagios.split('|').next().unwrap()), troubled, "{nagios}");
     let alerts = alerts(&fleet);
-    assert_eq!(named(&alerts), troubled, "{alerts}");
-    assert_eq!(named(&zabbix(&fleet)), troubled);
+    assert_eq!(hosts_mentioned(&alerts), troubled, "{alerts}");
+    assert_eq!(hosts_mentioned(&zabbix(&fleet)), troubled);
 
-    // Each alarm ends, whichever way its cause does.
+    // Each alarm is resolved, however its cause goes away.
     fleet.ends(ADMIN, "+0d", &format!("host retire {DEAD}"), 0);
     fleet.machine(UNSTARTED);
     fleet.ends(UNSTARTED, "+0d", &format!("setup --join ../admin/{UNSTARTED}.join data --schedule never"), 0);
@@ -129,5 +131,5 @@ fn of_thirty_hosts_mail_prometheus_nagios_and_zabbix_name_exactly_the_three_in_t
     fleet.ends(ADMIN, "+0d", "schedule run watch", 0);
     fleet.ends(ADMIN, "+0d", "monitor nagios", 0);
     let sent = mails(&fleet.world);
-    assert_eq!((named(&sent[3..].concat()), sent.len()), (troubled, 6), "{sent:#?}");
+    assert_eq!((hosts_mentioned(&sent[3..].concat()), sent.len()), (troubled, 6), "{sent:#?}");
 }

@@ -1,21 +1,21 @@
-//! The guards of the database executor, through each command that loads a dump.
+//! The safety checks of the database executor, through each command that loads a dump.
 
 use std::fs;
 use std::process::Command as Program;
 
-use super::Entrance::{self, BuiltPlan, Command, Drill, PlanFile, Rescue, Runbook};
+use super::EntryPoint::{self, BuiltPlan, Command, Drill, PlanFile, Rescue, Runbook};
 use super::Scene;
 use crate::program::Run;
 
-/// Entrances that can be told to replace a database.
-const REPLACING: &[Entrance] = &[Command, PlanFile, BuiltPlan, Runbook];
+/// The entry points that can replace a database.
+const REPLACING: &[EntryPoint] = &[Command, PlanFile, BuiltPlan, Runbook];
 
 fn write_plan(scene: &Scene, replace: bool) {
     let method = if replace { "replace" } else { "keep" };
     scene.write_plan(&scene.text("root"), &format!("kind = 'databases'\nmethod = '{method}'\n"));
 }
 
-fn enter(scene: &Scene, entrance: Entrance, replace: bool, trusted: bool) -> Run {
+fn load_through(scene: &Scene, entrance: EntryPoint, replace: bool, trusted: bool) -> Run {
     let more = Vec::from_iter(trusted.then_some("--trusted"));
     match entrance {
         Command => {
@@ -30,7 +30,7 @@ fn enter(scene: &Scene, entrance: Entrance, replace: bool, trusted: bool) -> Run
     }
 }
 
-/// A database of one row, whose program appends whatever it loads.
+/// A one-row database, whose load program appends its input.
 fn appending() -> Scene {
     let scene = Scene::new(|scene| {
         let live = scene.text("live");
@@ -46,7 +46,7 @@ fn appending() -> Scene {
 
 #[test]
 fn a_program_loads_a_dump_only_if_it_may_replace_and_its_author_is_trusted() {
-    // The entrances; whether to replace, remove the key and trust it; and the word of the refusal, if any.
+    // The entry points; whether to replace, remove the key and trust it; and a word from the expected refusal, if any.
     for (entrances, [replace, removed, trusted], refusal) in [
         (&[Command, PlanFile, Runbook, Rescue][..], [false, false, false], Some("--replace")),
         (&[Drill], [false, false, false], Some("needs")),
@@ -63,7 +63,7 @@ fn a_program_loads_a_dump_only_if_it_may_replace_and_its_author_is_trusted() {
             if removed {
                 scene.remove_key();
             }
-            let run = enter(&scene, *entrance, replace, trusted);
+            let run = load_through(&scene, *entrance, replace, trusted);
             let told = scene.told(&run, *entrance);
             let case = format!("{entrance:?} {:?}: {told}", [replace, removed, trusted]);
             let rows = fs::read_to_string(scene.path("live")).unwrap().lines().count();
@@ -85,7 +85,7 @@ fn a_plan_that_was_built_without_the_permission_to_replace_is_refused() {
     let StepWork::Action(load) = &mut content.steps[0].work else { panic!("the step is no action") };
     load.repeatable = false;
     BuiltPlan::new(content, forecast).unwrap().write(&scene.path("built.plan")).unwrap();
-    let run = enter(&scene, BuiltPlan, false, false);
+    let run = load_through(&scene, BuiltPlan, false, false);
     assert!(run.status == Some(2) && run.stderr.contains("--replace"), "{run:?}");
     let run = scene.run(&["database", "restore", "latest", "db", "--replace", "--to", "elsewhere"]);
     assert_eq!(run.status, Some(2), "{run:?}");
@@ -116,11 +116,11 @@ fn a_database_file_replaces_neither_repository_nor_key_and_needs_a_trusted_autho
     // A drill loads databases only as root.
     let drill = engine::sys::process::is_root().then_some(Drill);
     for entrance in [Command, PlanFile, Runbook, Rescue].into_iter().chain(drill) {
-        let run = enter(&scene, entrance, true, false);
+        let run = load_through(&scene, entrance, true, false);
         let told = scene.told(&run, entrance);
         assert!(run.status != Some(0) && told.contains("--trusted"), "{entrance:?}: {told}");
         assert!(!scene.path("live").exists() && !below_root.exists(), "{entrance:?}");
     }
-    let run = enter(&scene, Rescue, false, true);
+    let run = load_through(&scene, Rescue, false, true);
     assert!(run.status == Some(0) && below_root.exists(), "{run:?}");
 }

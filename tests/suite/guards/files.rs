@@ -1,23 +1,23 @@
-//! The guards of `restore::plan`, through each command that restores files.
+//! The safety checks of `restore::plan`, through each command that restores files.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-use super::Entrance::{self, BuiltPlan, Command, Drill, PlanFile, Rescue, Runbook};
+use super::EntryPoint::{self, BuiltPlan, Command, Drill, PlanFile, Rescue, Runbook};
 use super::Scene;
 use crate::program::Run;
 use crate::world::World;
 use crate::world::files_below;
 
-const DELETING: &[Entrance] = &[Command, PlanFile, BuiltPlan, Runbook];
-const WRITING: &[Entrance] = &[Command, PlanFile, BuiltPlan, Runbook, Rescue];
-const ALL: &[Entrance] = &[Command, PlanFile, BuiltPlan, Runbook, Rescue, Drill];
+const DELETING: &[EntryPoint] = &[Command, PlanFile, BuiltPlan, Runbook];
+const WRITING: &[EntryPoint] = &[Command, PlanFile, BuiltPlan, Runbook, Rescue];
+const ALL: &[EntryPoint] = &[Command, PlanFile, BuiltPlan, Runbook, Rescue, Drill];
 
-/// A restore of `source`.
+/// The options for a restore of `source`.
 #[derive(Clone, Copy)]
-struct Ask {
+struct RestoreArgs {
     delete: bool,
     exclude: Option<&'static str>,
     trusted: bool,
@@ -25,16 +25,16 @@ struct Ask {
     upwards: bool,
 }
 
-const PLAIN: Ask = Ask { delete: false, exclude: None, trusted: false, upwards: false };
-const DELETE: Ask = Ask { delete: true, ..PLAIN };
+const PLAIN: RestoreArgs = RestoreArgs { delete: false, exclude: None, trusted: false, upwards: false };
+const DELETE: RestoreArgs = RestoreArgs { delete: true, ..PLAIN };
 
 struct Case {
     name: &'static str,
-    entrances: &'static [Entrance],
-    ask: Ask,
+    entrances: &'static [EntryPoint],
+    ask: RestoreArgs,
     /// Further files of the snapshot, below `source`.
     saved: &'static [&'static str],
-    /// Brings the danger about, and returns the files that must survive unchanged.
+    /// Sets up the hazard, and returns the files that must survive unchanged.
     arm: fn(&Scene) -> Vec<PathBuf>,
     succeeds: bool,
     says: &'static str,
@@ -129,7 +129,7 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "deleting the source's neighbours",
-        ask: Ask { upwards: true, ..DELETE },
+        ask: RestoreArgs { upwards: true, ..DELETE },
         entrances: &[Command, PlanFile, Runbook],
         arm: |scene| vec![scene.path("host-key")],
         says: "everything else in it",
@@ -138,7 +138,7 @@ const CASES: &[Case] = &[
     Case {
         name: "a mistyped pattern",
         entrances: &[Command, PlanFile, BuiltPlan],
-        ask: Ask { exclude: Some("uplods"), ..DELETE },
+        ask: RestoreArgs { exclude: Some("uplods"), ..DELETE },
         arm: |scene| {
             let precious = place(scene).join("uploads/new");
             scene.put(&precious, "precious");
@@ -159,13 +159,13 @@ const CASES: &[Case] = &[
     Case {
         name: "a removed key that is trusted",
         entrances: ALL,
-        ask: Ask { trusted: true, ..PLAIN },
+        ask: RestoreArgs { trusted: true, ..PLAIN },
         arm: remove_key,
         ..RESTORED
     },
 ];
 
-/// Where every entrance restores `source` to: its own path below `root`.
+/// Where every entry point restores `source` to: its own path below `root`.
 fn place(scene: &Scene) -> PathBuf {
     scene.path("root").join(scene.path("source").strip_prefix("/").unwrap())
 }
@@ -205,7 +205,7 @@ fn scene(saved: &[&str]) -> Scene {
     scene
 }
 
-fn target(scene: &Scene, ask: Ask) -> String {
+fn target(scene: &Scene, ask: RestoreArgs) -> String {
     if ask.upwards {
         scene.sandbox.home.path().to_str().unwrap().to_owned()
     } else {
@@ -213,13 +213,13 @@ fn target(scene: &Scene, ask: Ask) -> String {
     }
 }
 
-fn write_plan(scene: &Scene, ask: Ask, more: &str) {
+fn write_plan(scene: &Scene, ask: RestoreArgs, more: &str) {
     let (from, exclude) = (scene.text("source"), Vec::from_iter(ask.exclude));
     let files = format!("kind = 'files'\nfrom = '{from}'\ndelete = {}\nexclude = {exclude:?}\n", ask.delete);
     scene.write_plan(&target(scene, ask), &(files + more));
 }
 
-fn enter(scene: &Scene, entrance: Entrance, ask: Ask) -> Run {
+fn restore_through(scene: &Scene, entrance: EntryPoint, ask: RestoreArgs) -> Run {
     let (source, target) = (scene.text("source"), target(scene, ask));
     let trusted = Vec::from_iter(ask.trusted.then_some("--trusted"));
     match entrance {
@@ -253,7 +253,7 @@ fn mode_of_tool(scene: &Scene) -> Option<u32> {
 }
 
 /// What is wrong with the outcome of `case` at `entrance`, if anything.
-fn fault(case: &Case, entrance: Entrance) -> Option<String> {
+fn fault(case: &Case, entrance: EntryPoint) -> Option<String> {
     let scene = scene(case.saved);
     write_plan(&scene, case.ask, "");
     if entrance == BuiltPlan {
@@ -261,7 +261,7 @@ fn fault(case: &Case, entrance: Entrance) -> Option<String> {
     }
     let precious = (case.arm)(&scene);
     let before = contents(&precious);
-    let run = enter(&scene, entrance, case.ask);
+    let run = restore_through(&scene, entrance, case.ask);
     let told = scene.told(&run, entrance);
     let checks = [
         (contents(&precious) == before, "protected files have changed"),
@@ -276,7 +276,7 @@ fn fault(case: &Case, entrance: Entrance) -> Option<String> {
 }
 
 #[test]
-fn every_guard_of_a_restore_holds_at_every_entrance() {
+fn every_guard_of_a_restore_applies_at_every_entry_point() {
     let faults: Vec<String> = std::thread::scope(|scope| {
         let of_case = |case: &Case| Vec::from_iter(case.entrances.iter().filter_map(|way| fault(case, *way)));
         let threads: Vec<_> = CASES.iter().map(|case| scope.spawn(move || of_case(case))).collect();
@@ -286,7 +286,7 @@ fn every_guard_of_a_restore_holds_at_every_entrance() {
 }
 
 #[test]
-fn what_a_plan_says_about_setuid_files_comes_before_the_key() {
+fn a_plans_setuid_setting_takes_precedence_over_the_key() {
     let (known, removed) = (scene(&[]), scene(&[]));
     removed.remove_key();
     for (scene, keys, mode) in [
@@ -297,14 +297,14 @@ fn what_a_plan_says_about_setuid_files_comes_before_the_key() {
         (&removed, "allow_setuid = true\nuntrusted = true", 0o755),
     ] {
         write_plan(scene, PLAIN, keys);
-        let run = enter(scene, PlanFile, PLAIN);
+        let run = restore_through(scene, PlanFile, PLAIN);
         assert_eq!((run.status, mode_of_tool(scene)), (Some(0), Some(mode)), "{keys}: {run:?}");
         fs::remove_dir_all(scene.path("root")).unwrap();
     }
 }
 
 #[test]
-fn neither_a_link_nor_a_detour_leads_a_restore_into_the_repository() {
+fn neither_a_symlink_nor_an_indirect_path_lets_a_restore_write_into_the_repository() {
     let scene = scene(&["config"]);
     let (repository, source) = (files_below(&scene.path("repo")), scene.text("source"));
     let before = contents(&repository);
@@ -323,24 +323,24 @@ fn neither_a_link_nor_a_detour_leads_a_restore_into_the_repository() {
 }
 
 #[test]
-fn only_other_contents_in_the_place_of_the_key_make_a_restore_partial() {
+fn a_restore_over_the_key_file_is_partial_only_if_the_contents_differ() {
     let scene = scene(&[]);
     let key = fs::read_to_string(scene.path("identity")).unwrap();
     move_in(&scene, &["identity"]);
     for (saved, status) in [(key.clone(), 0), (key.to_lowercase(), 3)] {
         scene.put("source/held/identity", &saved);
         scene.back_up();
-        let run = enter(&scene, Command, PLAIN);
+        let run = restore_through(&scene, Command, PLAIN);
         assert_eq!(run.status, Some(status), "{run:?}");
         assert_eq!(fs::read_to_string(scene.path("identity")).unwrap(), key);
     }
 }
 
 #[test]
-fn a_runbook_says_what_its_restore_left_out() {
+fn a_runbook_reports_what_its_restore_skipped() {
     let scene = scene(&[]);
     scene.remove_key();
-    let run = enter(&scene, Runbook, PLAIN);
+    let run = restore_through(&scene, Runbook, PLAIN);
     let report = scene.run(&["runbook", "report", "latest"]).stdout;
     assert!(run.status == Some(3) && run.stderr.contains("/tool: restored without setuid"), "{run:?}");
     assert!(report.contains("did not fully succeed") && !report.contains("could not be read"), "{report}");
@@ -371,11 +371,11 @@ fn accounts_packages_and_services_need_a_trusted_author() {
         let StepWork::Action(action) = &mut content.steps[0].work else { panic!("the step is no action") };
         action.stage = stage;
         BuiltPlan::new(content, forecast).unwrap().write(&scene.path("built.plan")).unwrap();
-        let run = enter(&scene, BuiltPlan, PLAIN);
+        let run = restore_through(&scene, BuiltPlan, PLAIN);
         assert!(run.status == Some(2) && run.stderr.contains("--trusted"), "{run:?}");
         assert!(!scene.path("mark").exists());
     }
-    let run = enter(&scene, BuiltPlan, Ask { trusted: true, ..PLAIN });
+    let run = restore_through(&scene, BuiltPlan, RestoreArgs { trusted: true, ..PLAIN });
     assert!(run.status == Some(0) && scene.path("mark").exists(), "{run:?}");
 }
 

@@ -1,4 +1,4 @@
-//! Bind mounts at the target: of parts of protected places, and of files on a full disk.
+//! Bind mounts at the restore target: parts of protected directories, and files on a full disk.
 
 use crate::sources::among_mounts;
 use crate::world::World;
@@ -7,7 +7,7 @@ use crate::world::World;
 const ENDS: &str = r#"ends() { want=$1; shift; got=0
     $LB restore latest:$PWD/source "$@" || got=$?; test $got = $want; }"#;
 
-fn holds(script: &str) {
+fn run_script(script: &str) {
     let Some(run) = among_mounts(&World::new(), &format!("set -x; {ENDS}\n{script}")) else { return };
     assert_eq!(run.status, Some(0), "{run:?}");
 }
@@ -15,7 +15,7 @@ fn holds(script: &str) {
 #[test]
 #[ignore = "system"]
 fn a_mounted_part_of_the_repository_is_neither_written_to_nor_deleted() {
-    holds(
+    run_script(
         "mkdir -p source/d; echo saved | tee source/f > source/d/f; $LB backup source; cp -a repo before
         mkdir m; mount --bind repo/snapshots m
         ends 2 -t m --delete; ends 2 -t m/new
@@ -32,7 +32,7 @@ fn a_mounted_part_of_the_repository_is_neither_written_to_nor_deleted() {
 #[test]
 #[ignore = "system"]
 fn a_mounted_file_on_a_full_disk_keeps_its_contents() {
-    holds(
+    run_script(
         "mkdir -p source full t; head -c 400k /dev/urandom > source/big; $LB backup source
         mount -t tmpfs -o size=300k none full; head -c 200k /dev/urandom > before; cp before full/big
         touch t/big; mount --bind full/big t/big

@@ -1,4 +1,5 @@
-//! More damage than parity covers, and forged side files: the loss is named exactly, and no wrong byte is written.
+//! More damage than parity can repair, and forged sidecars: the loss is reported exactly, and no wrong byte is
+//! written.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,15 +16,15 @@ use engine::store::sidecar::layout::ShardLayout;
 use engine::store::sidecar::ratio::ParityRatio;
 
 use super::{
-    FETCH, FIXTURE, FailingDisk, SEGMENT, change, expect_every_byte, expect_sound, json, largest, site_with,
+    FETCH, FIXTURE, FailingDisk, SEGMENT, change, expect_every_byte, expect_intact, json, largest, site_with,
     zero,
 };
 use crate::dice::Dice;
 use crate::kinds::{Site, objects_below};
 use crate::world::noise;
 
-/// The files that a restore loses, which must be those that it and `check` name.
-fn loss(site: &Site) -> BTreeSet<String> {
+/// The files that a restore loses. They must be exactly the files that the restore and `check` report.
+fn lost_files(site: &Site) -> BTreeSet<String> {
     let run = site.run(&format!("restore {} --target out", FIXTURE.source));
     assert_eq!(run.status, Some(4), "{run:?}");
     let restored = objects_below(&site.sandbox.path("out"));
@@ -48,28 +49,28 @@ fn loss(site: &Site) -> BTreeSet<String> {
 }
 
 #[test]
-fn what_parity_cannot_mend_is_named_and_the_rest_is_restored() {
+fn data_that_parity_cannot_repair_is_reported_and_the_rest_is_restored() {
     for seed in 0..3 {
         let (site, first) = (site_with(&FIXTURE.objects), Dice::new(seed).roll(700) as usize);
         // Without its first sector, nothing of the pack would decrypt.
         (first..first + 40).chain([0]).for_each(|sector| zero(&site, largest("packs/"), sector));
-        assert!((1..=FIXTURE.files.len()).contains(&loss(&site).len()));
+        assert!((1..=FIXTURE.files.len()).contains(&lost_files(&site).len()));
     }
 }
 
 #[test]
 #[ignore = "system"]
-fn unreadable_sectors_cost_no_more_than_zeros() {
+fn unreadable_sectors_lose_no_more_than_zeroed_ones() {
     if !FailingDisk::is_possible() {
         return;
     }
     let (zeroed, failing) = (site_with(&FIXTURE.objects), site_with(&FIXTURE.objects));
     (400..460).for_each(|sector| zero(&zeroed, largest("packs/"), sector));
     let _disk = FailingDisk::mount(&failing, largest("packs/"), 400, 60);
-    assert_eq!(loss(&failing), loss(&zeroed));
+    assert_eq!(lost_files(&failing), lost_files(&zeroed));
 }
 
-/// A pack of `len` bytes that decrypts and is sound in itself, as anybody with the public keys can make.
+/// A valid, decryptable pack of `len` bytes. Anybody with the public keys can create one.
 fn empty_pack(len: usize) -> Vec<u8> {
     let generations = String::from_utf8_lossy(&FIXTURE.objects["keys/generations/00000002"]);
     let generations: serde_json::Value = serde_json::from_str(generations.lines().next().unwrap()).unwrap();
@@ -82,7 +83,7 @@ fn empty_pack(len: usize) -> Vec<u8> {
     sealed::seal(&recipient, &plain).unwrap()
 }
 
-/// Side files that agree with themselves, for other contents than `key` has.
+/// Self-consistent sidecars that describe different contents than `key` has.
 fn forgeries(key: &str) -> Vec<Vec<u8>> {
     let mut altered = FIXTURE.objects[key].clone();
     let len = altered.len();
@@ -102,7 +103,7 @@ fn forgeries(key: &str) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn a_forged_side_file_costs_no_more_than_a_missing_one() {
+fn a_forged_sidecar_loses_no_more_than_a_missing_one() {
     let (key, side) = (largest("packs/"), format!("parity/{}", largest("packs/")));
     let damaged = || {
         let site = site_with(&FIXTURE.objects);
@@ -111,38 +112,38 @@ fn a_forged_side_file_costs_no_more_than_a_missing_one() {
     };
     let bare = damaged();
     fs::remove_file(bare.sandbox.path("one").join(&side)).unwrap();
-    let without = loss(&bare);
+    let without = lost_files(&bare);
     for forged in crate::campaign::sample(forgeries(key), 3) {
         let site = damaged();
         change(&site, &side, |body| *body = forged);
-        assert!(loss(&site).is_subset(&without));
+        assert!(lost_files(&site).is_subset(&without));
     }
 }
 
 #[test]
-fn a_forged_side_file_of_a_sound_object_is_replaced() {
+fn a_forged_sidecar_of_an_intact_object_is_replaced() {
     for key in [largest("packs/"), largest("snapshots/new1/"), largest("wal/")] {
         for forged in crate::campaign::sample(forgeries(key), 3) {
             let site = site_with(&FIXTURE.objects);
             change(&site, &format!("parity/{key}"), |body| *body = forged);
             assert_eq!(json(&site, 4, "check --read-data")["findings"][0]["code"], "parity-damaged");
             site.ok("repair --quick");
-            expect_sound(&site);
+            expect_intact(&site);
         }
     }
 }
 
 #[test]
-fn a_sound_pack_in_the_wrong_place_does_not_displace_the_spare() {
+fn a_valid_pack_under_the_wrong_key_does_not_displace_the_redundant_copy() {
     let (site, key) = (site_with(&FIXTURE.objects), "packs/f0/f004154c06a3a288f1e363bb646e94a6");
     change(&site, key, |body| *body = empty_pack(body.len()));
     expect_every_byte(&site);
     site.ok("repair");
-    expect_sound(&site);
+    expect_intact(&site);
 }
 
 #[test]
-fn a_log_that_cannot_be_mended_stops_the_server() {
+fn a_log_that_cannot_be_repaired_stops_the_server() {
     for forged in forgeries(largest("wal/")) {
         let site = site_with(&FIXTURE.objects);
         zero(&site, largest("wal/"), 5);
@@ -155,7 +156,7 @@ fn a_log_that_cannot_be_mended_stops_the_server() {
 
 #[test]
 #[ignore = "system"]
-fn a_disk_that_spoils_what_is_written_does_not_get_to_replace_a_mendable_pack() {
+fn a_disk_that_corrupts_writes_does_not_replace_a_repairable_pack() {
     let Some(sshd) = crate::sshd::Sshd::start("").filter(|_| FailingDisk::is_possible()) else { return };
     let site = site_with(&FIXTURE.objects);
     zero(&site, largest("packs/"), 5);
@@ -170,7 +171,7 @@ fn a_disk_that_spoils_what_is_written_does_not_get_to_replace_a_mendable_pack() 
 
 #[test]
 #[ignore = "system"]
-fn a_disk_that_is_unplugged_has_no_bad_sectors() {
+fn an_unplugged_disk_is_not_reported_as_bad_sectors() {
     if !FailingDisk::is_possible() {
         return;
     }

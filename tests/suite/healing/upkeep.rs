@@ -1,12 +1,13 @@
-//! Side files together with the rest: `prune`, older releases, the setting, replicas, rights, buckets and monitors.
+//! How sidecars interact with `prune`, older releases, the parity setting, replicas, permissions, buckets and
+//! monitors.
 //!
-//! `LIFEBOAT_TEST_OLDER` names the program of a release without side files. `.ci/older` builds it.
+//! `LIFEBOAT_TEST_OLDER` is the path of a release binary from before sidecars. `.ci/older` builds it.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use super::{FIXTURE, expect_every_byte, expect_sound, json, largest, site_with, zero};
+use super::{FIXTURE, expect_every_byte, expect_intact, json, largest, site_with, zero};
 use crate::kinds::{Objects, Site, objects_below};
 use crate::program::finish;
 use crate::sshd::{PROGRAM, Sshd};
@@ -36,7 +37,7 @@ fn unprotected(site: &Site) -> u64 {
 }
 
 /// Fills the folder `more` with one file that stays, and one for this `version`.
-fn more(site: &Site, version: u64) -> Objects {
+fn add_files(site: &Site, version: u64) -> Objects {
     let files =
         [("stays".into(), noise(300_000, 50)), ("changes".into(), noise(300_000, 51 + version))].into();
     site.fill("more", &files);
@@ -45,20 +46,20 @@ fn more(site: &Site, version: u64) -> Objects {
 
 #[test]
 #[ignore = "system"]
-fn an_older_release_backs_up_restores_and_prunes_and_nothing_comes_back() {
+fn an_older_release_backs_up_restores_and_prunes_and_nothing_deleted_reappears() {
     let Some(program) = crate::skip::tool("LIFEBOAT_TEST_OLDER", "lifeboat-abab3079") else { return };
     let older = |site: &Site, line: &str| run_older(&program, site, line);
     let site = site_with(&FIXTURE.objects);
     for version in 0..3 {
-        more(&site, version);
+        add_files(&site, version);
         site.ok("backup more --host new2");
     }
-    let (files, forgotten) = (more(&site, 3), snapshots(&site, "new2"));
+    let (files, forgotten) = (add_files(&site, 3), snapshots(&site, "new2"));
     older(&site, "backup more --host new2");
     older(&site, &format!("restore {} --target by-older", FIXTURE.source));
     assert!(objects_below(&site.sandbox.path("by-older")) == FIXTURE.files);
     older(&site, &format!("forget {} {}", forgotten[0], forgotten[1]));
-    // It cannot read this one, and is told to give it up.
+    // The older release cannot read this object, and is told to give it up.
     zero(&site, &format!("snapshots/new2/{}", forgotten[2]), 0);
     older(&site, &format!("forget {}", forgotten[2]));
     older(&site, "prune --max-unused 0%");
@@ -78,11 +79,11 @@ fn an_older_release_backs_up_restores_and_prunes_and_nothing_comes_back() {
 }
 
 #[test]
-fn a_host_goes_on_from_a_lost_record_and_prune_keeps_side_files_in_step() {
+fn a_host_continues_after_a_lost_record_and_prune_keeps_sidecars_in_sync() {
     let site = site_with(&FIXTURE.objects);
     let on_host = |line: &str| assert_eq!(site.run_on("host", line).status, Some(0), "{line}");
     for version in 0..3 {
-        more(&site, version);
+        add_files(&site, version);
         on_host("backup more --host new2");
         fs::remove_dir_all(site.sandbox.path("one/snapshots/new2")).unwrap();
     }
@@ -98,7 +99,7 @@ fn a_host_goes_on_from_a_lost_record_and_prune_keeps_side_files_in_step() {
 }
 
 #[test]
-fn the_setting_switches_parity_off_and_raises_it_and_spares_stay() {
+fn the_setting_disables_or_increases_parity_and_redundant_copies_stay() {
     let site = Site::new();
     site.configure("url = 'one'\nparity = 'off'");
     site.ok(&format!("init --recipient {}", site.recipient()));
@@ -117,11 +118,11 @@ fn the_setting_switches_parity_off_and_raises_it_and_spares_stay() {
 }
 
 #[test]
-fn a_store_that_takes_no_side_files_costs_a_warning_and_not_the_backup() {
+fn a_store_that_rejects_sidecars_causes_a_warning_but_the_backup_succeeds() {
     let site = site_with(&crate::kinds::EVERYTHING);
     let _ = fs::remove_dir_all(site.sandbox.path("one/parity"));
     fs::write(site.sandbox.path("one/parity"), "in the way").unwrap();
-    more(&site, 0);
+    add_files(&site, 0);
     assert_eq!(site.ok("backup more").stderr.matches("without parity").count(), 1);
     assert_eq!(site.run("repair").status, Some(3));
     fs::remove_file(site.sandbox.path("one/parity")).unwrap();
@@ -130,7 +131,7 @@ fn a_store_that_takes_no_side_files_costs_a_warning_and_not_the_backup() {
 }
 
 #[test]
-fn status_and_monitors_count_what_readers_and_the_scheduled_check_have_mended() {
+fn status_and_monitors_count_repairs_by_readers_and_by_the_scheduled_check() {
     let site = site_with(&FIXTURE.objects);
     site.configure("url = 'one'\n[job.files]\nsources = ['key']\nschedule = 'hourly'\n[objectives]\nverified_within = '30d'");
     let shows = |machine: &str, line: &str, text: &str| {
@@ -142,7 +143,7 @@ fn status_and_monitors_count_what_readers_and_the_scheduled_check_have_mended() 
     site.run_on("host", &format!("{} {} segment", super::FETCH, super::SEGMENT));
     shows("host", "status", "1 object has needed repair");
     shows("host", "schedule run check-main", "has been repaired");
-    expect_sound(&site);
+    expect_intact(&site);
     shows("host", "monitor nagios", "mended=2");
     shows("host", "monitor prometheus", "lifeboat_repository_mended_objects{repository=\"main\"} 2");
     shows("other", "status --refresh --json", "disk-failing");
@@ -151,7 +152,7 @@ fn status_and_monitors_count_what_readers_and_the_scheduled_check_have_mended() 
 }
 
 #[test]
-fn replicas_that_are_all_damaged_are_mended_and_each_gets_its_side_files() {
+fn replicas_that_are_all_damaged_are_repaired_and_each_gets_its_sidecars() {
     let (site, key) = (site_with(&FIXTURE.objects), largest("packs/"));
     let mut second = FIXTURE.objects.clone();
     second.retain(|key, _| !key.starts_with("parity/"));
@@ -163,12 +164,12 @@ fn replicas_that_are_all_damaged_are_mended_and_each_gets_its_side_files() {
     site.ok("repair");
     let second = objects_below(&site.sandbox.path("two"));
     assert!(FIXTURE.objects.iter().all(|(key, body)| second.get(key) == Some(body)));
-    expect_sound(&site);
+    expect_intact(&site);
 }
 
 #[test]
 #[ignore = "system"]
-fn behind_serve_a_writer_adds_side_files_and_a_role_that_cannot_write_back_says_so() {
+fn behind_serve_a_writer_adds_sidecars_and_a_role_that_cannot_write_back_says_so() {
     let Some(sshd) = Sshd::start("") else { return };
     let site = site_with(&FIXTURE.objects);
     let log_in = |name: &str, options: &str| {
@@ -176,7 +177,7 @@ fn behind_serve_a_writer_adds_side_files_and_a_role_that_cannot_write_back_says_
         sshd.authorize(&format!("command=\"{PROGRAM} serve {} {options}\" {key}", directory.display()));
         site.configure(&format!("url = '{}'", sshd.url("ssh", directory, name)));
     };
-    more(&site, 0);
+    add_files(&site, 0);
     log_in("web1", "--role writer --host web1 --quota 10M");
     fs::copy(crate::releases::releases()[2].join("keys/web1.txt"), site.sandbox.path("writer")).unwrap();
     assert!(!site.ok("backup more --host web1 --identity writer").stderr.contains("parity"));
@@ -193,12 +194,12 @@ fn behind_serve_a_writer_adds_side_files_and_a_role_that_cannot_write_back_says_
 
 #[test]
 #[ignore = "system"]
-fn a_bucket_has_spares_which_recover_brings_back_and_sweep_clears_away() {
+fn redundant_copies_in_a_bucket_are_restored_by_recover_and_removed_by_sweep() {
     let (site, fake) = (Site::new(), crate::cold::fake::Fake::locking());
     site.configure(&format!("url = 's3://{}'", fake.url()));
     site.ok(&format!("init --recipient {}", site.recipient()));
     for version in 0..2 {
-        more(&site, version);
+        add_files(&site, version);
         site.ok("backup more --host new2");
     }
     let sides = || -> Vec<String> {
@@ -219,9 +220,9 @@ fn a_bucket_has_spares_which_recover_brings_back_and_sweep_clears_away() {
 }
 
 #[test]
-fn rescue_and_drill_end_well_on_spares_alone_and_a_full_disk_can_still_be_pruned() {
+fn rescue_and_drill_succeed_on_redundant_copies_alone_and_a_full_disk_can_still_be_pruned() {
     let site = site_with(&FIXTURE.objects);
-    let files = more(&site, 0);
+    let files = add_files(&site, 0);
     site.ok("backup more --host new2");
     let new =
         objects_below(&site.sandbox.path("one")).into_keys().filter(|key| !FIXTURE.objects.contains_key(key));
@@ -242,10 +243,10 @@ fn rescue_and_drill_end_well_on_spares_alone_and_a_full_disk_can_still_be_pruned
 
 #[test]
 #[ignore = "system"]
-fn a_spare_tells_of_a_snapshot_that_an_older_prune_has_missed() {
+fn a_redundant_copy_reveals_a_snapshot_that_an_older_prune_missed() {
     let Some(program) = crate::skip::tool("LIFEBOAT_TEST_OLDER", "lifeboat-abab3079") else { return };
     let site = site_with(&FIXTURE.objects);
-    more(&site, 0);
+    add_files(&site, 0);
     site.ok("backup more --host new2");
     let first = snapshots(&site, "new2");
     let index = objects_below(&site.sandbox.path("one/index"));
@@ -266,7 +267,7 @@ fn a_spare_tells_of_a_snapshot_that_an_older_prune_has_missed() {
 }
 
 #[test]
-fn the_side_file_of_a_lost_last_segment_shows_that_the_log_did_not_end_there() {
+fn the_sidecar_of_a_lost_last_segment_shows_that_the_log_did_not_end_there() {
     let site = site_with(&FIXTURE.objects);
     fs::remove_file(site.sandbox.path("one").join(largest("wal/"))).unwrap();
     site.ok("prune");
@@ -279,7 +280,7 @@ fn the_side_file_of_a_lost_last_segment_shows_that_the_log_did_not_end_there() {
 }
 
 #[test]
-fn a_bad_sector_on_one_replica_is_mended_and_counted_whichever_is_read() {
+fn a_bad_sector_on_one_replica_is_repaired_and_counted_whichever_is_read() {
     for (line, weight) in [("repair", 0), ("check --mend --read-data", 0), ("check --mend --read-data", 1)] {
         let site = site_with(&FIXTURE.objects);
         site.fill("two", &FIXTURE.objects);
@@ -289,16 +290,16 @@ fn a_bad_sector_on_one_replica_is_mended_and_counted_whichever_is_read() {
         site.configure(&format!("url = 'one'\nreplica_weight = {weight}\n{second}"));
         site.ok(line);
         assert!(site.run_on("new", "status").stdout.contains("1 object has needed repair"), "{line}");
-        expect_sound(&site);
+        expect_intact(&site);
     }
 }
 
 #[test]
-fn the_side_files_of_packs_that_nothing_needs_raise_no_alarm() {
+fn sidecars_of_unused_packs_raise_no_alarm() {
     let site = site_with(&FIXTURE.objects);
     site.fill("more", &[("small".into(), b"mended from its parity alone".to_vec())].into());
     site.ok("backup more --host new2");
-    // As when a prune overtakes a backup: the packs are gone, and the index and the side files came later.
+    // As when a prune overtakes a backup: the packs are deleted, and the index and the sidecars arrive later.
     let stored = objects_below(&site.sandbox.path("one"));
     for key in stored.keys().filter(|key| key.starts_with("packs/") && !FIXTURE.objects.contains_key(*key)) {
         fs::remove_file(site.sandbox.path("one").join(key)).unwrap();

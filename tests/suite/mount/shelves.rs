@@ -1,4 +1,4 @@
-//! The directories above the snapshots, with mistyped filters, reinstalled hosts and a store that is away.
+//! The mount's directories above the snapshots, with mistyped filters, reinstalled hosts and an unavailable store.
 
 use std::fs;
 use std::net::Shutdown;
@@ -15,7 +15,7 @@ use crate::world::wait_for;
 
 #[test]
 #[ignore = "system"]
-fn a_filter_that_matches_nothing_is_named() {
+fn a_filter_that_matches_nothing_is_reported() {
     let Some((world, _)) = can_fuse().then(|| world_with(&[("file", b"")])) else { return };
     let run = Mount::new(&world, &["--host", "wbe1"]).end();
     assert!(run.status == Some(0) && run.stderr.contains("no snapshot matches --host wbe1"), "{run:?}");
@@ -39,7 +39,7 @@ fn the_name_of_a_host_leads_to_all_its_machines() {
     assert_eq!(names(&mount.path("shop/no-job")).len(), 3);
     let file = format!("shop/latest{}", world.path("source/file").display());
     assert_eq!(fs::read(mount.path(file)).unwrap(), b"the second");
-    mount.end_well();
+    mount.unmount_cleanly();
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn in_an_outage_latest_waits_for_the_store_and_only_a_fatal_signal_ends_a_reader
 
     let start = |program, path| Command::new(program).arg(path).stdout(Stdio::piped()).spawn().unwrap();
     let mut readers = [start("ls", old.clone()), start("stat", old.join("etc"))];
-    // Also longer than the pause between two looks at the store.
+    // This is also longer than the interval at which the store is polled.
     pass(4);
     for reader in &mut readers {
         assert!(reader.try_wait().unwrap().is_none());

@@ -13,7 +13,7 @@ pub fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-/// The programs of the system's PostgreSQL, or of the version that `variable` names.
+/// The directory of the system's PostgreSQL programs, or of the version that `variable` points to.
 pub fn programs(variable: Option<&str>) -> Option<PathBuf> {
     let Some(variable) = variable else {
         let is_there = are_there(&["initdb", "postgres", "psql", "pg_basebackup"]);
@@ -48,7 +48,7 @@ impl Cluster {
         let world = World::new();
         let dir = directory(&world.path("pg"));
         let bin = programs(variable)?;
-        // The server's account has to run it.
+        // The server's account must be able to run the binary.
         fs::copy(env!("CARGO_BIN_EXE_lifeboat"), world.path("lifeboat")).unwrap();
         let mut initdb = unprivileged(text(&bin.join("initdb")));
         initdb.args([
@@ -100,7 +100,7 @@ impl Cluster {
         command
     }
 
-    /// Runs lifeboat, which must end with `status`.
+    /// Runs lifeboat, which must exit with `status`.
     #[track_caller]
     pub fn ends(&self, status: i32, words: &[&str]) -> Run {
         let run = finish(self.command(words));
@@ -152,10 +152,10 @@ impl Cluster {
         (first..self.next).map(one).collect()
     }
 
-    /// Ends the segment, waits until the server has archived it, and returns its name.
+    /// Switches to a new segment, waits until the server has archived the old one, and returns its name.
     pub fn archive(&self) -> String {
         let name = self.sql(
-            // Before version 14, nothing can be subtracted from a position.
+            // Before version 14, PostgreSQL cannot subtract a number from an LSN.
             "SELECT pg_walfile_name((to_hex(n >> 32) || '/' || to_hex(n & 4294967295))::pg_lsn) \
              FROM (SELECT (pg_switch_wal() - '0/0')::bigint - 1 AS n OFFSET 0) AS last",
         );
@@ -164,7 +164,7 @@ impl Cluster {
         name
     }
 
-    /// The object that holds the file `name` of the log.
+    /// The object that stores the WAL file `name`.
     pub fn object(&self, name: &str) -> PathBuf {
         let is_it = |path: &PathBuf| text(path).rsplit('/').next().unwrap().starts_with(&format!("{name}-"));
         self.world.objects("wal").into_iter().find(is_it).unwrap_or_else(|| panic!("{name} is not stored"))

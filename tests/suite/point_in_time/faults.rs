@@ -1,12 +1,12 @@
-//! What every command says of a log is what a recovery would say, and a backup notices an archiver that has failed.
+//! Every command reports the WAL as a recovery would find it, and a backup detects a failed archiver.
 
 use std::fs;
 use std::process::Command;
 
 use crate::point_in_time::cluster::{Cluster, ids, text};
-use crate::program::{NoSideFiles, finish};
+use crate::program::{NoSidecars, finish};
 
-/// Runs the server's own command, whose key cannot read the log, on the file `name`.
+/// Runs the server's archive command, whose key cannot read the log, on the file `name`.
 fn push(pg: &Cluster, name: &str) -> Option<i32> {
     let mut archiver = crate::servers::unprivileged("sh");
     archiver.args(["lifeboat/push", &format!("pg_wal/{name}")]).current_dir(pg.data());
@@ -22,8 +22,8 @@ fn damage(pg: &Cluster, name: &str) {
 
 #[test]
 #[ignore = "system"]
-fn a_damaged_segment_is_a_gap_for_all_until_it_is_pushed_or_passed() {
-    let _bare = NoSideFiles::begin();
+fn a_damaged_segment_is_a_gap_for_every_command_until_it_is_pushed_again_or_superseded() {
+    let _bare = NoSidecars::begin();
     let Some(mut pg) = Cluster::new(None, "14d").filter(|_| crate::skip::can_confine()) else { return };
     pg.ends(0, &["backup", "db"]);
     let (mut all, _) = (pg.write(4), pg.archive());
@@ -45,7 +45,7 @@ fn a_damaged_segment_is_a_gap_for_all_until_it_is_pushed_or_passed() {
     pg.ends(0, &["check", "--read-data"]);
     pg.ends(0, &["wal", "list"]);
 
-    // A recovery that finds damage tells the others, and a backup leads past it.
+    // A recovery records the damage that it finds for other commands, and a new backup gets past it.
     fs::remove_file(damaged).unwrap();
     damage(&pg, &last);
     pg.refuses(&["--at", "latest"], 4, "is damaged");
@@ -73,7 +73,7 @@ fn an_object_that_no_member_has_written_blocks_neither_archiver_nor_recovery() {
     pg.ends(0, &["repair"]);
     pg.ends(0, &["check", "--read-data"]);
 
-    // Another server's segment is no forgery.
+    // Another server's segment is not treated as a forgery.
     let own = pg.data().join("pg_wal").join(&next);
     pg.stop();
     let mut other = fs::read(&own).unwrap();
@@ -84,7 +84,7 @@ fn an_object_that_no_member_has_written_blocks_neither_archiver_nor_recovery() {
 
 #[test]
 #[ignore = "system"]
-fn a_backup_notices_an_archiver_that_fails_it_and_a_failed_setup_changes_nothing() {
+fn a_backup_detects_a_failing_archiver_and_a_failed_setup_changes_nothing() {
     let Some(mut pg) = Cluster::new(None, "14d") else { return };
     pg.ends(0, &["backup", "db"]);
     let (program, moved) = (pg.world.path("lifeboat"), pg.world.path("moved"));
@@ -162,7 +162,7 @@ fn a_server_that_was_rolled_back_is_not_mixed_with_its_lost_future() {
 #[test]
 #[ignore = "system"]
 fn a_drill_reads_all_of_the_log_and_a_start_without_logging_is_a_gap() {
-    let _bare = NoSideFiles::begin();
+    let _bare = NoSidecars::begin();
     let Some(mut pg) = Cluster::new(None, "14d") else { return };
     pg.ends(0, &["backup", "db"]);
     pg.write(3);
@@ -197,7 +197,7 @@ fn a_drill_reads_all_of_the_log_and_a_start_without_logging_is_a_gap() {
 
 #[test]
 #[ignore = "system"]
-fn what_takes_effect_before_its_commit_is_not_replayed_after_the_target() {
+fn changes_that_take_effect_before_their_commit_are_not_replayed_after_the_target() {
     let Some(mut pg) = Cluster::new(None, "14d") else { return };
     pg.ends(0, &["backup", "db"]);
     pg.sql("CREATE DATABASE shop");
@@ -214,7 +214,7 @@ fn what_takes_effect_before_its_commit_is_not_replayed_after_the_target() {
 }
 
 #[test]
-fn the_hour_that_the_clock_shows_twice_is_refused_by_every_option() {
+fn an_ambiguous_local_time_is_refused_by_every_option() {
     let world = crate::world::World::new();
     let twice = "2026-10-25 02:30";
     for words in

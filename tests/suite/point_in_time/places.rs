@@ -1,4 +1,4 @@
-//! A cluster is a set of places: each is saved, each comes back, and no other is touched.
+//! A cluster spans several directories. Each is backed up and restored, and no other directory is touched.
 
 use std::fs;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
@@ -11,8 +11,8 @@ use crate::servers::{directory, succeed};
 use crate::skip::{are_there, has_root};
 use crate::world::{World, files_below};
 
-/// Plays one seed of the campaign with the programs that `variable` names.
-fn generated(variable: Option<&str>, seeds: &str) {
+/// Runs one seed of the soak test with the programs that `variable` points to.
+fn run_generated_cluster(variable: Option<&str>, seeds: &str) {
     let Some(bin) =
         programs(variable).filter(|_| has_root() && are_there(&["python3", "ssh-keygen", "runuser"]))
     else {
@@ -35,20 +35,20 @@ fn generated(variable: Option<&str>, seeds: &str) {
 
 #[test]
 #[ignore = "system"]
-fn a_generated_cluster_comes_back_as_its_ledger_says() {
-    generated(None, "4");
+fn a_generated_cluster_is_restored_to_match_its_ledger() {
+    run_generated_cluster(None, "4");
 }
 
 #[test]
 #[ignore = "system"]
-fn a_generated_cluster_of_postgres_12_comes_back() {
-    generated(Some("LIFEBOAT_TEST_POSTGRES_12"), "12");
+fn a_generated_cluster_of_postgres_12_is_restored() {
+    run_generated_cluster(Some("LIFEBOAT_TEST_POSTGRES_12"), "12");
 }
 
 #[test]
 #[ignore = "system"]
-fn a_generated_cluster_of_postgres_18_comes_back() {
-    generated(Some("LIFEBOAT_TEST_POSTGRES_18"), "1");
+fn a_generated_cluster_of_postgres_18_is_restored() {
+    run_generated_cluster(Some("LIFEBOAT_TEST_POSTGRES_18"), "1");
 }
 
 /// A cluster with a table of 8 MB that nothing changes, in the tablespace `cold`.
@@ -63,7 +63,7 @@ fn with_tablespace() -> Option<Cluster> {
 
 #[test]
 #[ignore = "system"]
-fn only_what_has_changed_is_read_and_written_and_a_damaged_page_is_named() {
+fn only_changed_data_is_read_and_written_and_a_damaged_page_is_reported() {
     let Some(mut pg) = with_tablespace() else { return };
     let read = |pg: &Cluster| pg.json(&["backup", "db"])["read_bytes"].as_u64().unwrap();
     let (first, all) = (read(&pg), pg.write(3));
@@ -95,7 +95,7 @@ fn only_what_has_changed_is_read_and_written_and_a_damaged_page_is_named() {
 
 #[test]
 #[ignore = "system"]
-fn files_after_a_tar_are_no_mass_change_and_hold_no_directory_of_lifeboat() {
+fn switching_from_tar_to_files_is_not_a_mass_change_and_includes_no_lifeboat_directory() {
     let Some(mut pg) = Cluster::new(None, "14d") else { return };
     let (config, cache) = (pg.world.path("lifeboat.toml"), pg.data().join("own-cache"));
     let job = fs::read_to_string(&config).unwrap();
@@ -147,7 +147,7 @@ fn a_delta_deletes_later_files_beyond_a_mount_point_too() {
 
 #[test]
 #[ignore = "system"]
-fn a_directory_that_holds_the_repository_is_not_replaced() {
+fn a_directory_that_contains_the_repository_is_not_replaced() {
     let Some(pg) = Cluster::new(None, "14d") else { return };
     pg.ends(0, &["backup", "db"]);
     let run =
@@ -157,7 +157,7 @@ fn a_directory_that_holds_the_repository_is_not_replaced() {
 
 #[test]
 #[ignore = "system"]
-fn a_copy_gets_no_place_of_the_original() {
+fn a_copy_uses_none_of_the_originals_directories() {
     let Some(mut pg) = with_tablespace() else { return };
     pg.ends(0, &["backup", "db"]);
     pg.sql(&format!("CREATE TABLESPACE late LOCATION '{}'", text(&directory(&pg.dir.join("late")))));
@@ -186,7 +186,7 @@ fn a_replacement_that_is_killed_among_its_moves_is_undone_by_the_next() {
     pg.archive();
     pg.stop();
     let (data, words) = (pg.data(), ["database", "restore", "main", "--at", &all[0].1, "--replace"]);
-    // On the way out of the data directory, and on the way in.
+    // Kill it while files are moved out of the data directory, and while they are moved in.
     for moved in [data.join("pg_xact"), pg.dir.join("data.lifeboat-restore/global")] {
         let (usual, mut killed) = (pg.command(&words), Command::new("strace"));
         killed

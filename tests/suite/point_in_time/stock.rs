@@ -1,4 +1,4 @@
-//! What lies around the replay, on Debian's own PostgreSQL as `setup` sets it up. The steps are in stock.sh.
+//! The workflows around WAL replay, on Debian's PostgreSQL as `setup` configures it. The steps are in stock.sh.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Who is admitted, under which names, for how long, and with which key.
+//! Access control of `browse`: who is admitted, under which host names, for how long, and with which key.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use crate::trees::tree;
 use crate::world::{World, noise, wait_for};
 
 #[test]
-fn only_the_link_admits_and_only_under_our_own_names() {
+fn access_requires_the_link_and_one_of_our_own_host_names() {
     let world = World::new();
     let portal = Portal::new(&world, &["--url", "https://Files.example.org:443/backups/"]);
     let Portal { base, cookie, address, link, .. } = &portal;
@@ -44,7 +44,7 @@ fn only_the_link_admits_and_only_under_our_own_names() {
 }
 
 #[test]
-fn what_is_unsafe_or_mistyped_is_refused_before_a_link_is_printed() {
+fn unsafe_or_mistyped_options_are_refused_before_a_link_is_printed() {
     let world = World::new();
     for (words, told) in [
         (["--listen", "192.0.2.1:0"], "--allow-unencrypted"),

@@ -64,7 +64,7 @@ impl Browser {
         serde_json::from_str::<Value>(&text).unwrap()["value"].take()
     }
 
-    /// The driver's own scripts run although those of pages do not.
+    /// Evaluates `expression`. WebDriver scripts run even though page scripts are disabled.
     fn value(&self, expression: &str, arguments: &[&Value]) -> Value {
         self.post("/execute/sync", json!({"script": format!("return {expression}"), "args": arguments}))
     }

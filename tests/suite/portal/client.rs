@@ -1,4 +1,4 @@
-//! A running `browse`, and an HTTP client that sends exactly what it is told and notices a short body.
+//! A running `browse`, and an HTTP client that sends requests verbatim and detects a truncated body.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -37,7 +37,7 @@ impl Reply {
         fields.find(|field| field.0.eq_ignore_ascii_case(name)).map_or("", |field| field.1.trim())
     }
 
-    /// An error holds the part that has arrived.
+    /// Reads the body. If it is truncated, the error contains the part that arrived.
     pub fn body(mut self) -> Result<Vec<u8>, Vec<u8>> {
         let (length, mut body) = (self.header("content-length").parse::<u64>().ok(), Vec::new());
         loop {
@@ -133,7 +133,7 @@ pub fn at(page: &str, id: &str, path: impl AsRef<Path>) -> String {
     format!("{page}?s={id}&path={}", percent_encode(path.as_ref().as_os_str().as_bytes()))
 }
 
-/// Each piece of `text` between these marks.
+/// Each substring of `text` between `start` and `end`.
 pub fn between<'a>(text: &'a str, start: &str, end: &str) -> Vec<&'a str> {
     text.split(start).skip(1).map(|rest| rest.split(end).next().unwrap()).collect()
 }
@@ -146,7 +146,7 @@ pub fn field(href: &str, name: &str) -> Option<Vec<u8>> {
     href.split(['?', '&']).find_map(|field| percent_decode(field.strip_prefix(name)?.strip_prefix('=')?))
 }
 
-/// Unpacks into a new directory; `None` if the program complains.
+/// Unpacks into a new directory. Returns `None` if the unpacker reports an error.
 pub fn unpack(kind: &str, archive: &[u8]) -> Option<tempfile::TempDir> {
     let (file, out) = (tempfile::NamedTempFile::new().unwrap(), tempfile::tempdir().unwrap());
     fs::write(&file, archive).unwrap();

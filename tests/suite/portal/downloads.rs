@@ -1,4 +1,4 @@
-//! A download is whole or visibly broken, whatever happens to the repository and whatever other clients do.
+//! A download is either complete or visibly broken, whatever happens to the repository and whatever other clients do.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use super::client::{LIMIT, Portal, at, backup, between, request, unpack};
 use crate::dice::Dice;
-use crate::program::NoSideFiles;
+use crate::program::NoSidecars;
 use crate::skip;
 use crate::world::{World, files_below, noise, wait_for};
 
@@ -47,7 +47,7 @@ impl Saved {
 #[test]
 #[ignore = "system"]
 fn wherever_the_damage_is_no_download_looks_complete() {
-    let (_bare, mut saved, mut dice) = (NoSideFiles::begin(), Saved::new(), Dice::new(1));
+    let (_bare, mut saved, mut dice) = (NoSidecars::begin(), Saved::new(), Dice::new(1));
     for pack in saved.packs() {
         let sound = fs::read(&pack).unwrap();
         let mut bytes = sound.clone();
@@ -78,7 +78,7 @@ fn wherever_the_damage_is_no_download_looks_complete() {
         put(sound);
     }
 
-    // A repaired snapshot has zeros in place of what is lost.
+    // A repaired snapshot has zeros in place of the lost data.
     fs::remove_file(&saved.packs()[0]).unwrap();
     let repaired = saved.world.run(&["repair", "--snapshots"]);
     let listed = saved.world.json(&["snapshots", "--json"]);
@@ -97,7 +97,7 @@ fn wherever_the_damage_is_no_download_looks_complete() {
 }
 
 #[test]
-fn downloads_outlast_a_prune_and_a_new_key_but_not_the_end_of_the_command() {
+fn downloads_survive_a_prune_and_a_new_key_but_not_the_end_of_the_command() {
     let mut saved = Saved::new();
     let (mut portal, forgotten, packs) = (Portal::new(&saved.world, &[]), saved.href(""), saved.packs());
     saved.bytes.iter_mut().step_by(2 << 20).for_each(|byte| *byte ^= 1);
@@ -119,15 +119,11 @@ fn downloads_outlast_a_prune_and_a_new_key_but_not_the_end_of_the_command() {
     assert_eq!(portal.exit_status(), Some(0), "{}", portal.log());
     assert!(cut.body().is_err());
     let log = portal.log();
-    assert_eq!(
-        [": begun", ": sent ", ": aborted"].map(|what| log.matches(what).count()),
-        [3, 2, 1],
-        "{log}"
-    );
+    assert_eq!([": begun", ": sent ", ": aborted"].map(|what| log.matches(what).count()), [3, 2, 1], "{log}");
 }
 
 #[test]
-fn silent_and_stalled_clients_hold_up_nobody() {
+fn idle_and_stalled_clients_do_not_block_others() {
     let saved = Saved::new();
     let portal = Portal::new(&saved.world, &["--memory-limit", "128M"]);
     let patient = portal.get(&saved.href(""));
@@ -152,7 +148,7 @@ fn silent_and_stalled_clients_hold_up_nobody() {
 }
 
 #[test]
-fn a_folder_that_was_saved_in_part_is_not_sent_as_whole_and_what_it_lacks_is_not_called_deleted() {
+fn a_partly_saved_folder_is_not_sent_as_complete_and_its_missing_files_are_not_shown_as_deleted() {
     let world = World::new();
     let source = world.path("source");
     fs::create_dir_all(source.join("cache")).unwrap();
@@ -180,7 +176,7 @@ fn a_folder_that_was_saved_in_part_is_not_sent_as_whole_and_what_it_lacks_is_not
 
 #[test]
 #[ignore = "system"]
-fn names_that_grow_too_long_as_text_are_unpacked_and_stay_apart() {
+fn names_that_become_too_long_when_escaped_are_unpacked_and_stay_distinct() {
     if !skip::are_there(&["unzip"]) {
         return;
     }
@@ -196,7 +192,7 @@ fn names_that_grow_too_long_as_text_are_unpacked_and_stay_apart() {
 }
 
 #[test]
-fn a_dump_that_failed_is_a_gap_of_the_folders_above_it() {
+fn a_failed_dump_makes_its_parent_folders_incomplete() {
     let world = World::new();
     fs::write(world.path("junk"), noise(9000, 1)).unwrap();
     let junk = world.path("junk");

@@ -1,5 +1,5 @@
-//! A seed makes the history of a folder, with hostile names, among secrets. Every link of its share is
-//! followed, and each answer is compared with what was on the disk that day. LIFEBOAT_TEST_SEEDS sets how many run.
+//! A seed generates the history of a shared folder, with hostile names inside and secrets outside. Every link is
+//! followed, and each response is compared with the files on that day. LIFEBOAT_TEST_SEEDS sets the number of seeds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
@@ -42,7 +42,7 @@ enum Node {
     Link(PathBuf),
 }
 
-/// By paths that begin with `/`.
+/// Keyed by paths that begin with `/`.
 type State = BTreeMap<PathBuf, Node>;
 
 fn file(bytes: &[u8]) -> Node {
@@ -74,7 +74,7 @@ fn change(root: &Path, dice: &mut Dice) {
     let new = folder.unwrap_or(root.into()).join(OsStr::from_bytes(NAMES[dice.roll(16) as usize]));
     let bytes = noise([0, 1, 700, 9000, 700_000][dice.roll(5) as usize], dice.roll(u64::MAX));
     let outside = root.with_file_name("anna2");
-    // What fails, such as making a name that is taken, changes nothing.
+    // A failed operation, such as creating a name that exists, changes nothing.
     let _ = match (dice.roll(13), old_file, any) {
         (0 | 1, ..) => fs::create_dir(new),
         (2 | 3, Some(old), _) => fs::write(old, bytes),
@@ -129,8 +129,8 @@ impl History {
         Portal::new(&self.world, &["--only", &format!("pc:{}", self.world.path("home/anna").display())])
     }
 
-    /// The day and the path that an address names.
-    fn spot(&self, href: &str) -> Option<(usize, PathBuf)> {
+    /// The day and the path that a URL refers to.
+    fn day_and_path(&self, href: &str) -> Option<(usize, PathBuf)> {
         let id = field(href, "s")?;
         let day = self.days.iter().position(|day| day.0.as_bytes() == id).unwrap();
         Some((day, OsString::from_vec(field(href, "path").unwrap_or("/".into())).into()))
@@ -138,17 +138,20 @@ impl History {
 
     /// Where the first link of each row leads.
     fn rows(&self, page: &str) -> BTreeSet<(usize, PathBuf)> {
-        between(page, "<tr><td>", "</tr>").iter().filter_map(|row| self.spot(links(row).first()?)).collect()
+        between(page, "<tr><td>", "</tr>")
+            .iter()
+            .filter_map(|row| self.day_and_path(links(row).first()?))
+            .collect()
     }
 
-    fn judge(&self, portal: &Portal, href: &str, page: &str) {
-        let Some((day, path)) = self.spot(href) else { return };
+    fn verify_page(&self, portal: &Portal, href: &str, page: &str) {
+        let Some((day, path)) = self.day_and_path(href) else { return };
         let node = |day: usize, path: &Path| {
             if path == "/" { Some(&Node::Folder) } else { self.days[day].1.get(path) }
         };
         match href.split('?').next().unwrap() {
             "folder" if node(day, &path) == Some(&Node::Folder) => {
-                judge_folder(portal, &self.days[day], &path, page)
+                verify_folder(portal, &self.days[day], &path, page)
             }
             "versions" => {
                 let is_file = |day: &usize| matches!(node(*day, &path), Some(Node::File(_)));
@@ -176,7 +179,7 @@ impl History {
     }
 }
 
-fn judge_folder(portal: &Portal, (id, state): &(String, State), path: &Path, page: &str) {
+fn verify_folder(portal: &Portal, (id, state): &(String, State), path: &Path, page: &str) {
     let boxes = between(page, "name=\"name_\" value=\"", "\"");
     let named = |value: &&str| path.join(OsString::from_vec(percent_decode(value).unwrap()));
     let inside = state.keys().filter(|one| one.parent() == Some(path)).cloned();
@@ -208,7 +211,7 @@ fn judge_folder(portal: &Portal, (id, state): &(String, State), path: &Path, pag
     }
 }
 
-/// Undoes what the manual says a zip archive does to names.
+/// Reverses the escaping of names in a zip archive, as the manual describes it.
 fn unescaped(state: State) -> Vec<(Vec<u8>, Node)> {
     let plain = |path: PathBuf| {
         percent_decode(&percent_encode(path.as_os_str().as_bytes()).replace("%25", "%").replace('~', ""))
@@ -232,7 +235,7 @@ fn a_share_shows_and_sends_what_was_there_on_each_day_and_nothing_else() {
             assert!(matches!(reply.status, 200 | 404) && reply.header("set-cookie").is_empty(), "{href}");
             if href.starts_with("download") {
                 assert!(reply.header("content-disposition").starts_with("attachment; "), "{href}");
-                let (day, path) = history.spot(&href).unwrap();
+                let (day, path) = history.day_and_path(&href).unwrap();
                 assert_eq!(file(&reply.body().unwrap()), history.days[day].1[&path], "{href}");
                 fetched.insert((day, path));
                 continue;
@@ -241,7 +244,7 @@ fn a_share_shows_and_sends_what_was_there_on_each_day_and_nothing_else() {
             for forbidden in [SECRET, "anna2", "<script", "<img", "\u{202e}"] {
                 assert!(!page.contains(forbidden), "{forbidden} in {href}");
             }
-            history.judge(&portal, &href, &page);
+            history.verify_page(&portal, &href, &page);
             open.extend(links(&page).into_iter().filter(|href| href != "./" && seen.insert(href.clone())));
         }
         let files =
@@ -317,7 +320,7 @@ fn no_path_link_name_or_id_leads_out_of_a_share() {
                 };
                 let text = answer(&way);
                 assert!(!text.contains(SECRET), "{page} {name} {way}");
-                // What exists outside looks like what does not.
+                // Paths outside the share get the same response whether or not they exist.
                 if name == "path" && way.ends_with("/file") {
                     assert!(
                         text == answer(&way.replace("/file", "/qqqq")).replace("qqqq", "file"),

@@ -1,4 +1,4 @@
-//! Accounts that are no superusers, and databases that cannot be loaded under another name.
+//! Accounts that are not superusers, and databases that cannot be loaded under another name.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use crate::servers::Writer;
 use crate::skip::has_root;
 
 const RESTORE: [&str; 4] = ["database", "restore", "latest", "main"];
-/// As a hosting plan provides it, with an extension that its owner could not create.
+/// A database as a hosting provider sets it up, with an extension that its owner could not create.
 const SHOP: &str = "DROP DATABASE IF EXISTS shop; CREATE DATABASE shop OWNER app;\n\\c shop\nCREATE EXTENSION pg_buffercache;\n";
 
 fn restore(world: &World, more: &[&str]) -> Run {
@@ -37,7 +37,7 @@ fn await_one(pg: &Postgres, query: &str) {
     }
 }
 
-/// It has a password, and may enter no other database.
+/// The owner has a password, and may not connect to any other database.
 fn an_owner_restores(bin: &Path) {
     let world = World::new();
     let pg = Postgres::new(&world.path("pg"), bin, "postgres", "<+02>-02");
@@ -98,7 +98,7 @@ fn an_owner_restores(bin: &Path) {
 
 #[test]
 #[ignore = "system"]
-fn an_owner_restores_its_database_or_leaves_it_whole() {
+fn an_owner_restores_its_database_or_leaves_it_intact() {
     [system(), newest()].iter().flatten().for_each(|bin| an_owner_restores(bin));
 }
 
@@ -156,7 +156,7 @@ fn a_database_with_pg_cron_is_restored_and_drilled_and_is_not_damaged_where_that
         CREATE EVENT TRIGGER note ON ddl_command_end EXECUTE FUNCTION note()",
     );
     let source = shop(&pg);
-    pg.be_source(&world, &bin, "");
+    pg.configure_as_source(&world, &bin, "");
     expect(&run(&world, &["backup", "db"]), 0, &[]);
     expect(&run(&world, &["drill"]), 0, &[]);
     pg.ask("shop", "ALTER SCHEMA public OWNER TO postgres; DELETE FROM words; SELECT cron.schedule('0 4 30 2 *', 'ANALYZE')");
@@ -172,7 +172,7 @@ fn a_database_with_pg_cron_is_restored_and_drilled_and_is_not_damaged_where_that
     pg.ask("shop", "DELETE FROM cron.job");
     expect(&restore(&world, &[]), 0, &[]);
 
-    pg.be_source(&world, &without, "");
+    pg.configure_as_source(&world, &without, "");
     expect(&run(&world, &["backup", "db"]), 0, &[]);
     expect(&run(&world, &["drill"]), 3, &["pg_cron"]);
 }

@@ -26,7 +26,7 @@ fn a_load_with_errors_is_kept_with_all_its_rows_until_it_is_accepted() {
         CREATE MATERIALIZED VIEW fed AS TABLE feed;",
         feed.display()
     ));
-    server.be_source(&world, &bin, "databases = ['shop']");
+    server.configure_as_source(&world, &bin, "databases = ['shop']");
     expect(&run(&world, &["backup", "db"]), 0, &["foreign tables", "fed in shop"]);
     fs::remove_file(&feed).unwrap();
     server.ask("shop", "TRUNCATE t");
@@ -66,12 +66,12 @@ fn bank(world: &World) -> Option<Postgres> {
 fn a_drill_catches_a_dump_with_one_altered_value() {
     let world = World::new();
     let Some(server) = bank(&world).filter(|_| crate::skip::can_confine()) else { return };
-    server.be_source(&world, &server.bin, "databases = ['shop']\noptions = ['--no-blobs']");
+    server.configure_as_source(&world, &server.bin, "databases = ['shop']\noptions = ['--no-blobs']");
     expect(&run(&world, &["backup", "db"]), 0, &["large objects"]);
     expect(&run(&world, &["drill"]), 0, &["large objects"]);
 
     let bin = altered(&world, &server.bin, "pg_dump", r#""$real" "$@" | sed 's/\t4711$/\t4712/'"#);
-    server.be_source(&world, &bin, "databases = ['shop']");
+    server.configure_as_source(&world, &bin, "databases = ['shop']");
     expect(&run(&world, &["backup", "db"]), 0, &[]);
     expect(&run(&world, &["drill"]), 4, &["table public.account: the dump differs from the server's data"]);
 }
@@ -81,7 +81,7 @@ fn a_drill_catches_a_dump_with_one_altered_value() {
 fn a_load_that_alters_a_value_is_caught_even_if_the_backup_recorded_nothing() {
     let world = World::new();
     let Some(server) = bank(&world) else { return };
-    server.be_source(&world, &server.bin, "databases = ['shop']\nverify = false");
+    server.configure_as_source(&world, &server.bin, "databases = ['shop']\nverify = false");
     expect(&run(&world, &["backup", "db"]), 0, &[]);
     let script = r#"case "$*" in *ANALYZE*) "$real" "$@" -c "UPDATE account SET balance = 6 WHERE id = 2;
         SELECT setval('account_id_seq', 1), lo_put(7000, 0, 'C')" ;; *) exec "$real" "$@" ;; esac"#;
@@ -104,7 +104,11 @@ fn programs_that_are_too_old_for_a_dump_say_so_and_do_not_call_it_damaged() {
     let Some(server) = bank(&world).filter(|_| crate::skip::can_confine()) else { return };
     let script = r#"case $1 in --version) echo 'pg_dump (PostgreSQL) 99.1' ;;
         *) "$real" "$@" | sed '1s/^PGDMP\x01/PGDMP\x09/' ;; esac"#;
-    server.be_source(&world, &altered(&world, &server.bin, "pg_dump", script), "databases = ['shop']");
+    server.configure_as_source(
+        &world,
+        &altered(&world, &server.bin, "pg_dump", script),
+        "databases = ['shop']",
+    );
     expect(&run(&world, &["backup", "db"]), 0, &[]);
     expect(&server.restore(&world, &server.bin, &["--as", "copy"]), 1, &["pg_dump 99 wrote the dump"]);
     expect(&run(&world, &["drill"]), 3, &["pg_dump 99 wrote the dump"]);
@@ -116,7 +120,7 @@ fn a_load_is_parallel_without_room_for_the_dump() {
     let world = World::new();
     let Some(server) = bank(&world).filter(|_| crate::skip::can_mount()) else { return };
     server.ask("shop", "CREATE TABLE large AS SELECT md5(i::text) FROM generate_series(1, 30000) i");
-    server.be_source(&world, &server.bin, "databases = ['shop']");
+    server.configure_as_source(&world, &server.bin, "databases = ['shop']");
     expect(&run(&world, &["backup", "db"]), 0, &[]);
     let logged = r#"case "$*" in *" -c "*) exec "$real" "$@" ;; esac; tee "$0.$$.log" | "$real" "$@""#;
     altered(&world, &server.bin, "psql", logged);
@@ -128,7 +132,7 @@ fn a_load_is_parallel_without_room_for_the_dump() {
     crate::restoring::in_namespace(&world, script);
     assert_eq!(server.printed(&server.bin, "copy", &[]), server.printed(&server.bin, "shop", &[]));
 
-    // The backup's checksums stand for the dump here, but have no sequences.
+    // The backup's checksums are used instead of the dump here, but do not cover sequences.
     for (change, named) in [
         ("DELETE FROM large WHERE md5 < '01'", "public.large"),
         ("SELECT setval('account_id_seq', 1)", "account_id_seq"),
@@ -146,7 +150,7 @@ fn a_load_is_parallel_without_room_for_the_dump() {
 
 #[test]
 #[ignore = "system"]
-fn a_comparison_that_cannot_be_made_never_costs_the_backup() {
+fn a_comparison_that_cannot_be_made_never_fails_the_backup() {
     let Some(bin) = system() else { return };
     let world = World::new();
     let server = Postgres::new(&world.path("one"), &bin, "postgres", "UTC");
@@ -171,7 +175,7 @@ fn a_comparison_that_cannot_be_made_never_costs_the_backup() {
         "sed -u 's|^SET LOCAL row_security.*|SELECT 1/0;|; T; q' | \"$real\" \"$@\"",
     );
     for (programs, is_compared) in [(&bin, true), (&failing, false)] {
-        server.be_source(&world, programs, "databases = ['shop']");
+        server.configure_as_source(&world, programs, "databases = ['shop']");
         let made = run(&world, &["backup", "db"]);
         expect(
             &made,

@@ -1,4 +1,4 @@
-//! `--as` and `--table`: a copy beside the live database, and single tables with all that belongs to them.
+//! `--as` and `--table`: a copy beside the live database, and single tables with their dependent objects.
 
 use super::{Postgres, assert_same_lines, expect, system};
 use crate::databases::run;
@@ -9,14 +9,14 @@ fn shop(world: &World) -> Option<Postgres> {
     let bin = system()?;
     let server = Postgres::new(&world.path("one"), &bin, "postgres", "UTC");
     server.play(include_str!("shop.sql"));
-    server.be_source(world, &bin, "");
+    server.configure_as_source(world, &bin, "");
     expect(&run(world, &["backup", "db"]), 0, &[]);
     Some(server)
 }
 
 #[test]
 #[ignore = "system"]
-fn a_copy_stands_beside_the_live_database_and_changes_nothing_else() {
+fn a_copy_is_created_beside_the_live_database_and_changes_nothing_else() {
     let world = World::new();
     let Some(server) = shop(&world) else { return };
     let (bin, restore) = (&server.bin, |more: &[&str]| server.restore(&world, &server.bin, more));
@@ -37,7 +37,7 @@ fn a_copy_stands_beside_the_live_database_and_changes_nothing_else() {
         "2"
     );
 
-    // Into a copy that is there, tables are added.
+    // Tables are added to an existing copy.
     let plan = "schema = 'lifeboat.plan-file/1'\nname = 'load'\n[target]\nkind = 'running-system'\nroot = '/'\n\
         [component.all]\nkind = 'databases'\nas = 'few'\ntables = ['log']\nmethod = 'replace'\n";
     std::fs::write(world.path("plan.toml"), plan).unwrap();
@@ -51,7 +51,7 @@ fn a_copy_stands_beside_the_live_database_and_changes_nothing_else() {
 
 #[test]
 #[ignore = "system"]
-fn a_table_comes_back_into_the_live_database_with_all_that_belongs_to_it() {
+fn a_table_is_restored_into_the_live_database_with_its_dependent_objects() {
     let world = World::new();
     let Some(server) = shop(&world) else { return };
     let restore = |more: &[&str]| server.restore(&world, &server.bin, more);
@@ -74,7 +74,7 @@ fn a_table_comes_back_into_the_live_database_with_all_that_belongs_to_it() {
     expect(&restore(&["--table", "orders", "--table", "log", "--replace"]), 0, &[]);
     assert_same_lines(&before, &now());
 
-    // A row that the table refers to has gone since.
+    // A row that the table references has been deleted since.
     ask("DELETE FROM sales.orders WHERE customer = 2; DELETE FROM customer WHERE id = 2");
     let before = now();
     expect(&restore(&["--table", "orders", "--replace"]), 1, &["orders_customer_fkey", "--accept"]);

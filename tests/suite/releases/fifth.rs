@@ -18,7 +18,7 @@ fn its_second_disk_restores_alone_and_takes_backups() {
     golden.is_sound("restorer");
 }
 
-/// The machine had everything below /srv, and its state names those paths.
+/// The machine had everything below /srv, and its state refers to those paths.
 const MACHINE: &str = r#"
     hostname web1; cp -r "$release" golden; cp "$LB" lifeboat; LB=$PWD/lifeboat
     mount -t tmpfs -o mode=755 none /srv; cp -r golden/keys /srv; tar -xf golden/machine.tar -C /srv

@@ -7,7 +7,7 @@ use crate::compose::play;
 use crate::world::files_below;
 
 #[test]
-fn its_parity_mends_a_sector_of_every_pack_and_record() {
+fn its_parity_repairs_a_sector_of_every_pack_and_record() {
     let golden = Golden::of(&releases()[3]);
     for path in ["packs", "snapshots"]
         .iter()
@@ -24,7 +24,7 @@ fn its_parity_mends_a_sector_of_every_pack_and_record() {
 
 #[test]
 #[ignore = "system"]
-fn its_lookup_table_spares_a_reader_the_index() {
+fn its_lookup_table_lets_a_reader_skip_the_index() {
     let (world, fake) = (crate::world::World::new(), crate::cold::fake::Fake::locking());
     let archive = zstd::Decoder::new(File::open(releases()[3].join("large.tar.zst")).unwrap()).unwrap();
     tar::Archive::new(archive).unpack(world.path("")).unwrap();
@@ -38,7 +38,7 @@ fn its_lookup_table_spares_a_reader_the_index() {
     assert!(reads[0] > 0 && reads[1] < 20, "of 130 segments: {reads:?}");
 }
 
-/// The machine had everything below /srv, and its state names those paths.
+/// The machine had everything below /srv, and its state refers to those paths.
 const MACHINE: &str = r#"
     cp -r "$release" golden; cp "$LB" lifeboat; LB=$PWD/lifeboat
     mount -t tmpfs -o mode=755 none /srv; cp -r golden/repository golden/keys /srv; tar -xf golden/machine.tar -C /srv

@@ -16,7 +16,7 @@ fn a_backup_does_not_wait_for_the_listing_of_a_bucket_that_has_failed() {
     let mut command = world.command(&["backup", "--stdin"]);
     let mut backup =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    // More than a pipe holds, so the repository is open afterwards.
+    // Write more than a pipe buffers, so the repository is open when the write returns.
     let text = "a line\n".repeat(500_000);
     backup.stdin.as_mut().unwrap().write_all(text.as_bytes()).unwrap();
     fake.fail((0..10_000).map(|_| Fault::Error(503, "ServiceUnavailable", "")));

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::Zoo;
+use super::MysqlCorpus;
 use crate::world::wait_for;
 
-impl Zoo {
+impl MysqlCorpus {
     pub(super) fn giving_up_behind_a_transaction_changes_nothing(&self) {
         self.ask(
             "CREATE DATABASE busy; USE busy; CREATE TABLE held(n INT); CREATE TABLE t(n INT);

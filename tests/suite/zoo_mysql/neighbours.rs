@@ -1,16 +1,16 @@
-//! What lies beside the restored part: objects with nearly the same name, and the rights on other databases.
+//! A restore leaves adjacent objects alone: those with nearly the same name, and the privileges on other databases.
 
-use super::Zoo;
+use super::MysqlCorpus;
 use crate::databases::run;
 
-impl Zoo {
-    pub(super) fn a_view_is_not_taken_for_a_table_in_another_case(&self) {
+impl MysqlCorpus {
+    pub(super) fn a_view_is_not_mistaken_for_a_table_that_differs_in_letter_case(&self) {
         self.ask("CREATE DATABASE twins; CREATE TABLE twins.orders AS SELECT 1 AS n");
         self.back_up("databases = ['twins']\nglobals = false", 0);
         self.ask("CREATE VIEW twins.Orders AS SELECT 2 AS n");
         self.restore(&["--table", "orders", "--replace"], 0);
         assert_eq!(self.ask("SELECT * FROM twins.orders; SELECT * FROM twins.Orders"), "1\n2");
-        // Only some dump programs mistake the names.
+        // Only some dump programs confuse the names.
         let made = run(&self.world, &["backup", "db"]);
         let dump = run(&self.world, &["cat", "latest:/.lifeboat/databases/main/twins.sql"]).stdout;
         let expected =
@@ -38,7 +38,7 @@ impl Zoo {
         );
     }
 
-    pub(super) fn the_rights_on_other_databases_stay_as_they_are(&self) {
+    pub(super) fn the_privileges_on_other_databases_are_unchanged(&self) {
         self.ask(
             r"CREATE DATABASE wiki; CREATE DATABASE pay_roll; CREATE TABLE pay_roll.t(n INT); CREATE USER ann;
             GRANT SELECT ON wiki.* TO ann; GRANT SELECT ON `pay\_roll`.* TO ann; GRANT INSERT ON pay_roll.t TO ann",

@@ -1,9 +1,9 @@
 //! Accounts with fewer privileges than root, as applications and hosted servers have them.
 
-use super::Zoo;
+use super::MysqlCorpus;
 use crate::databases::{back_up, configure, text};
 
-impl Zoo {
+impl MysqlCorpus {
     /// Once through the dump program, and once with a column that it would round.
     pub(super) fn an_account_of_one_database_dumps_it(&self) {
         self.ask("CREATE USER app@localhost; GRANT ALL ON blog.* TO app@localhost");
@@ -26,7 +26,7 @@ impl Zoo {
     }
 
     pub(super) fn an_account_without_temporary_databases_loads_it(&self) {
-        // The global privileges keep the definers, and so the state.
+        // The global privileges preserve the definers, so the state is the same.
         self.ask("CREATE USER own@localhost; GRANT SUPER /*!80016 , SYSTEM_USER */ /*!80200 , SET_ANY_DEFINER */ ON *.* TO own@localhost");
         self.ask(
             &["plain", "later", "exact"]
@@ -41,7 +41,7 @@ impl Zoo {
         self.assert_state(&saved);
     }
 
-    pub(super) fn a_replacement_that_cannot_be_whole_changes_nothing(&self) {
+    pub(super) fn a_replacement_that_cannot_be_complete_changes_nothing(&self) {
         self.ask(
             "CREATE USER admin@localhost; GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, REFERENCES, INDEX, ALTER,
                 LOCK TABLES, EXECUTE, SHOW VIEW, CREATE ROUTINE, ALTER ROUTINE, EVENT
@@ -61,7 +61,7 @@ impl Zoo {
             self.ask(&format!("DROP DATABASE {staged}"));
             self.assert_state(&live);
         }
-        // The trial must find what the views need in the dump, not in the live databases.
+        // The trial load must find the views' dependencies in the dump, not in the live databases.
         self.ask("DROP VIEW plain.names; DROP FUNCTION plain.seven; DROP TABLE later.note; DROP USER admin@localhost");
         self.restore(&["--replace"], 0);
         self.assert_state(&saved);

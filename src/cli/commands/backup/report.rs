@@ -42,7 +42,7 @@ pub(crate) fn print_result(
         format::count(counts.files_new),
         format::count(counts.files_changed),
         format::count(counts.files_unmodified),
-        format::counted(counts.dirs, "directory", "directories"),
+        format::pluralize(counts.dirs, "directory", "directories"),
     );
     text.push_str(&format!(
         "data     {} read, {} new, {} stored\n",
@@ -51,11 +51,11 @@ pub(crate) fn print_result(
         format::size(counts.stored_bytes),
     ));
     if counts.vanished > 0 {
-        let vanished = format::counted(counts.vanished, "entry", "entries");
+        let vanished = format::pluralize(counts.vanished, "entry", "entries");
         text.push_str(&format!("vanished {vanished} while the backup ran\n"));
     }
     if counts.renamed_dirs > 0 {
-        let renamed = format::counted(counts.renamed_dirs, "directory", "directories");
+        let renamed = format::pluralize(counts.renamed_dirs, "directory", "directories");
         text.push_str(&format!("renamed  {renamed} while the backup ran: the snapshot has both names\n"));
     }
     if report.warning_count > 0 {
@@ -66,14 +66,17 @@ pub(crate) fn print_result(
                 0 => String::new(),
                 faults => format!(
                     "; {} could not be read completely: the snapshot is partial",
-                    format::counted(faults, "source", "sources")
+                    format::pluralize(faults, "source", "sources")
                 ),
             }
         ));
     }
     if let Some(state) = replicas.filter(|state| state.is_degraded()) {
-        let down = state.replicas.iter().filter(|replica| replica.state != "ok").count() as u64;
-        text.push_str(&format!("replicas {} down or behind: safe, but degraded\n", format::count(down)));
+        let down_count = state.replicas.iter().filter(|replica| replica.state != "ok").count() as u64;
+        text.push_str(&format!(
+            "replicas {} down or behind: safe, but degraded\n",
+            format::count(down_count)
+        ));
     }
     // Cron mails all output, so without a terminal the summary is printed only with `--verbose`.
     if output.width.is_some() || output.verbose > 0 { output.text(&text) } else { Ok(CommandOutcome::Done) }
@@ -84,16 +87,16 @@ pub(crate) fn dry_run(
     context: &Context,
     job: Option<NamedJob<'_>>,
     options: &BackupOptions,
-    resolved: PreparedSources,
+    sources: PreparedSources,
 ) -> CommandResult {
     let interrupt = context.interrupt()?;
     let repository = opening::repository(context, job.map(|(_, job)| job), Role::Writer)?;
     let progress = context.output.progress();
-    let engine = BackupContext { monitor: &*progress, interrupt, clock: context.clock };
+    let backup_context = BackupContext { monitor: &*progress, interrupt, clock: context.clock };
     let json = context.output.json;
     let mut out = std::io::BufWriter::new(StatusAwareStdout::lock());
-    let mut broken: Option<std::io::Error> = None;
-    let mut see = |entry: &DryRunEntry<'_>| {
+    let mut write_error: Option<std::io::Error> = None;
+    let mut on_entry = |entry: &DryRunEntry<'_>| {
         let written = if json {
             serde_json::to_writer(&mut out, entry).map_err(Into::into).and_then(|()| out.write_all(b"\n"))
         } else {
@@ -106,17 +109,17 @@ pub(crate) fn dry_run(
             }
         };
         if let Err(error) = written {
-            broken.get_or_insert(error);
+            write_error.get_or_insert(error);
         }
     };
-    let result = run::dry_run(&repository, options, resolved, &engine, &mut see);
+    let result = run::dry_run(&repository, options, sources, &backup_context, &mut on_entry);
     let flushed = out.flush();
     drop(out);
     progress.finish();
     // A failed dry run takes precedence over an output error such as a closed pipe.
     let report = result?;
-    if let Some(error) = broken.or(flushed.err()) {
-        return Err(Failure::output(&error));
+    if let Some(error) = write_error.or(flushed.err()) {
+        return Err(Failure::from_output_error(&error));
     }
     if json {
         context.output.document(&report)?;
@@ -127,12 +130,12 @@ pub(crate) fn dry_run(
         let counts = &report.statistics;
         context.output.note(&format!(
             "would read {} of {} ({} new, {} changed, {} unmodified files; {} excluded); nothing was stored",
-            format::counted(counts.files_new + counts.files_changed, "file", "files"),
+            format::pluralize(counts.files_new + counts.files_changed, "file", "files"),
             format::size(counts.total_bytes),
             format::count(counts.files_new),
             format::count(counts.files_changed),
             format::count(counts.files_unmodified),
-            format::counted(counts.excluded, "entry", "entries"),
+            format::pluralize(counts.excluded, "entry", "entries"),
         ));
     }
     Ok(CommandOutcome::Done)

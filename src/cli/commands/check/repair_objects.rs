@@ -47,7 +47,9 @@ pub(crate) fn run(
 
 fn warn_of_failure(context: &Context, key: &ObjectKey, error: &StoreError) {
     let advice = match error {
-        StoreError::Denied { .. } => "no role may replace an object, so use credentials with full permissions",
+        StoreError::Denied { .. } => {
+            "no role may replace an object, so use credentials with full permissions"
+        }
         StoreError::Full { .. } => "`lifeboat prune --delete-only` works despite this damage",
         StoreError::Io { source, .. } if source.kind() == ErrorKind::NotADirectory => {
             "a file has replaced the object's directory: move that file away"
@@ -64,30 +66,32 @@ fn warn_of_failure(context: &Context, key: &ObjectKey, error: &StoreError) {
 pub(crate) fn after_check(
     context: &Context,
     indexed: &IndexedRepository,
-    found: &mut CheckReport,
-    until: Option<Instant>,
+    report: &mut CheckReport,
+    deadline: Option<Instant>,
 ) -> Result<SidecarRepairReport, Failure> {
-    let damaged: BTreeSet<ObjectKey> = found.repairable_objects().flat_map(ObjectKey::new).collect();
-    if damaged.is_empty() && found.counts.unprotected_objects == 0 {
+    let damaged: BTreeSet<ObjectKey> = report.repairable_objects().flat_map(ObjectKey::new).collect();
+    if damaged.is_empty() && report.counts.unprotected_objects == 0 {
         return Ok(SidecarRepairReport::default());
     }
-    let mut done = run(context, indexed, &damaged, (RepairScope::Unprotected, until))?;
+    let mut repair_report = run(context, indexed, &damaged, (RepairScope::Unprotected, deadline))?;
     for (key, written) in repair_pairs(indexed.repository(), &damaged) {
         match written {
-            Ok(()) => done.repaired.extend([key]),
+            Ok(()) => repair_report.repaired.extend([key]),
             Err(error) => warn_of_failure(context, &key, &error),
         }
     }
     if context.interrupt()?.is_set() {
         return Err(CollectError::Interrupted.into());
     }
-    done.update(&mut found.known, context.clock.now());
-    found.mark_repaired(&done);
-    found.remarks.extend(sidecars_added_line(done.sidecars_added));
-    Ok(done)
+    repair_report.update_known_damage(&mut report.known, context.clock.now());
+    report.mark_repaired(&repair_report);
+    report.remarks.extend(sidecars_added_line(repair_report.sidecars_added));
+    Ok(repair_report)
 }
 
 /// The summary line for `count` new sidecars; `None` if there are none.
 pub(crate) fn sidecars_added_line(count: u64) -> Option<String> {
-    (count > 0).then(|| format!("parity or a redundant copy added to {}", format::counted(count, "object", "objects")))
+    (count > 0).then(|| {
+        format!("parity or a redundant copy added to {}", format::pluralize(count, "object", "objects"))
+    })
 }

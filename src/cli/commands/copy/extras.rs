@@ -45,8 +45,8 @@ pub(super) fn copy_published(
     repositories: (&Repository, &Repository),
     copied: &[Snapshot],
 ) -> Result<Vec<String>, Failure> {
-    let is_whole = args.snapshots.is_empty() && args.filter.filter() == Default::default();
-    let is_wanted = |host: &str| is_whole || copied.iter().any(|one| one.host == host);
+    let is_full_copy = args.snapshots.is_empty() && args.filter.filter() == Default::default();
+    let is_wanted = |host: &str| is_full_copy || copied.iter().any(|one| one.host == host);
     let mut names = Vec::new();
     for (name, result) in library::copy(repositories, is_wanted, args.dry_run)? {
         match result.map_err(|error| Failure::from(&error)) {
@@ -68,10 +68,10 @@ pub(super) fn copy_published(
 pub(super) fn verify_listed(target: &Repository, rows: &[CopyRow]) -> Result<(), Failure> {
     let listed = SnapshotList::read(target.client(), target.keyring())?.snapshots;
     let listed: HashSet<_> = listed.iter().map(|one| one.id).collect();
-    let made = rows.iter().filter_map(|row| {
+    let copies = rows.iter().filter_map(|row| {
         if let CopyResult::Copied { copy, .. } = &row.fate { Some((row, copy)) } else { None }
     });
-    match made.into_iter().find(|(_, copy)| !listed.contains(copy)) {
+    match copies.into_iter().find(|(_, copy)| !listed.contains(copy)) {
         Some((row, _)) => {
             let text = format!("{} does not list the copy of {}", target.client().location(), row.name);
             Err(Failure::new(ErrorKind::Damage, text).hint("run `lifeboat check` there"))

@@ -17,7 +17,7 @@ use engine::text::escape;
 use engine::text::format;
 use engine::text::table::TextTable;
 use machine::action::CommandLine;
-use monitoring::health::report::ago;
+use monitoring::health::report::format_elapsed;
 use serde::Serialize;
 
 use crate::cli::commands::database::databases_of;
@@ -67,16 +67,16 @@ impl<'a> AvailableDump<'a> {
     }
 }
 
-pub(crate) fn show(filter: &FilterArgs, opened: &BrowseSession<'_>, context: &Context) -> CommandResult {
-    let snapshots = opened.snapshots(&[], filter)?;
-    opened.finish();
+pub(crate) fn show(filter: &FilterArgs, session: &BrowseSession<'_>, context: &Context) -> CommandResult {
+    let snapshots = session.snapshots(&[], filter)?;
+    session.finish();
     let mut newest: BTreeMap<(&str, &Option<String>, &str), AvailableDump<'_>> = BTreeMap::new();
     // Snapshots are sorted oldest first, so the newest dump wins.
     for snapshot in &snapshots {
         for dump in databases_of(snapshot).filter(|dump| dump.fault.is_none()) {
             let key = (snapshot.host.as_str(), &snapshot.job, dump.name.as_str());
-            let before = newest.get(&key).map_or(0, |one| one.snapshots);
-            newest.insert(key, AvailableDump::new(snapshot, dump, before + 1));
+            let earlier_count = newest.get(&key).map_or(0, |one| one.snapshots);
+            newest.insert(key, AvailableDump::new(snapshot, dump, earlier_count + 1));
         }
     }
     let dumps: Vec<AvailableDump<'_>> = newest.into_values().collect();
@@ -84,19 +84,20 @@ pub(crate) fn show(filter: &FilterArgs, opened: &BrowseSession<'_>, context: &Co
         return context.output.document(&object! { schema: "lifeboat.database-dumps/1", dumps });
     }
     if dumps.is_empty() {
-        let chosen = if filter.is_empty() { String::new() } else { format!(" of{}", filter.filter()) };
-        let text =
-            format!("no snapshot{chosen} has a complete database dump; configure dumps in [[job.NAME.database]]");
+        let filter_text = if filter.is_empty() { String::new() } else { format!(" of{}", filter.filter()) };
+        let text = format!(
+            "no snapshot{filter_text} has a complete database dump; configure dumps in [[job.NAME.database]]"
+        );
         context.output.note(&escape::text(&text));
         return Ok(CommandOutcome::Done);
     }
     let mut table = TextTable::from_header("NAME  ENGINE  SNAPSHOT  TAKEN  #SIZE  #DUMPS  RESTORED BY");
     for one in dumps {
-        table.row([
+        table.add_row([
             one.name.to_owned(),
             one.engine.to_owned(),
             one.snapshot.short(),
-            format!("{} ago", ago(one.time, context.clock.now())),
+            format!("{} ago", format_elapsed(one.time, context.clock.now())),
             format::size(one.bytes),
             format::count(one.snapshots),
             one.command,

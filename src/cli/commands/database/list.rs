@@ -31,16 +31,16 @@ pub struct DatabaseListArgs {
 }
 
 pub(crate) fn run(args: &DatabaseListArgs, context: &Context) -> CommandResult {
-    let opened = BrowseSession::new(context, Role::Maintainer, "listing a snapshot's dumps")?;
-    let snapshot = opened.snapshot(&args.snapshot, &args.filter)?;
+    let session = BrowseSession::new(context, Role::Maintainer, "listing a snapshot's dumps")?;
+    let snapshot = session.snapshot(&args.snapshot, &args.filter)?;
     let databases: Vec<&Attachment> = databases_of(&snapshot).collect();
-    opened.finish();
+    session.finish();
     if context.output.json {
         let schema = "lifeboat.database-list/1";
         return context.output.document(&object! { schema, snapshot: snapshot.id, databases });
     }
     if databases.is_empty() {
-        let other = opened.suggest_other(|other| databases_of(other).next().is_some());
+        let other = session.suggest_other(|other| databases_of(other).next().is_some());
         let other = other.map(|other| format!("; {other}")).unwrap_or_default();
         context.output.note(&format!("snapshot {} has no database dump{other}", snapshot.id.short()));
         return Ok(CommandOutcome::Done);
@@ -53,13 +53,14 @@ pub(crate) fn run(args: &DatabaseListArgs, context: &Context) -> CommandResult {
             .filter(|file| file.role != manifest::ROLE && file.role != CONFIG_ROLE)
             .map(|file| file.path.as_str())
             .collect();
-        let fault = database.fault.as_ref().map(|why| format!(" (incomplete: {why})")).unwrap_or_default();
-        table.row([
+        let incomplete_note =
+            database.fault.as_ref().map(|why| format!(" (incomplete: {why})")).unwrap_or_default();
+        table.add_row([
             database.name.clone(),
             database.engine.clone().unwrap_or_default(),
             database.version.clone().unwrap_or_default(),
             database.position.clone().unwrap_or_default(),
-            format!("{}{fault}", files.join(" ")),
+            format!("{}{incomplete_note}", files.join(" ")),
             format::size(database.files.iter().map(|file| file.bytes).sum()),
         ]);
     }

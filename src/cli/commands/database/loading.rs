@@ -26,7 +26,7 @@ pub(crate) struct LoadRunner<'a> {
     pub loader: &'a DumpLoader<'a>,
     pub interrupt: &'a Interrupt,
     pub attachment: &'a Attachment,
-    pub inherited: InheritedEnvironment,
+    pub environment: InheritedEnvironment,
     /// Called before the first change if the load is not atomic, because a killed process cannot print a warning
     /// afterwards.
     pub before_first_change: &'a dyn Fn(),
@@ -41,32 +41,35 @@ impl LoadRunner<'_> {
         rows: &mut [ActionRow<'_>],
     ) -> Result<Vec<Failure>, Failure> {
         let (mut failures, mut reported) = (Vec::new(), BTreeSet::new());
-        let mut done: BTreeSet<&str> = BTreeSet::new();
-        let half_loaded = self.attachment.engine().and_then(|engine| engines::properties(engine).half_loaded);
-        let mut warning = half_loaded.map(|_| self.before_first_change);
-        for (action, rows) in actions.iter().zip(rows) {
-            if !action.needs.iter().all(|need| done.contains(need.as_str())) {
+        let mut completed_ids: BTreeSet<&str> = BTreeSet::new();
+        let half_loaded =
+            self.attachment.engine().and_then(|engine| engines::properties(engine).partial_load_state);
+        let mut pending_warning = half_loaded.map(|_| self.before_first_change);
+        for (action, row) in actions.iter().zip(rows) {
+            if !action.needs.iter().all(|need| completed_ids.contains(need.as_str())) {
                 continue;
             }
-            if let Some(warn) = warning.take_if(|_| matches!(action.task(), Some(LoadTask::Finalize(_)))) {
+            if let Some(warn) =
+                pending_warning.take_if(|_| matches!(action.task(), Some(LoadTask::Finalize(_))))
+            {
                 warn();
             }
-            let begun = Instant::now();
-            let instead = action.triggered_fallback(|id| !done.contains(id));
-            match self.loader.execute(instead.as_ref().unwrap_or(action), &self.inherited) {
+            let started = Instant::now();
+            let fallback = action.triggered_fallback(|id| !completed_ids.contains(id));
+            match self.loader.execute(fallback.as_ref().unwrap_or(action), &self.environment) {
                 Ok(loaded) => {
                     let was_done = loaded == LoadOutcome::AlreadyDone;
-                    (rows.was_done, rows.duration_seconds) = (was_done, Some(begun.elapsed().as_secs_f64()));
+                    (row.was_done, row.duration_seconds) = (was_done, Some(started.elapsed().as_secs_f64()));
                     match loaded {
-                        LoadOutcome::DoneWithErrors(errors) => rows.accepted = Some(errors),
-                        LoadOutcome::Recovered(cluster) => rows.cluster = Some(*cluster),
+                        LoadOutcome::DoneWithErrors(errors) => row.accepted = Some(errors),
+                        LoadOutcome::Recovered(cluster) => row.cluster = Some(*cluster),
                         LoadOutcome::Done | LoadOutcome::AlreadyDone => {}
                     }
-                    done.insert(&action.id);
+                    completed_ids.insert(&action.id);
                 }
                 Err(error) => {
                     let (cause, failure) = (error.cause, Failure::from(error));
-                    rows.failed = Some(failure.message().to_owned());
+                    row.failed = Some(failure.message().to_owned());
                     let hint = hint(self.attachment, &failure, cause);
                     // Grants are tried twice.
                     if reported.insert(failure.message().to_owned())
@@ -80,33 +83,42 @@ impl LoadRunner<'_> {
                 }
             }
         }
-        let of = |is_there: bool| {
-            let own = actions.iter().filter(|action| done.contains(action.id.as_str()) == is_there);
-            own.filter_map(|action| load::completed_database(action.task()?, actions)).collect::<Vec<_>>()
+        let databases_where = |is_done: bool| {
+            let matching_actions =
+                actions.iter().filter(|action| completed_ids.contains(action.id.as_str()) == is_done);
+            matching_actions
+                .filter_map(|action| load::completed_database(action.task()?, actions))
+                .collect::<Vec<_>>()
         };
         // A database whose tables are in place may still lack its views and routines.
-        let open = actions.iter().filter(|action| !done.contains(action.id.as_str()));
-        let open = open.filter_map(|action| match action.task()? {
+        let unfinished = actions.iter().filter(|action| !completed_ids.contains(action.id.as_str()));
+        let unfinished = unfinished.filter_map(|action| match action.task()? {
             LoadTask::StoredPrograms(name) => Some(name.as_str()),
             _ => None,
         });
-        let open: BTreeSet<&str> = open.chain(of(false)).collect();
-        let lacking = format!("not completely restored: {}", Vec::from_iter(open.clone()).join(", "));
-        let missing: String = open.iter().map(|name| format!(" --only {}", escape::shell(name))).collect();
-        if (of(true).is_empty() || self.interrupt.is_set()) && !failures.is_empty() {
+        let incomplete_databases: BTreeSet<&str> = unfinished.chain(databases_where(false)).collect();
+        let summary =
+            format!("not completely restored: {}", Vec::from_iter(incomplete_databases.clone()).join(", "));
+        let only_options: String =
+            incomplete_databases.iter().map(|name| format!(" --only {}", escape::shell(name))).collect();
+        if (databases_where(true).is_empty() || self.interrupt.is_set()) && !failures.is_empty() {
             let (first, hint, action) = failures.swap_remove(0);
             return Err(first.hint(hint.unwrap_or_else(|| retry_hint(action, self.attachment.engine()))));
         }
-        let rows = |(failure, hint, _): (Failure, Option<String>, _)| match hint {
+        let with_hint = |(failure, hint, _): (Failure, Option<String>, _)| match hint {
             Some(hint) => failure.hint(hint),
             None => failure,
         };
-        let mut failures: Vec<Failure> = failures.into_iter().map(rows).collect();
-        if !missing.is_empty() {
-            let what = format!("{lacking}; fix the cause, and repeat the command with{missing}");
-            let failure = Failure::new(ErrorKind::Partial, what);
-            let is_in_use = |name: &&str| of(true).contains(name);
-            failures.push(if open.iter().any(is_in_use) { failure.hint(RELOAD_WARNING) } else { failure });
+        let mut failures: Vec<Failure> = failures.into_iter().map(with_hint).collect();
+        if !only_options.is_empty() {
+            let message = format!("{summary}; fix the cause, and repeat the command with{only_options}");
+            let failure = Failure::new(ErrorKind::Partial, message);
+            let is_in_use = |name: &&str| databases_where(true).contains(name);
+            failures.push(if incomplete_databases.iter().any(is_in_use) {
+                failure.hint(RELOAD_WARNING)
+            } else {
+                failure
+            });
         }
         Ok(failures)
     }
@@ -116,18 +128,21 @@ impl LoadRunner<'_> {
 fn hint(attachment: &Attachment, failure: &Failure, cause: Option<FailureCause>) -> Option<String> {
     let engine = attachment.engine();
     let driver = engine.map(engines::driver);
-    let suspected = driver.and_then(|driver| driver.diagnose(failure.message()));
+    let suspected_cause = driver.and_then(|driver| driver.diagnose(failure.message()));
     if cause.is_some_and(FailureCause::is_acceptable) {
-        let how =
+        let advice =
             "fix the cause and repeat the command, or add --accept to use the data that could be loaded";
         let loss = "with --replace, data that could not be loaded is then lost from the live database too";
-        return Some(format!("{}{how}; {loss}", suspected.map(|why| why + "; or ").unwrap_or_default()));
+        return Some(format!(
+            "{}{advice}; {loss}",
+            suspected_cause.map(|why| why + "; or ").unwrap_or_default()
+        ));
     }
     // Servers report "already exists" for a conflicting object when a database is loaded in place.
     if cause == Some(FailureCause::Exists) || failure.message().contains("already exists") {
-        let how = "--to loads the dump elsewhere; --replace replaces the existing data after the new data \
+        let advice = "--to loads the dump elsewhere; --replace replaces the existing data after the new data \
                    is loaded and verified";
-        return Some(how.into());
+        return Some(advice.into());
     }
     if let Some(hint) =
         database_server::start_hint(engine, failure.message(), cause == Some(FailureCause::NotInstalled))
@@ -136,14 +151,15 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<FailureCause>)
             |name: &String| format!("wait until the server in the container {name} responds, then retry");
         return Some(attachment.details.get("container").map_or(hint, wait));
     }
-    if suspected.is_some() {
-        return suspected;
+    if suspected_cause.is_some() {
+        return suspected_cause;
     }
     // MySQL prints the same message for a denied grant, but then adds the line number in the dump.
-    let says = |words| failure.message().contains(words);
-    if says("(using password: NO)") && !says(" at line ") || says("no password supplied") {
+    let mentions = |words| failure.message().contains(words);
+    if mentions("(using password: NO)") && !mentions(" at line ") || mentions("no password supplied") {
         return Some(
-            "snapshots contain no passwords: add --password-file FILE, or specify another user with --to".into(),
+            "snapshots contain no passwords: add --password-file FILE, or specify another user with --to"
+                .into(),
         );
     }
     driver?.administrator_hint(attachment, failure.message())
@@ -154,7 +170,7 @@ fn retry_hint(action: &PlanAction, engine: Option<DatabaseEngine>) -> String {
     if action.task().is_some_and(load::leaves_data_unchanged) {
         return "the existing data are unchanged; repeat the command to resume".into();
     }
-    if let Some(state) = engine.and_then(|engine| engines::properties(engine).half_loaded) {
+    if let Some(state) = engine.and_then(|engine| engines::properties(engine).partial_load_state) {
         return format!("{state}; repeat the command to complete it ({RELOAD_WARNING})");
     }
     match &action.operation {

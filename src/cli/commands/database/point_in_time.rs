@@ -39,7 +39,7 @@ pub struct PointInTimeArgs {
     /// committed after the target time, such as "14:06:59" or "2026-12-01 14:06:59.25+01". The base backup is chosen
     /// from the snapshots up to SNAP, unless SNAP is an id. Without --to, the cluster is restored to its original
     /// directory.
-    #[arg(long, value_name = "TARGET", value_parser = parse_moment)]
+    #[arg(long, value_name = "TARGET", value_parser = parse_recovery_target)]
     pub at: Option<RecoveryTarget>,
 
     /// Follow this timeline, not the one that was in use at the target
@@ -69,12 +69,14 @@ pub struct PointInTimeArgs {
 }
 
 fn parse_pair(text: &str) -> Result<(String, String), String> {
-    let (name, value) =
-        text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("expected a name, `=` and a value")?;
+    let (name, value) = text
+        .split_once('=')
+        .filter(|(name, _)| !name.is_empty())
+        .ok_or("expected a name, `=` and a value")?;
     Ok((name.trim().to_owned(), value.to_owned()))
 }
 
-fn parse_moment(text: &str) -> Result<RecoveryTarget, String> {
+fn parse_recovery_target(text: &str) -> Result<RecoveryTarget, String> {
     RecoveryTarget::parse(text, SystemClock.now())
 }
 
@@ -90,8 +92,9 @@ pub(crate) struct RecoveryPointOutput {
 
 impl RecoveryPointOutput {
     pub(crate) fn of(request: &ClusterRequest) -> Option<Self> {
-        let StopPoint { range: stretch, last, segments, .. } = request.stop.as_ref()?;
-        let (timeline, position, archives) = (stretch.timeline, stretch.to, request.succeeds_original);
+        let StopPoint { range: wal_range, last_commit: last, segment_count: segments, .. } =
+            request.stop.as_ref()?;
+        let (timeline, position, archives) = (wal_range.timeline, wal_range.to, request.succeeds_original);
         Some(Self { timeline, position, segments: *segments, last_transaction: *last, archives })
     }
 }
@@ -105,30 +108,33 @@ impl PointInTimeArgs {
     /// `dump` may be used instead of `snapshot`.
     pub(crate) fn choose_base_backup(
         &self,
-        reading: &BrowseContext<'_>,
+        browse_context: &BrowseContext<'_>,
         safeguards: &Safeguards,
         (snapshot, dump): (&Snapshot, &Attachment),
         is_pinned: bool,
     ) -> Result<Option<(Snapshot, StopPoint)>, Failure> {
-        let follows = (self.standby && has_window(dump)).then_some(RecoveryTarget::Latest);
-        let Some(target) = self.at.clone().or(follows) else { return Ok(None) };
-        let named = point_in_time::base_of(snapshot, dump)?;
-        let repository = reading.repository.repository();
-        let all = (!is_pinned)
+        let standby_target = (self.standby && has_window(dump)).then_some(RecoveryTarget::Latest);
+        let Some(target) = self.at.clone().or(standby_target) else { return Ok(None) };
+        let named_base = point_in_time::base_of(snapshot, dump)?;
+        let repository = browse_context.repository.repository();
+        let snapshot_list = (!is_pinned)
             .then(|| SnapshotList::read(repository.client(), repository.keyring()))
             .transpose()?;
-        let mut bases = all.as_ref().map(|all| point_in_time::earlier_bases(all, &named)).unwrap_or_default();
+        let mut bases = snapshot_list
+            .as_ref()
+            .map(|all| point_in_time::earlier_bases(all, &named_base))
+            .unwrap_or_default();
         if target == RecoveryTarget::Latest {
-            point_in_time::ensure_newest_cluster(reading, &bases, &named)?;
+            point_in_time::ensure_newest_cluster(browse_context, &bases, &named_base)?;
         }
-        bases.push(named);
+        bases.push(named_base);
         // After an upgrade or a restore from a dump, the same name refers to a different cluster.
-        let then =
+        let base_at_target =
             bases.iter().rfind(|base| matches!(target, RecoveryTarget::Time(time) if base.finished <= time));
-        let system = then.unwrap_or(&named).system;
+        let system = base_at_target.unwrap_or(&named_base).system;
         bases.retain(|base| base.system == system);
-        let wanted = RecoveryGoal { target, timeline: self.timeline };
-        let (base, stop) = point_in_time::resolve_recovery(reading, safeguards, &bases, &wanted)?;
+        let goal = RecoveryGoal { target, timeline: self.timeline };
+        let (base, stop) = point_in_time::resolve_recovery(browse_context, safeguards, &bases, &goal)?;
         Ok(Some((base.snapshot.clone(), stop)))
     }
 
@@ -136,65 +142,70 @@ impl PointInTimeArgs {
     /// on this machine, has completed but not archived. The latter are an error if the original is to be replaced.
     pub(crate) fn check_later_segments(
         &self,
-        reading: &BrowseContext<'_>,
+        browse_context: &BrowseContext<'_>,
         target: &LoadTarget,
         (dump, manifest): (&Attachment, Option<&DumpManifest>),
         context: &Context,
     ) -> Result<(), Failure> {
-        let Some(StopPoint { range: stretch, .. }) =
+        let Some(StopPoint { range: wal_range, .. }) =
             target.cluster.stop.as_ref().filter(|_| self.at == Some(RecoveryTarget::Latest))
         else {
             return Ok(());
         };
 
-        locks::report_deleted_wal(context, reading.repository.repository(), [stretch.system].into());
-        let Some(data) = dump.details.get("data_directory") else { return Ok(()) };
-        let (data, from) = (Path::new(data), (stretch.timeline, stretch.to));
+        locks::report_deleted_wal(context, browse_context.repository.repository(), [wal_range.system].into());
+        let Some(data_dir) = dump.details.get("data_directory") else { return Ok(()) };
+        let (data_dir, from) = (Path::new(data_dir), (wal_range.timeline, wal_range.to));
         // A separate WAL directory may have survived the loss of the data directory.
         let layout = manifest.and_then(|manifest| manifest.cluster.as_ref());
-        let apart = layout
+        let separate_wal_dir = layout
             .and_then(|layout| layout.to_host_path(layout.log.as_ref()?))
-            .filter(|_| !data.join("pg_wal").exists());
-        let dir = apart.unwrap_or_else(|| data.join("pg_wal"));
-        let later = segments_with_status(&dir, stretch.system, from, &[".ready", ".done"]).into_iter();
+            .filter(|_| !data_dir.join("pg_wal").exists());
+        let dir = separate_wal_dir.unwrap_or_else(|| data_dir.join("pg_wal"));
+        let later_segments =
+            segments_with_status(&dir, wal_range.system, from, &[".ready", ".done"]).into_iter();
         // A standby has segments that its primary has not archived yet. If a timeline was requested, later timelines
         // are ignored.
-        let (own, is_standby) = (format!("{:08X}", stretch.timeline), data.join("standby.signal").exists());
-        let mut later =
-            later.filter(|name| !is_standby && (self.timeline.is_none() || name.starts_with(&own)));
-        let push =
+        let (timeline_prefix, is_standby) =
+            (format!("{:08X}", wal_range.timeline), data_dir.join("standby.signal").exists());
+        let mut later_segments = later_segments
+            .filter(|name| !is_standby && (self.timeline.is_none() || name.starts_with(&timeline_prefix)));
+        let push_command =
             |name: &str| format!("`lifeboat wal push {}`", escape::shell(&dir.join(name).to_string_lossy()));
-        let is_stored = |name: &str| is_stored(reading.repository.repository(), stretch.system, name);
-        let place = escape::path(&dir);
-        if let Some(first) = later.next() {
+        let is_stored =
+            |name: &str| is_stored(browse_context.repository.repository(), wal_range.system, name);
+        let dir_text = escape::path(&dir);
+        if let Some(first) = later_segments.next() {
             if is_stored(&first)? {
                 return Ok(());
             }
-            let text = format!("{place} has the WAL segment {first}, which the repository lacks");
+            let text = format!("{dir_text} has the WAL segment {first}, which the repository lacks");
             if target.replace {
                 let hint = format!(
                     "store it with {}, and retry; `--at {}` recovers without that segment",
-                    push(&first),
-                    stretch.to
+                    push_command(&first),
+                    wal_range.to
                 );
                 return Err(Failure::usage(text).hint(hint));
             }
-            context.output.warning(&format!("{text}; {} stores it for a later recovery", push(&first)));
+            context
+                .output
+                .warning(&format!("{text}; {} stores it for a later recovery", push_command(&first)));
         } else if let Some((name, last)) =
-            unfinished_commits(&dir, stretch.system, from).filter(|_| target.replace)
+            unfinished_commits(&dir, wal_range.system, from).filter(|_| target.replace)
         {
             context.output.warning(&format!(
-                "{place} has transactions until {} that were never archived, and are omitted; to include them in a recovery, \
+                "{dir_text} has transactions until {} that were never archived, and are omitted; to include them in a recovery, \
                  run `lifeboat wal push` on the old cluster's {name}",
                 format_exact(last)
             ));
         } else if let Some(name) =
-            segment_before_checkpoint(data, stretch.system, from).filter(|_| !is_standby)
+            segment_before_checkpoint(data_dir, wal_range.system, from).filter(|_| !is_standby)
             && !is_stored(&name)?
         {
-            let data = escape::path(data);
+            let data_dir = escape::path(data_dir);
             context.output.warning(&format!(
-                "the cluster in {data} has advanced at least to {name}, which was never archived"
+                "the cluster in {data_dir} has advanced at least to {name}, which was never archived"
             ));
         }
         Ok(())
@@ -208,13 +219,14 @@ impl PointInTimeArgs {
         (snapshot, dump): (&Snapshot, &Attachment),
         context: &Context,
     ) -> Result<LoadTarget, Failure> {
-        let original = dump
+        let original_dir = dump
             .details
             .get("data_directory")
             .filter(|_| dump.engine().is_some_and(DatabaseEngine::is_base_backup));
-        let path = target.path.as_ref().or(original.filter(|_| stop.is_some() || self.standby)).cloned();
-        let real = |path: &String| Path::new(path).canonicalize().unwrap_or_else(|_| path.into());
-        let is_same_place = original.zip(path.as_ref()).is_some_and(|(one, other)| real(one) == real(other));
+        let path = target.path.as_ref().or(original_dir.filter(|_| stop.is_some() || self.standby)).cloned();
+        let canonical = |path: &String| Path::new(path).canonicalize().unwrap_or_else(|_| path.into());
+        let is_same_dir =
+            original_dir.zip(path.as_ref()).is_some_and(|(one, other)| canonical(one) == canonical(other));
         if let Some((place, _)) = self.map.iter().find(|(_, dir)| dir.is_empty()) {
             return Err(Failure::usage(format!("--map {place}= is missing a directory")));
         }
@@ -223,10 +235,10 @@ impl PointInTimeArgs {
         let cluster = ClusterRequest {
             stop,
             snapshot: None,
-            succeeds_original: is_same_place && own_hosts(context)?.contains(&snapshot.host),
+            succeeds_original: is_same_dir && own_hosts(context)?.contains(&snapshot.host),
             is_standby: self.standby,
             is_delta: self.delta,
-            map: self.map.iter().map(place).collect(),
+            directory_map: self.map.iter().map(place).collect(),
             settings: self.set.iter().cloned().collect(),
         };
         Ok(LoadTarget { path, cluster, ..target })
@@ -237,13 +249,13 @@ impl PointInTimeArgs {
 pub(crate) fn connect_standby(
     target: &LoadTarget,
     dump: &Attachment,
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     context: &Context,
 ) {
     let request = &target.cluster;
     let has_restore_command =
         request.settings.keys().any(|name| name.eq_ignore_ascii_case("restore_command"));
-    let Some(data) =
+    let Some(data_dir) =
         target.path.as_ref().filter(|_| request.is_standby && request.stop.is_some() && !has_restore_command)
     else {
         return;
@@ -251,15 +263,15 @@ pub(crate) fn connect_standby(
     let installed = if dump.details.contains_key("container") {
         Err(Failure::usage("it runs in a container"))
     } else {
-        standby::install(Path::new(data), reading.repository.repository(), context)
+        standby::install(Path::new(data_dir), browse_context.repository.repository(), context)
     };
-    let without = |failure: Failure| {
+    let warning_for = |failure: Failure| {
         format!(
             "the standby has no restore_command, so its primary must keep all WAL that the standby needs: {}",
             failure.message()
         )
     };
-    context.output.warning(&escape::lines(&installed.unwrap_or_else(without)));
+    context.output.warning(&escape::lines(&installed.unwrap_or_else(warning_for)));
 }
 
 /// Prints the remaining steps after the base backup `dump` was restored.

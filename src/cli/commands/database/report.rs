@@ -47,13 +47,13 @@ pub(crate) struct ActionRow<'a> {
 pub(crate) fn row_of<'a>(action: &'a PlanAction, snapshot: &str) -> ActionRow<'a> {
     let commands = match &action.operation {
         ActionOperation::Run { commands } => {
-            let shown = |command: &CommandLine| command.display_with(snapshot);
-            let other = action.other_way.iter().flat_map(|way| {
+            let display = |command: &CommandLine| command.display_with(snapshot);
+            let fallback_commands = action.other_way.iter().flat_map(|way| {
                 [format!("# instead, if {}:", way.condition)]
                     .into_iter()
-                    .chain(way.commands.iter().map(shown))
+                    .chain(way.commands.iter().map(display))
             });
-            commands.iter().map(shown).chain(other).collect()
+            commands.iter().map(display).chain(fallback_commands).collect()
         }
         ActionOperation::Recover(recovery) => recovery.outline(),
         _ => Vec::new(),
@@ -133,6 +133,6 @@ fn not_compared<'a>(
         let loads = [LoadTask::Load(name.to_owned()), LoadTask::LoadWhole];
         actions.iter().any(|action| action.task.is_some_and(|task| loads.contains(task)))
     };
-    let unknown = manifest.databases.iter().filter(|one| one.expect.is_empty());
-    unknown.map(|one| one.name.as_str()).filter(|name| is_loaded(name) && !is_compared(name)).collect()
+    let undescribed = manifest.databases.iter().filter(|one| one.expect.is_empty());
+    undescribed.map(|one| one.name.as_str()).filter(|name| is_loaded(name) && !is_compared(name)).collect()
 }

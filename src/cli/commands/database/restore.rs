@@ -165,82 +165,86 @@ pub struct DatabaseRestoreArgs {
 }
 
 pub(crate) fn run(args: &DatabaseRestoreArgs, context: &Context) -> CommandResult {
-    let opened = BrowseSession::new(context, Role::Restorer, "restoring databases")?;
+    let session = BrowseSession::new(context, Role::Restorer, "restoring databases")?;
     let Some((name, dump)) = args.requested_dump()? else {
-        return available::show(&args.filter, &opened, context);
+        return available::show(&args.filter, &session, context);
     };
-    let (reading, wanted) = (opened.browse_context()?, dump.unwrap_or_default());
-    let choice = (wanted, args.to.is_none());
-    let snapshot = selection::choose_dump(context, &reading, &name, &args.filter, choice)?;
+    let (browse_context, dump_name) = (session.browse_context()?, dump.unwrap_or_default());
+    let choice = (dump_name, args.to.is_none());
+    let snapshot = selection::choose_dump(context, &browse_context, &name, &args.filter, choice)?;
     args.trust.apply(context);
     let safeguards = safeguards::safeguards(&context.repository(None)?, context)?;
-    let (named, is_pinned) =
+    let (named_dump, is_pinned) =
         (find_dump(&snapshot, dump)?.clone(), matches!(name.base, SnapshotSelector::Id(_)));
-    let (snapshot, stop) =
-        match args.moment.choose_base_backup(&reading, &safeguards, (&snapshot, &named), is_pinned)? {
-            Some((base, stop)) => (base, Some(stop)),
-            None => (snapshot, None),
-        };
-    let attachment = find_dump(&snapshot, Some(&named.name))?;
+    let (snapshot, stop) = match args.moment.choose_base_backup(
+        &browse_context,
+        &safeguards,
+        (&snapshot, &named_dump),
+        is_pinned,
+    )? {
+        Some((base, stop)) => (base, Some(stop)),
+        None => (snapshot, None),
+    };
+    let attachment = find_dump(&snapshot, Some(&named_dump.name))?;
     for gap in attachment.fault.iter().chain(&attachment.omissions) {
         context.output.warn(&escape::lines(&format!("the dump of {} is incomplete: {gap}", attachment.name)));
     }
-    caveats::of(attachment).for_each(|text| context.output.warn(&escape::text(text)));
-    let (manifest, unread) = match manifest_of(&reading, &snapshot, attachment) {
+    caveats::list(attachment).for_each(|text| context.output.warn(&escape::text(text)));
+    let (manifest, manifest_error) = match manifest_of(&browse_context, &snapshot, attachment) {
         Err(failure) if failure.kind() == ErrorKind::Damage => (None, Some(failure)),
         read => (read?, None),
     };
-    if let Some(failure) = &unread {
+    if let Some(failure) = &manifest_error {
         context.output.warn(&format!("nothing can be compared: {}", escape::lines(failure.message())));
     }
     let target =
         args.moment.apply_to(target(args, &snapshot, attachment)?, stop, (&snapshot, attachment), context)?;
-    args.moment.check_later_segments(&reading, &target, (attachment, manifest.as_ref()), context)?;
+    args.moment.check_later_segments(&browse_context, &target, (attachment, manifest.as_ref()), context)?;
     let actions = load::actions(attachment, manifest.as_ref(), &target)
-        .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
+        .map_err(|error| Failure::from_error(ErrorKind::Usage, &error))?;
     let id = snapshot.id.short();
     let mut rows: Vec<ActionRow<'_>> = actions.iter().map(|action| report::row_of(action, &id)).collect();
     let mut is_complete = true;
-    let loader = DumpLoader::new(reading, &snapshot, &safeguards);
+    let loader = DumpLoader::new(browse_context, &snapshot, &safeguards);
     match actions.iter().try_for_each(|action| loader.authorize(action)) {
-        Err(refusal) if args.dry_run => context.output.warn(&escape::text(&refusal.why)),
+        Err(refusal) if args.dry_run => context.output.warn(&escape::text(&refusal.message)),
         admitted => admitted?,
     }
     if !args.dry_run {
-        let inside =
+        let container =
             target.container_for(attachment).map(|inside| running_container(&inside.name)).transpose()?;
         context.output.note(&format!("loading {} from {}", attachment.name, describe(&snapshot)));
         if args.rename.is_some() && !args.tables.is_empty() {
             context.output.note("a new database gets foreign keys only between the specified tables");
         }
-        let inherited = args.child_environment(attachment)?;
+        let environment = args.child_environment(attachment)?;
         let warn = || {
             context.output.note(&format!(
                 "if the restore is interrupted from here on, complete it with: {}",
                 args.retry_command(&id)
             ))
         };
-        let loading = LoadRunner {
+        let runner = LoadRunner {
             loader: &loader,
-            interrupt: reading.interrupt,
+            interrupt: browse_context.interrupt,
             attachment,
-            inherited,
+            environment,
             before_first_change: &warn,
         };
-        let mut failures = loading.execute(&actions, &mut rows);
+        let mut failures = runner.execute(&actions, &mut rows);
         // Start a server only if the first action found none; a later failure means that the server died.
         if let Some(why) = rows.first().and_then(|first| first.failed.as_deref())
-            && inside.is_none()
-            && database_server::start_empty(attachment.engine(), why, context)?
+            && container.is_none()
+            && database_server::start_empty_server(attachment.engine(), why, context)?
         {
             rows.iter_mut().for_each(|rows| rows.failed = None);
-            failures = loading.execute(&actions, &mut rows);
+            failures = runner.execute(&actions, &mut rows);
         }
         if failures.is_err() {
-            opened.finish();
+            session.finish();
         }
         let failures = failures?;
-        point_in_time::connect_standby(&target, attachment, &reading, context);
+        point_in_time::connect_standby(&target, attachment, &browse_context, context);
         failures.iter().for_each(|failure| context.output.warn(failure.message_with_hint().trim_end()));
         let accepted: Vec<&String> = rows.iter().filter_map(|row| row.accepted.as_ref()).collect();
         for errors in &accepted {
@@ -250,16 +254,26 @@ pub(crate) fn run(args: &DatabaseRestoreArgs, context: &Context) -> CommandResul
         flaw.iter().for_each(|flaw| context.output.warn(&escape::lines(flaw)));
         is_complete = failures.is_empty() && accepted.is_empty() && flaw.is_none();
     }
-    opened.finish();
-    let (reached, cluster) =
+    session.finish();
+    let (recovery_point, cluster) =
         (RecoveryPointOutput::of(&target.cluster), rows.iter().find_map(|row| row.cluster.clone()));
-    let shown =
-        report::show(context, &snapshot, (attachment, manifest.as_ref()), rows, reached, args.dry_run)?;
+    let shown = report::show(
+        context,
+        &snapshot,
+        (attachment, manifest.as_ref()),
+        rows,
+        recovery_point,
+        args.dry_run,
+    )?;
     if let Some(recovered) = &cluster {
         point_in_time::print_next_steps(&target.cluster, recovered, attachment, context);
     }
     let is_complete = is_complete && attachment.fault.is_none();
-    Ok(if is_complete && unread.is_none() { shown } else { CommandOutcome::Reported(ErrorKind::Partial) })
+    Ok(if is_complete && manifest_error.is_none() {
+        shown
+    } else {
+        CommandOutcome::Reported(ErrorKind::Partial)
+    })
 }
 
 fn target(
@@ -276,31 +290,34 @@ fn target(
         rename: args.rename.clone(),
         tables: args.tables.clone(),
         replace: args.replace,
-        accept: args.accept,
+        accept_errors: args.accept,
         jobs: args.jobs,
         snapshot: snapshot.id.short(),
         ..LoadTarget::default()
     };
     target.container = args.container.as_deref().map(running_container).transpose()?;
-    let Some(place) = &args.to else { return Ok(target) };
+    let Some(destination) = &args.to else { return Ok(target) };
     if attachment.engine().is_some_and(|engine| !engine.has_server()) {
         let is_cluster = attachment.engine().is_some_and(DatabaseEngine::is_base_backup);
         // The programs that run as the server's account start in `/`.
-        target.path =
-            Some(if is_cluster { absolute(place).to_string_lossy().into_owned() } else { place.clone() });
+        target.path = Some(if is_cluster {
+            absolute(destination).to_string_lossy().into_owned()
+        } else {
+            destination.clone()
+        });
         return Ok(target);
     }
-    parse_destination(place, &mut target).ok_or_else(|| {
-        Failure::usage(format!("--to {place:?} is neither [USER@]HOST[:PORT] nor [USER@]SOCKET[:PORT]"))
+    parse_destination(destination, &mut target).ok_or_else(|| {
+        Failure::usage(format!("--to {destination:?} is neither [USER@]HOST[:PORT] nor [USER@]SOCKET[:PORT]"))
     })?;
     Ok(target)
 }
 
 fn running_container(name: &str) -> Result<ContainerExec, Failure> {
     ContainerExec::find(name, None).map(|(inside, _)| inside).map_err(|error| {
-        let how = "start the database's container, such as with `docker compose up -d`, and retry; use --container \
+        let advice = "start the database's container, such as with `docker compose up -d`, and retry; use --container \
                    for another container, or --to for a server outside it";
-        Failure::of(ErrorKind::Failed, &error).hint(how)
+        Failure::from_error(ErrorKind::Failed, &error).hint(advice)
     })
 }
 
@@ -321,18 +338,18 @@ impl DatabaseRestoreArgs {
     /// This command line, pinned to the snapshot `id`, because a newer snapshot may exist when it is retried.
     fn retry_command(&self, id: &str) -> String {
         let mut words: Vec<String> = environment::command_line_args().collect();
-        if let Some(at) =
+        if let Some(index) =
             words.windows(2).position(|pair| pair[0] == "restore" && Some(&pair[1]) == self.snapshot.as_ref())
         {
-            let replaced = usize::from(parse_snapshot(&words[at + 1]).is_ok());
-            words.splice(at + 1..at + 1 + replaced, [id.to_owned()]);
+            let replaced_count = usize::from(parse_snapshot(&words[index + 1]).is_ok());
+            words.splice(index + 1..index + 1 + replaced_count, [id.to_owned()]);
         }
         // The password command may contain the password.
-        let shown = |word: &String| match &self.password_command {
+        let display_word = |word: &String| match &self.password_command {
             Some(command) => escape::shell(&word.replace(command, "COMMAND")).to_string(),
             None => escape::shell(word).to_string(),
         };
-        words.iter().map(shown).collect::<Vec<_>>().join(" ")
+        words.iter().map(display_word).collect::<Vec<_>>().join(" ")
     }
 
     fn child_environment(&self, attachment: &Attachment) -> Result<InheritedEnvironment, Failure> {
@@ -349,22 +366,23 @@ impl DatabaseRestoreArgs {
 }
 
 fn find_dump<'s>(snapshot: &'s Snapshot, name: Option<&str>) -> Result<&'s Attachment, Failure> {
-    let all: Vec<&Attachment> = databases_of(snapshot).collect();
-    let names = all.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ");
+    let dumps: Vec<&Attachment> = databases_of(snapshot).collect();
+    let names = dumps.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ");
     let id = snapshot.id.short();
-    match (name, &all[..]) {
+    match (name, &dumps[..]) {
         (_, []) => Err(Failure::usage(format!("snapshot {id} has no database dump"))
             .hint("a job dumps only the databases listed in its [[job.NAME.database]]")),
         (None, [one]) => Ok(one),
         (None, _) => Err(Failure::usage(format!("snapshot {id} has several dumps: specify one of {names}"))),
         (Some(name), all) => all.iter().find(|one| one.name == name).copied().ok_or_else(|| {
-            Failure::usage(format!("snapshot {id} has no dump {name:?}")).hint(format!("available dumps: {names}"))
+            Failure::usage(format!("snapshot {id} has no dump {name:?}"))
+                .hint(format!("available dumps: {names}"))
         }),
     }
 }
 
 fn manifest_of(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     snapshot: &Snapshot,
     attachment: &Attachment,
 ) -> Result<Option<DumpManifest>, Failure> {
@@ -372,12 +390,13 @@ fn manifest_of(
         return Ok(None);
     };
     let path = format!("{}/{}", attachment.path, file.path);
-    let failed = |what: String| Failure::new(ErrorKind::Damage, format!("{path} cannot be read: {what}"));
+    let read_error = |what: String| Failure::new(ErrorKind::Damage, format!("{path} cannot be read: {what}"));
     if file.bytes > MANIFEST_MAX_BYTES {
-        return Err(failed("the file is too large".into()));
+        return Err(read_error("the file is too large".into()));
     }
-    let place = SnapPath::parse(path.as_bytes())?;
-    let text = with_contents(reading, snapshot, &place, |contents| std::io::read_to_string(contents))
-        .map_err(|error| failed(error.to_string()))?;
-    serde_json::from_str(&text).map(Some).map_err(|error| failed(error.to_string()))
+    let snap_path = SnapPath::parse(path.as_bytes())?;
+    let text =
+        with_contents(browse_context, snapshot, &snap_path, |contents| std::io::read_to_string(contents))
+            .map_err(|error| read_error(error.to_string()))?;
+    serde_json::from_str(&text).map(Some).map_err(|error| read_error(error.to_string()))
 }

@@ -14,7 +14,7 @@ use engine::sys::meta::sparse;
 use engine::text::escape;
 
 /// Minimum hole size compared; smaller holes depend on the file system's block allocation.
-const HOLE_BYTES: u64 = 1 << 20;
+const HOLE_MIN_BYTES: u64 = 1 << 20;
 
 /// Every entry of a tree, by its path.
 #[derive(Debug, Default)]
@@ -31,35 +31,36 @@ impl TreeListing {
     /// Records everything below `root`, or a single file. Omits the directory `root` itself, whose time
     /// changes with any new entry.
     pub(crate) fn of(root: &Path) -> io::Result<Self> {
-        let mut manifest = Self::default();
+        let mut listing = Self::default();
         // The first path seen for each inode, to detect hard links.
-        let mut names: HashMap<(u64, u64), PathBuf> = HashMap::new();
-        let mut open = vec![root.to_owned()];
-        while let Some(path) = open.pop() {
+        let mut paths_by_inode: HashMap<(u64, u64), PathBuf> = HashMap::new();
+        let mut pending = vec![root.to_owned()];
+        while let Some(path) = pending.pop() {
             let metadata = fs::symlink_metadata(&path)?;
             if metadata.is_dir() {
                 let children = fs::read_dir(&path)?.map(|entry| Ok(entry?.path()));
                 let mut children: Vec<PathBuf> = children.collect::<io::Result<_>>()?;
                 // Sort (in reverse, for the stack) so that hard links are always visited in the same order.
                 children.sort_by(|left, right| right.cmp(left));
-                open.append(&mut children);
+                pending.append(&mut children);
                 if path == root {
                     continue;
                 }
             }
             let relative = path.strip_prefix(root).unwrap_or(&path).to_owned();
-            let first = names.entry((metadata.dev(), metadata.ino())).or_insert_with(|| relative.clone());
-            if metadata.is_file() && *first == relative {
-                manifest.bytes += metadata.len();
+            let first_path =
+                paths_by_inode.entry((metadata.dev(), metadata.ino())).or_insert_with(|| relative.clone());
+            if metadata.is_file() && *first_path == relative {
+                listing.bytes += metadata.len();
             }
             let mut properties = properties_of(&path, &metadata)?;
-            properties.push(("hard links", first.display().to_string()));
-            manifest.properties.insert(relative, properties);
+            properties.push(("hard links", first_path.display().to_string()));
+            listing.properties.insert(relative, properties);
         }
-        Ok(manifest)
+        Ok(listing)
     }
 
-    pub(crate) fn entries(&self) -> u64 {
+    pub(crate) fn entry_count(&self) -> u64 {
         self.properties.len() as u64
     }
 
@@ -102,7 +103,7 @@ fn properties_of(path: &Path, metadata: &Metadata) -> io::Result<EntryProperties
     }
     if metadata.is_file() {
         let file = File::open(path)?;
-        let has_holes = !sparse::holes(&file, metadata.len(), HOLE_BYTES, 1)?.is_empty();
+        let has_holes = !sparse::holes(&file, metadata.len(), HOLE_MIN_BYTES, 1)?.is_empty();
         properties.push(("contents", blake3::Hasher::new().update_reader(&file)?.finalize().to_string()));
         properties.push(("holes", has_holes.to_string()));
     }
@@ -121,23 +122,23 @@ mod tests {
     fn every_aspect_of_a_tree_is_compared() {
         let directory = tempfile::tempdir().unwrap();
         let tree = directory.path().join("tree");
-        sample::make(&tree).unwrap();
+        sample::create(&tree).unwrap();
         let before = TreeListing::of(&tree).unwrap();
-        assert!(before.entries() > 200 && before.bytes > 4 << 20);
+        assert!(before.entry_count() > 200 && before.bytes > 4 << 20);
         assert_eq!(before.differences(&TreeListing::of(&tree).unwrap()), Vec::<String>::new());
         let touch = |name: &str| {
             let file = File::options().write(true).open(tree.join(name)).unwrap();
             file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_nanos(1)).unwrap();
         };
-        touch(sample::PHOTO);
-        fs::set_permissions(tree.join(sample::TOOL), fs::Permissions::from_mode(0o700)).unwrap();
+        touch(sample::PHOTO_FILE);
+        fs::set_permissions(tree.join(sample::EXECUTABLE_FILE), fs::Permissions::from_mode(0o700)).unwrap();
         fs::remove_file(tree.join(sample::EMPTY)).unwrap();
         fs::remove_file(tree.join(sample::LINK)).unwrap();
         std::os::unix::fs::symlink("elsewhere", tree.join(sample::LINK)).unwrap();
         let differences = before.differences(&TreeListing::of(&tree).unwrap()).join("\n");
         for line in [
-            format!("{} differs in time", sample::PHOTO),
-            format!("{} differs in permissions", sample::TOOL),
+            format!("{} differs in time", sample::PHOTO_FILE),
+            format!("{} differs in permissions", sample::EXECUTABLE_FILE),
             format!("{} is missing", sample::EMPTY),
             format!("{} differs in its link target", sample::LINK),
         ] {

@@ -8,15 +8,15 @@ use std::time::{Duration, SystemTime};
 
 /// Directories of small files, and the number of files in each.
 const FOLDERS: [&str; 6] = ["letters", "accounts", "projects/boat", "projects/harbour", "notes", "Überfahrt"];
-const FILES: usize = 50;
+const FILES_PER_FOLDER: usize = 50;
 const PHOTO_BYTES: usize = 6 << 20;
 /// Bytes of the sparse file, nearly all of them a hole.
 const DISK_BYTES: u64 = 64 << 20;
 
-pub(crate) const PHOTO: &str = "photo.raw";
-const DISK: &str = "disk.img";
+pub(crate) const PHOTO_FILE: &str = "photo.raw";
+const SPARSE_FILE: &str = "disk.img";
 /// An executable file.
-pub(crate) const TOOL: &str = "tool.sh";
+pub(crate) const EXECUTABLE_FILE: &str = "tool.sh";
 pub(crate) const EMPTY: &str = "empty";
 pub(crate) const LINK: &str = "current";
 
@@ -49,11 +49,11 @@ fn set_mtime(path: &Path, days: u64) -> io::Result<()> {
 }
 
 /// Creates the data in `root`, which must not exist.
-pub(crate) fn make(root: &Path) -> io::Result<()> {
+pub(crate) fn create(root: &Path) -> io::Result<()> {
     for (number, folder) in (0u64..).zip(FOLDERS) {
         let directory = root.join(folder);
         fs::create_dir_all(&directory)?;
-        for file in 0..FILES {
+        for file in 0..FILES_PER_FOLDER {
             let name = format!("{folder}/{}-{file:02}.txt", WORDS[file % WORDS.len()]);
             let path = root.join(&name);
             fs::write(&path, text(&name))?;
@@ -61,12 +61,12 @@ pub(crate) fn make(root: &Path) -> io::Result<()> {
         }
         set_mtime(&directory, number)?;
     }
-    fs::write(root.join(PHOTO), pseudo_random_bytes(PHOTO, PHOTO_BYTES))?;
-    let disk = File::create_new(root.join(DISK))?;
+    fs::write(root.join(PHOTO_FILE), pseudo_random_bytes(PHOTO_FILE, PHOTO_BYTES))?;
+    let disk = File::create_new(root.join(SPARSE_FILE))?;
     disk.set_len(DISK_BYTES)?;
-    disk.write_all_at(text(DISK).as_bytes(), DISK_BYTES / 2)?;
-    fs::write(root.join(TOOL), "#!/bin/sh\necho ahoy\n")?;
-    fs::set_permissions(root.join(TOOL), fs::Permissions::from_mode(0o750))?;
+    disk.write_all_at(text(SPARSE_FILE).as_bytes(), DISK_BYTES / 2)?;
+    fs::write(root.join(EXECUTABLE_FILE), "#!/bin/sh\necho ahoy\n")?;
+    fs::set_permissions(root.join(EXECUTABLE_FILE), fs::Permissions::from_mode(0o750))?;
     fs::write(root.join("secret"), "the cook can't cook\n")?;
     fs::set_permissions(root.join("secret"), fs::Permissions::from_mode(0o600))?;
     fs::write(root.join(EMPTY), "")?;
@@ -74,7 +74,7 @@ pub(crate) fn make(root: &Path) -> io::Result<()> {
     fs::hard_link(root.join("secret"), root.join("notes/the same secret"))?;
     symlink("projects/boat", root.join(LINK))?;
     symlink("nowhere at all", root.join("dangling"))?;
-    [PHOTO, DISK, TOOL, EMPTY, "nothing in it", "notes", "projects", ""]
+    [PHOTO_FILE, SPARSE_FILE, EXECUTABLE_FILE, EMPTY, "nothing in it", "notes", "projects", ""]
         .iter()
         .try_for_each(|name| set_mtime(&root.join(name), 900))
 }
@@ -90,7 +90,7 @@ pub(crate) fn change(root: &Path) -> io::Result<()> {
     fs::remove_file(root.join("notes/beacon-01.txt"))?;
     // Shows that chunks are still deduplicated after a rename and after bytes are inserted.
     fs::rename(root.join("projects/harbour"), root.join("projects/port"))?;
-    let photo = root.join(PHOTO);
+    let photo = root.join(PHOTO_FILE);
     let body = fs::read(&photo)?;
     fs::write(&photo, [b"exif".as_slice(), &body].concat())
 }
@@ -98,15 +98,15 @@ pub(crate) fn change(root: &Path) -> io::Result<()> {
 /// Destroys data: deletes, overwrites and corrupts files.
 pub(crate) fn damage_files(root: &Path) -> io::Result<()> {
     fs::remove_dir_all(root.join("letters"))?;
-    for file in 0..FILES / 2 {
+    for file in 0..FILES_PER_FOLDER / 2 {
         let path = root.join(format!("accounts/{}-{file:02}.txt", WORDS[file % WORDS.len()]));
         fs::write(path, pseudo_random_bytes("ransom", 4096))?;
     }
     fs::write(root.join("READ ME TO GET YOUR FILES BACK.txt"), "pay up\n")?;
     fs::remove_file(root.join(LINK))?;
-    fs::set_permissions(root.join(TOOL), fs::Permissions::from_mode(0o777))?;
-    File::options().write(true).open(root.join(DISK))?.set_len(DISK_BYTES / 3)?;
-    corrupt(&root.join(PHOTO))
+    fs::set_permissions(root.join(EXECUTABLE_FILE), fs::Permissions::from_mode(0o777))?;
+    File::options().write(true).open(root.join(SPARSE_FILE))?.set_len(DISK_BYTES / 3)?;
+    corrupt(&root.join(PHOTO_FILE))
 }
 
 /// Flips bits in the middle and restores the time, so that neither size nor time reveals the change.

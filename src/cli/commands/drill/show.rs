@@ -20,40 +20,44 @@ use serde_json::json;
 
 use crate::cli::commands::drill::{DrillReportFormat, DrillShowArgs, DrillVerifyArgs};
 
-/// Why `one` must be drilled again, if it is due. `plan` is the current plan's hash, if known.
+/// Why `recovery` must be drilled again, if it is due. `plan` is the current plan's hash, if known.
 pub(crate) fn due_reason(
     context: &Context,
     drill: &RecoveryRecord,
-    one: &JobRecovery,
+    recovery: &JobRecovery,
     plan: Option<&str>,
 ) -> Option<String> {
-    let every = objectives(context, one.job.as_deref()).drill_every.unwrap_or(DEFAULT_INTERVAL);
+    let every = objectives(context, recovery.job.as_deref()).drill_every.unwrap_or(DEFAULT_INTERVAL);
     let (time, tool, system) = (context.clock.now(), env!("CARGO_PKG_VERSION"), os_name());
-    due(drill, one, &DrillConditions { time, every, tool, system: &system, plan })
+    due(
+        drill,
+        recovery,
+        &DrillConditions { time, interval: every, tool_version: tool, system: &system, plan_hash: plan },
+    )
 }
 
 pub(crate) fn list(context: &Context) -> CommandResult {
-    let drills = saved::all(&context.state_dir()?);
+    let drills = saved::load_all(&context.state_dir()?);
     let mut table = TextTable::from_header("ID  WHAT…");
     table = table
         .text_column("RESULT", Truncation::Never)
         .number_column("RECOVERY")
         .text_column("STATE", Truncation::End);
     let mut rows = Vec::new();
-    for (drill, one) in drills.iter().flat_map(|drill| drill.jobs.iter().map(move |one| (drill, one))) {
-        let is_last = last(&drills, &one.name).is_some_and(|(newest, _)| newest.id == drill.id);
-        let due = due_reason(context, drill, one, None).filter(|_| is_last);
+    for (drill, recovery) in drills.iter().flat_map(|drill| drill.jobs.iter().map(move |one| (drill, one))) {
+        let is_last = last(&drills, &recovery.name).is_some_and(|(newest, _)| newest.id == drill.id);
+        let due = due_reason(context, drill, recovery, None).filter(|_| is_last);
         let state = match &due {
             Some(why) => format!("due: {why}"),
             None if is_last => "drilled".into(),
             None => String::new(),
         };
-        let took = format::seconds(one.rto_seconds);
-        let result = one.verdict().as_str();
-        table.row([drill.id.as_str(), &one.name, result, &took, &state]);
+        let took = format::seconds(recovery.rto_seconds);
+        let result = recovery.verdict().as_str();
+        table.add_row([drill.id.as_str(), &recovery.name, result, &took, &state]);
         rows.push(json!({
-            "id": drill.id, "name": one.name, "finished": drill.finished, "result": result,
-            "rto_seconds": one.rto_seconds, "is_last": is_last, "due": due,
+            "id": drill.id, "name": recovery.name, "finished": drill.finished, "result": result,
+            "rto_seconds": recovery.rto_seconds, "is_last": is_last, "due": due,
         }));
     }
     if context.output.json {
@@ -70,17 +74,17 @@ fn find(name: &str, context: &Context) -> Result<(VerifiedDrill, PathBuf), Failu
     let path = if Path::new(name).is_file() {
         PathBuf::from(name)
     } else {
-        let is_selected = |path: &PathBuf| {
+        let matches_name = |path: &PathBuf| {
             let stem = path.file_stem().unwrap_or_default().to_string_lossy();
             name == "latest" || stem.starts_with(name)
         };
-        saved::files(&context.state_dir()?).into_iter().rfind(is_selected).ok_or_else(|| {
+        saved::files(&context.state_dir()?).into_iter().rfind(matches_name).ok_or_else(|| {
             Failure::usage(format!("there is no drill {name} on this machine"))
                 .hint("`lifeboat drill list` lists them")
         })?
     };
-    let read = evidence::read(&read_bounded(&path, RECORD_MAX_BYTES)?, &escape::path(&path))?;
-    Ok((read, path))
+    let verified = evidence::read(&read_bounded(&path, RECORD_MAX_BYTES)?, &escape::path(&path))?;
+    Ok((verified, path))
 }
 
 /// Shows or writes a drill; `--json` is the same as the format `json`.

@@ -9,7 +9,7 @@ use engine::text::table::TextTable;
 use monitoring::health::goals::goals;
 use monitoring::health::host_list::{ExpectedJob, MuteKind};
 use monitoring::health::inputs::HealthInputs;
-use monitoring::health::report::{RepositoryHealth, ago, format_span};
+use monitoring::health::report::{RepositoryHealth, format_elapsed, format_span};
 use monitoring::health::screen;
 use monitoring::health::view::{NO_JOB, RepositoryView};
 use operations::status::health;
@@ -33,14 +33,14 @@ struct HostJobRow {
 
 pub(crate) fn run(context: &Context) -> CommandResult {
     let repository = opening::with_role(context, None, Role::Maintainer, "listing hosts")?;
-    let seen = health::update_view(context, &repository, &context.repository(None)?.title())?.0;
-    let knowledge = health::collect_inputs(context, false)?;
+    let view = health::update_view(context, &repository, &context.repository(None)?.title())?.0;
+    let inputs = health::collect_inputs(context, false)?;
     let rows: Vec<HostJobRow> =
-        knowledge.host_list(&seen).iter().map(|entry| row(entry, &seen, &knowledge)).collect();
+        inputs.host_list(&view).iter().map(|entry| row(entry, &view, &inputs)).collect();
     if context.output.json {
         return context
             .output
-            .document(&object! { schema: "lifeboat.host-list/1", time: seen.asked, hosts: rows });
+            .document(&object! { schema: "lifeboat.host-list/1", time: view.asked, hosts: rows });
     }
     if rows.is_empty() {
         return context
@@ -49,35 +49,37 @@ pub(crate) fn run(context: &Context) -> CommandResult {
     }
     let mut table = TextTable::from_header("HOST…  JOB…  STATE  AGE / LIMIT  KEPT…  DRILLED  REMARK…");
     for row in rows {
-        let since = |time: Option<Timestamp>| time.map_or("never".to_owned(), |time| ago(time, seen.asked));
+        let format_age = |time: Option<Timestamp>| {
+            time.map_or("never".to_owned(), |time| format_elapsed(time, view.asked))
+        };
         let limit = row
             .rpo_seconds
             .map(|limit| format!(" / {}", format_span(i64::try_from(limit).unwrap_or(i64::MAX))));
-        let (age, job) = (since(row.backed_up) + &limit.unwrap_or_default(), row.job.unwrap_or("-".into()));
-        table.row([
+        let (age, job) =
+            (format_age(row.backed_up) + &limit.unwrap_or_default(), row.job.unwrap_or("-".into()));
+        table.add_row([
             row.host,
             job,
             row.state.into(),
             age,
             row.kept,
-            since(row.drilled),
+            format_age(row.drilled),
             row.remark.unwrap_or_default(),
         ]);
     }
     context.output.table(&table)
 }
 
-fn row(entry: &ExpectedJob, seen: &RepositoryView, knowledge: &HealthInputs) -> HostJobRow {
-    let mut job = knowledge.other_job(seen, entry);
-    if knowledge.is_own(entry) {
-        let drills =
-            knowledge.records.iter().find(|record| record.kind == "drill" && record.name == entry.job);
+fn row(entry: &ExpectedJob, view: &RepositoryView, inputs: &HealthInputs) -> HostJobRow {
+    let mut job = inputs.remote_job(view, entry);
+    if inputs.is_own(entry) {
+        let drills = inputs.records.iter().find(|record| record.kind == "drill" && record.name == entry.job);
         job.drilled = drills.and_then(|record| record.ok);
     }
-    let goals = goals(&job, &RepositoryHealth::default(), &knowledge.host, knowledge.now);
+    let goals = goals(&job, &RepositoryHealth::default(), &inputs.host, inputs.now);
     let is_overdue = goals.iter().any(|goal| goal.kind == "backup" && goal.is_missed);
-    let failure = job.remote_failure(knowledge.now).map(|problem| problem.text);
-    let state = match entry.mute.as_ref().map(|rest| rest.state) {
+    let failure = job.remote_failure(inputs.now).map(|problem| problem.text);
+    let state = match entry.mute.as_ref().map(|mute| mute.state) {
         Some(MuteKind::Paused) => "paused",
         Some(MuteKind::Retired) => "retired",
         Some(MuteKind::KeyRemoved) => "key-removed",

@@ -24,55 +24,61 @@ struct MarkTarget<'a> {
 
 impl MarkTarget<'_> {
     fn covers(&self, entry: &ExpectedJob) -> bool {
-        let own = entry.series.as_ref().and_then(|series| series.machine.as_ref());
-        let is_machine =
-            self.machine.as_ref().is_none_or(|one| own.is_some_and(|own| machines::is_same(own, one)));
+        let entry_machine = entry.series.as_ref().and_then(|series| series.machine.as_ref());
+        let is_machine = self
+            .machine
+            .as_ref()
+            .is_none_or(|one| entry_machine.is_some_and(|own| machines::is_same_machine(own, one)));
         host_name(&entry.host) == self.host && is_machine && self.job.is_none_or(|job| job == entry.job)
     }
 }
 
 /// Writes the given mark for each host or job in `args`.
-pub(crate) fn run(args: &HostMarkArgs, intended: &HostDirective, context: &Context) -> CommandResult {
-    let HostDirective { deed, until, time: now, .. } = *intended;
+pub(crate) fn run(args: &HostMarkArgs, template: &HostDirective, context: &Context) -> CommandResult {
+    let HostDirective { deed, until, time: now, .. } = *template;
     if until.is_some_and(|until| until <= now) {
-        return Err(Failure::usage("this pause would already have ended").hint("specify a time in the future"));
+        return Err(
+            Failure::usage("this pause would already have ended").hint("specify a time in the future")
+        );
     }
     let repository =
         opening::for_modification(context, None, Role::Maintainer, "retiring or pausing a host")?;
     let (client, title) = (repository.client(), context.repository(None)?.title());
-    let seen = health::update_view(context, &repository, &title)?.0;
-    let host_list = health::collect_inputs(context, false)?.host_list(&seen);
-    let subjects =
+    let view = health::update_view(context, &repository, &title)?.0;
+    let host_list = health::collect_inputs(context, false)?.host_list(&view);
+    let targets =
         args.names.iter().map(|name| resolve_target(name, &host_list)).collect::<Result<Vec<_>, _>>()?;
     let mut changed: Vec<&str> = Vec::new();
-    for subject in &subjects {
-        let marks = seen.members.iter().filter(|one| one.host == subject.host).flat_map(|one| &one.marks);
-        let (machine, job) = (subject.machine.clone(), subject.job.map(str::to_owned));
-        let mark = HostDirective { machine, job, reason: args.reason.clone(), ..intended.clone() };
+    for target in &targets {
+        let marks = view.members.iter().filter(|one| one.host == target.host).flat_map(|one| &one.marks);
+        let (machine, job) = (target.machine.clone(), target.job.map(str::to_owned));
+        let mark = HostDirective { machine, job, reason: args.reason.clone(), ..template.clone() };
         let last = marks.into_iter().find(|last| last.subject() == mark.subject());
-        if !is_redundant(&mark, last, host_list.iter().filter(|entry| subject.covers(entry))) {
-            let earlier = notes::list(client, Some(subject.host))?;
+        if !is_redundant(&mark, last, host_list.iter().filter(|entry| target.covers(entry))) {
+            let earlier_notes = notes::list(client, Some(target.host))?;
             notes::write(
                 client,
                 repository.keyring(),
-                (subject.host, &earlier),
-                &HostNoteBody::of(mark),
+                (target.host, &earlier_notes),
+                &HostNoteBody::from_directive(mark),
                 now,
             )?;
-            changed.push(subject.name);
+            changed.push(target.name);
         }
     }
-    let seen = health::update_view(context, &repository, &title)?.0;
-    let host_list = health::collect_inputs(context, false)?.host_list(&seen);
+    let view = health::update_view(context, &repository, &title)?.0;
+    let host_list = health::collect_inputs(context, false)?.host_list(&view);
     let (schema, names) = ("lifeboat.host-mark/1", &args.names);
     context.output.report(&object! { schema, deed, names, until, changed: &changed }, || {
-        subjects.iter().map(|subject| status_line(subject, intended, &host_list)).collect()
+        targets.iter().map(|subject| status_line(subject, template, &host_list)).collect()
     })?;
-    let has_key = |host: &str| seen.members.iter().any(|one| one.host == host && one.key_since.is_some());
-    if let Some(new) = intended.renamed_to.as_ref().filter(|new| has_key(subjects[0].host) && !has_key(new)) {
+    let has_key = |host: &str| view.members.iter().any(|one| one.host == host && one.key_since.is_some());
+    if let Some(new_name) =
+        template.renamed_to.as_ref().filter(|new| has_key(targets[0].host) && !has_key(new))
+    {
         context.output.note(&format!(
             "the host's key is valid only for the old name; next: lifeboat host add {}",
-            escape::shell(new)
+            escape::shell(new_name)
         ));
     }
     Ok(replicas::finish(context, client))
@@ -86,21 +92,21 @@ fn resolve_target<'a>(name: &'a str, host_list: &[ExpectedJob]) -> Result<MarkTa
         .iter()
         .filter(|entry| is_machine && entry.host == host)
         .find_map(|entry| entry.series.as_ref());
-    let subject =
+    let target =
         MarkTarget { name, host: host_name(host), machine: series.and_then(|one| one.machine.clone()), job };
-    if is_machine == subject.machine.is_some() && host_list.iter().any(|entry| subject.covers(entry)) {
-        return Ok(subject);
+    if is_machine == target.machine.is_some() && host_list.iter().any(|entry| target.covers(entry)) {
+        return Ok(target);
     }
-    let spell = |entry: &ExpectedJob| match job {
+    let display_name = |entry: &ExpectedJob| match job {
         Some(_) => format!("{}/{}", host_name(&entry.host), entry.job),
         None => host_name(&entry.host).to_owned(),
     };
-    let names: Vec<String> = host_list.iter().map(spell).collect();
-    let intended =
+    let names: Vec<String> = host_list.iter().map(display_name).collect();
+    let suggestion =
         closest_match(name, names.iter().map(String::as_str)).map(|near| format!("did you mean {near}? "));
-    let what = if job.is_some() { "job" } else { "host" };
-    Err(Failure::usage(format!("the repository has no {what} {name}"))
-        .hint(format!("{}`lifeboat host list` shows them", intended.unwrap_or_default())))
+    let noun = if job.is_some() { "job" } else { "host" };
+    Err(Failure::usage(format!("the repository has no {noun} {name}"))
+        .hint(format!("{}`lifeboat host list` shows them", suggestion.unwrap_or_default())))
 }
 
 /// Whether `mark` would change nothing after the `last` one.
@@ -119,9 +125,9 @@ fn is_redundant<'a>(
 }
 
 /// One line that describes the target's new state.
-fn status_line(subject: &MarkTarget<'_>, mark: &HostDirective, host_list: &[ExpectedJob]) -> String {
-    let entries = host_list.iter().filter(|entry| subject.covers(entry));
-    let rests: Vec<String> =
+fn status_line(target: &MarkTarget<'_>, mark: &HostDirective, host_list: &[ExpectedJob]) -> String {
+    let entries = host_list.iter().filter(|entry| target.covers(entry));
+    let mute_texts: Vec<String> =
         entries.filter_map(|entry| Some(format!("{}: {}", entry.job, entry.mute.as_ref()?))).collect();
     let state = match (mark.deed, mark.until) {
         _ if mark.renamed_to.is_some() => {
@@ -129,8 +135,8 @@ fn status_line(subject: &MarkTarget<'_>, mark: &HostDirective, host_list: &[Expe
         }
         (HostAction::Retire, _) => "is retired; its snapshots are kept".to_owned(),
         (HostAction::Pause, Some(until)) => format!("is paused until {}", format::timestamp(until)),
-        _ if rests.is_empty() => "is monitored".to_owned(),
-        _ => format!("is resumed, but still raises no alarms for {}", rests.join("; ")),
+        _ if mute_texts.is_empty() => "is monitored".to_owned(),
+        _ => format!("is resumed, but still raises no alarms for {}", mute_texts.join("; ")),
     };
-    format!("{}\n", escape::text(&format!("{} {state}", subject.name)))
+    format!("{}\n", escape::text(&format!("{} {state}", target.name)))
 }

@@ -81,22 +81,22 @@ impl ImportReport {
     /// Prints the summary, and renews the locks of the `repository` that was imported into.
     pub(crate) fn finish(&self, context: &Context, repository: &Repository) -> CommandResult {
         let Self { from, dry_run, read_bytes, rows } = self;
-        let incomplete = rows.iter().filter(|row| row.outcome.lost.count > 0).count() as u64;
+        let incomplete_count = rows.iter().filter(|row| row.outcome.lost.count > 0).count() as u64;
         let document = object! { schema: "lifeboat.import/1", from, dry_run, read_bytes, snapshots: rows };
         context.output.report(&document, || {
-            let new = format::counted(
+            let new = format::pluralize(
                 self.count(&[ImportStatus::Imported, ImportStatus::Planned]),
                 "snapshot",
                 "snapshots",
             );
-            let there = format::count(self.count(&[ImportStatus::Present, ImportStatus::Incomplete]));
-            let lacking = if incomplete > 0 {
-                format!("; {incomplete} incomplete or unreadable")
+            let present_count = format::count(self.count(&[ImportStatus::Present, ImportStatus::Incomplete]));
+            let incomplete_note = if incomplete_count > 0 {
+                format!("; {incomplete_count} incomplete or unreadable")
             } else {
                 String::new()
             };
             format!(
-                "{new} {}, {there} already there{lacking}\n",
+                "{new} {}, {present_count} already there{incomplete_note}\n",
                 if *dry_run { "to import" } else { "imported" }
             )
         })?;
@@ -105,13 +105,13 @@ impl ImportReport {
                 "no retention policy forgets imported snapshots, except with `lifeboat forget --imported`",
             );
         }
-        let mut ended = CommandOutcome::Done;
+        let mut outcome = CommandOutcome::Done;
         if !*dry_run {
             locks::renew(context, repository, context.repository(None)?.lock_windows)?;
-            ended = replicas::finish(context, repository.client());
+            outcome = replicas::finish(context, repository.client());
         }
-        Ok(match incomplete {
-            0 => ended,
+        Ok(match incomplete_count {
+            0 => outcome,
             _ if rows.iter().any(|row| row.outcome.is_damaged) => {
                 context.output.warning(
                     "restic's repository is damaged, or `restic prune` ran meanwhile; after `restic repair index`, \

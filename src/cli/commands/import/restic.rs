@@ -14,7 +14,7 @@ use engine::base::time::Timestamp;
 use engine::maintain::repair::lost_packs;
 use engine::remake;
 use engine::remake::import::restic::listing::{ResticSnapshot, ResticSnapshots};
-use engine::remake::import::restic::{ResticImporter, unreadable};
+use engine::remake::import::restic::{ResticImporter, unreadable_outcome};
 use engine::repo::layout::host_for_key;
 use engine::repo::open::Repository;
 use engine::repo::snapshot::choose::name::SnapshotFilter;
@@ -112,29 +112,36 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let (_, locked) = find(&request, context)?;
     let password = password(&request, context)?;
     // Key derivation is deliberately slow, so open both repositories in parallel.
-    let open_own = || opening::with_role(context, None, Role::Maintainer, "importing snapshots");
-    let (files, target) = process::run_concurrently(|| locked.open(&password), open_own);
+    let open_target = || opening::with_role(context, None, Role::Maintainer, "importing snapshots");
+    let (files, target) = process::run_concurrently(|| locked.open(&password), open_target);
     let (target, files) = (target?, files?);
     let listing = ResticSnapshots::read(&files)?;
-    let chosen = choose(args, &listing)?;
+    let selected = select_snapshots(args, &listing)?;
     let progress = context.output.progress();
-    let remaking =
-        remake::RemakeContext { monitor: &*progress, clock: &SystemClock, threads: parallel::workers(0) };
+    let remake_context = remake::RemakeContext {
+        monitor: &*progress,
+        clock: &SystemClock,
+        threads: parallel::worker_count(0),
+    };
 
-    let mut importer = ResticImporter::new(&files, &listing.snapshots, target.clone(), &remaking, interrupt)?;
-    importer.heals = !args.dry_run && has_losses(&importer, &target)?;
+    let mut importer =
+        ResticImporter::new(&files, &listing.snapshots, target.clone(), &remake_context, interrupt)?;
+    importer.repairs_existing = !args.dry_run && has_losses(&importer, &target)?;
     let mut report =
         ImportReport { from: files.location(), dry_run: args.dry_run, read_bytes: None, rows: Vec::new() };
-    let imported = chosen.into_iter().try_for_each(|original| {
+    let import_result = selected.into_iter().try_for_each(|original| {
         let outcome = if args.dry_run { importer.plan(original) } else { importer.import(original)? };
         let ResticSnapshot { id, host, time, paths, .. } = original;
         let title =
             format!("{} of {host} ({}), {}", id.short(), format::paths(paths), format::timestamp(*time));
-        if let (Some(ours), tags @ [_, ..]) = (outcome.snapshot, &importer.missing_tags(original)[..]) {
+        if let (Some(imported_id), tags @ [_, ..]) = (outcome.snapshot, &importer.missing_tags(original)[..])
+        {
             let options: Vec<String> =
                 tags.iter().map(|tag| format!("--tag {}", escape::shell(tag))).collect();
-            let command = format!("lifeboat rewrite {} {}", ours.short(), options.join(" "));
-            context.output.warning(&format!("{title} has tags that the imported snapshot lacks; `{command}` adds them"));
+            let command = format!("lifeboat rewrite {} {}", imported_id.short(), options.join(" "));
+            context.output.warning(&format!(
+                "{title} has tags that the imported snapshot lacks; `{command}` adds them"
+            ));
         }
         let row =
             ImportRow { name: id.to_string(), host: Some(host.clone()), time: Some(*time), outcome, title };
@@ -142,12 +149,12 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     });
     let finished = if args.dry_run { Ok(()) } else { importer.finish() };
     progress.finish();
-    imported?;
+    import_result?;
     finished?;
     add_unreadable(args, context, &listing, &mut report)?;
     report.read_bytes = Some(importer.read_bytes());
     let ended = report.finish(context, &target)?;
-    if importer.heals {
+    if importer.repairs_existing {
         if has_losses(&importer, &target)? {
             let text = "this repository has lost data that the import cannot replace; keep the restic repository for now";
             return Err(Failure::new(ErrorKind::Damage, text).hint("`lifeboat check` lists what is lost"));
@@ -168,7 +175,7 @@ fn add_unreadable(
     report: &mut ImportReport,
 ) -> Result<(), Failure> {
     // It is unknown whether an unreadable snapshot matches the filters.
-    for (id, why) in &listing.unreadable {
+    for (id, reason) in &listing.unreadable {
         let name = id.to_string();
         if args.snapshots.is_empty()
             || args.snapshots.iter().any(|asked| asked == "latest" || name.starts_with(asked))
@@ -176,39 +183,54 @@ fn add_unreadable(
             let title = format!("restic's snapshot {}", id.short());
             report.add(
                 context,
-                ImportRow { name, host: None, time: None, outcome: unreadable(why.clone()), title },
+                ImportRow {
+                    name,
+                    host: None,
+                    time: None,
+                    outcome: unreadable_outcome(reason.clone()),
+                    title,
+                },
             )?;
         }
     }
     Ok(())
 }
 
-fn choose<'l>(args: &Args, listing: &'l ResticSnapshots) -> Result<Vec<&'l ResticSnapshot>, Failure> {
+fn select_snapshots<'l>(
+    args: &Args,
+    listing: &'l ResticSnapshots,
+) -> Result<Vec<&'l ResticSnapshot>, Failure> {
     let is_below =
         |one: &ResticSnapshot, path: &PathBuf| one.paths.iter().any(|own| absolute(path).starts_with(own));
-    let fits = |one: &&ResticSnapshot| {
+    let matches_filter = |one: &&ResticSnapshot| {
         (args.host.is_empty() || args.host.iter().any(|host| host_for_key(host) == one.host))
             && args.tag.iter().all(|tag| one.tags.contains(tag))
             && (args.path.is_empty() || args.path.iter().any(|path| is_below(one, path)))
             && args.since.is_none_or(|since| one.time >= since)
             && args.until.is_none_or(|until| one.time <= until)
     };
-    let mut chosen: Vec<&ResticSnapshot> = listing.snapshots.iter().filter(fits).collect();
-    let refuse = |text: String| Err(Failure::usage(text).hint("--dry-run lists restic's snapshots"));
-    let mut named = Vec::new();
+    let mut selected: Vec<&ResticSnapshot> = listing.snapshots.iter().filter(matches_filter).collect();
+    let usage_error = |text: String| Err(Failure::usage(text).hint("--dry-run lists restic's snapshots"));
+    let mut named_ids = Vec::new();
     for name in &args.snapshots {
-        let ids = chosen.iter().map(|one| one.id).chain(listing.unreadable.iter().map(|(id, _)| *id));
-        let found: Vec<_> = match name.as_str() {
-            "latest" => chosen.last().map(|one| one.id).into_iter().collect(),
+        let ids = selected.iter().map(|one| one.id).chain(listing.unreadable.iter().map(|(id, _)| *id));
+        let matching_ids: Vec<_> = match name.as_str() {
+            "latest" => selected.last().map(|one| one.id).into_iter().collect(),
             digits => ids.filter(|id| id.to_string().starts_with(digits)).collect(),
         };
-        match found[..] {
-            [id] => named.push(id),
-            [] => return refuse(format!("restic has no snapshot {}", escape::text(name))),
-            _ => return refuse(format!("{} matches {} snapshots", escape::text(name), found.len())),
+        match matching_ids[..] {
+            [id] => named_ids.push(id),
+            [] => return usage_error(format!("restic has no snapshot {}", escape::text(name))),
+            _ => {
+                return usage_error(format!(
+                    "{} matches {} snapshots",
+                    escape::text(name),
+                    matching_ids.len()
+                ));
+            }
         }
     }
-    if chosen.is_empty() && named.is_empty() && !listing.snapshots.is_empty() {
+    if selected.is_empty() && named_ids.is_empty() && !listing.snapshots.is_empty() {
         let filter = SnapshotFilter {
             hosts: args.host.clone(),
             tags: args.tag.clone(),
@@ -216,8 +238,8 @@ fn choose<'l>(args: &Args, listing: &'l ResticSnapshots) -> Result<Vec<&'l Resti
             ..SnapshotFilter::default()
         };
         let period = time_options([("--since", args.since), ("--until", args.until)]);
-        return refuse(format!("no restic snapshot matches{filter}{period}"));
+        return usage_error(format!("no restic snapshot matches{filter}{period}"));
     }
-    chosen.retain(|one| named.is_empty() || named.contains(&one.id));
-    Ok(chosen)
+    selected.retain(|one| named_ids.is_empty() || named_ids.contains(&one.id));
+    Ok(selected)
 }

@@ -64,21 +64,25 @@ pub struct Args {
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let is_stdin = args.file == Path::new("-");
     let name = if is_stdin { "standard input".to_owned() } else { escape::path(&args.file) };
-    let written = if is_stdin { None } else { modified_time(&args.file, &name)? };
+    let mtime = if is_stdin { None } else { modified_time(&args.file, &name)? };
     let top = path_of(Some(&args.below))?.to_bytes();
     if top.split(|byte| *byte == b'/').any(|name| name.len() > limits::NAME_MAX_BYTES) {
         return Err(Failure::usage("a component of the --below path is too long"));
     }
     let host = args.host.clone().map_or_else(|| own_host(context), Ok)?;
-    let archive = TarImportOptions { name, top, host, tags: args.tag.clone(), time: args.time.or(written) };
+    let options =
+        TarImportOptions { name, root_path: top, host, tags: args.tag.clone(), time: args.time.or(mtime) };
     let interrupt = context.interrupt()?;
     let target = opening::with_role(context, None, Role::Maintainer, "importing snapshots")?;
     let progress = context.output.progress();
-    let remaking =
-        remake::RemakeContext { monitor: &*progress, clock: context.clock, threads: parallel::workers(0) };
+    let remake_context = remake::RemakeContext {
+        monitor: &*progress,
+        clock: context.clock,
+        threads: parallel::worker_count(0),
+    };
     let mut was_read = false;
     let open = || -> io::Result<Box<dyn Read>> {
-        if std::mem::replace(&mut was_read, true) && written.is_none() {
+        if std::mem::replace(&mut was_read, true) && mtime.is_none() {
             return Err(io::Error::other(
                 "a concurrent `prune` forced the import to restart, but a pipe cannot be read twice; run the import again",
             ));
@@ -89,9 +93,9 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             Box::new(File::open(&args.file)?)
         })
     };
-    let (outcome, time) = import(target.clone(), &archive, open, &remaking, interrupt)?;
+    let (outcome, time) = import(target.clone(), &options, open, &remake_context, interrupt)?;
     progress.finish();
-    let TarImportOptions { name, host, .. } = archive;
+    let TarImportOptions { name, host, .. } = options;
     let title = format!("{name} as of {host}, {}", format::timestamp(time));
     let mut report = ImportReport { from: name.clone(), dry_run: false, read_bytes: None, rows: Vec::new() };
     report.add(context, ImportRow { name, host: Some(host), time: Some(time), outcome, title })?;
@@ -100,13 +104,13 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
 
 /// When `file` was written; `None` for a pipe or a tape.
 fn modified_time(file: &Path, name: &str) -> Result<Option<Timestamp>, Failure> {
-    let refuse = |error: io::Error| Failure::usage(format!("cannot open {name}: {error}"));
-    let stat = fs::metadata(file).map_err(refuse)?;
+    let open_error = |error: io::Error| Failure::usage(format!("cannot open {name}: {error}"));
+    let stat = fs::metadata(file).map_err(open_error)?;
     if stat.is_dir() {
         return Err(
             Failure::usage(format!("{name} is a directory")).hint("`lifeboat backup` saves directories")
         );
     }
-    let time = Timestamp::from(stat.modified().map_err(refuse)?);
+    let time = Timestamp::from(stat.modified().map_err(open_error)?);
     Ok(stat.is_file().then(|| time.min(SystemClock.now())))
 }

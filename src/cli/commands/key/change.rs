@@ -47,23 +47,23 @@ struct AddedSlot {
 pub(crate) fn add(args: &KeyAddArgs, context: &Context) -> CommandResult {
     let mut recipients = read_recipients(&args.recipient)?;
     let role = args.role;
-    let fallback = args.host.clone().unwrap_or_else(process::host_name);
-    let label = slot_label(args.label.as_deref(), &fallback)?;
+    let default_label = args.host.clone().unwrap_or_else(process::host_name);
+    let label = slot_label(args.label.as_deref(), &default_label)?;
     let repository = opening::for_modification(context, None, Role::Restorer, "adding a key slot")?;
     recipients.extend(args.passphrase.recipient()?);
     let host = args.host.as_deref().unwrap_or(ANY_HOST);
-    let new =
+    let new_slot =
         NewSlot { role, label: &label, host, group: args.group.as_deref(), created: context.clock.now() };
     let mut slots: Vec<AddedSlot> = Vec::new();
     for recipient in &recipients {
         let (name, is_new) =
-            idempotent::ensure(&repository, recipient, &new, &prompts()).map_err(|error| {
+            idempotent::ensure(&repository, recipient, &new_slot, &prompts()).map_err(|error| {
                 let failure = Failure::from(&error);
-                let made: Vec<&str> = slots.iter().map(|slot| slot.name.as_str()).collect();
-                if made.is_empty() {
+                let added_names: Vec<&str> = slots.iter().map(|slot| slot.name.as_str()).collect();
+                if added_names.is_empty() {
                     failure
                 } else {
-                    failure.hint(format!("key slots added before the failure: {}", made.join(", ")))
+                    failure.hint(format!("key slots added before the failure: {}", added_names.join(", ")))
                 }
             })?;
         slots.push(AddedSlot {
@@ -78,8 +78,8 @@ pub(crate) fn add(args: &KeyAddArgs, context: &Context) -> CommandResult {
     }
     context.output.report(&object! { schema: "lifeboat.key-add/1", slots: &slots }, || {
         let line = |slot: &AddedSlot| {
-            let done = if slot.is_new { "added" } else { "already exists:" };
-            format!("{done} {} for {}\n", slot.name, escape::text(&slot.recipient))
+            let verb = if slot.is_new { "added" } else { "already exists:" };
+            format!("{verb} {} for {}\n", slot.name, escape::text(&slot.recipient))
         };
         slots.iter().map(line).collect()
     })?;
@@ -100,8 +100,8 @@ pub(crate) fn remove(args: &KeyRemoveArgs, context: &Context) -> CommandResult {
     check_removable(client, keyring, &names)?;
     let (mut snapshots, mut keys) = (0, SigningKeys::default());
     if !args.not_stolen {
-        let listed = || listing::list_all(client, keyring).map_err(Failure::from);
-        keys = legacy::signing_keys(&repository, &names, listed)?;
+        let list_snapshots = || listing::list_all(client, keyring).map_err(Failure::from);
+        keys = legacy::signing_keys(&repository, &names, list_snapshots)?;
         let _lock = lock_epochs(&repository)?;
         for (host, mark) in info::re_sign_directives(&repository, &keys.known, context.clock.now())? {
             if mark.deed == HostAction::Retire || mark.until > Some(context.clock.now()) {
@@ -123,16 +123,16 @@ pub(crate) fn remove(args: &KeyRemoveArgs, context: &Context) -> CommandResult {
                 failure.hint(format!("key slots removed before the failure: {}", removed.join(", ")))
             }
         })?;
-        affected_kits.extend(warn_of_kits(kit::after_removal(&name, context), context));
+        affected_kits.extend(warn_of_kits(kit::record_slot_removal(&name, context), context));
         removed.push(name);
     }
-    for slot in &keys.unknown {
+    for slot in &keys.unknown_slots {
         context.output.warning(&format!(
             "the key of {slot} is not revoked: the slot is too old to record its key, and no snapshot identifies \
              the key; if it was stolen, revoke its access to the store"
         ));
     }
-    let revoked = !args.not_stolen && keys.unknown.is_empty();
+    let revoked = !args.not_stolen && keys.unknown_slots.is_empty();
     let schema = "lifeboat.key-remove/1";
     context.output.report(
         &object! { schema, removed: &removed, revoked, snapshots, kits: &affected_kits },
@@ -152,16 +152,16 @@ fn warn_of_kits(affected: Vec<AffectedKit>, context: &Context) -> Vec<AffectedKi
     affected
 }
 
-fn revocation_advice(snapshots: usize) -> String {
-    let stay = match snapshots {
+fn revocation_advice(snapshot_count: usize) -> String {
+    let snapshots_note = match snapshot_count {
         0 => String::new(),
         count => {
-            let count = format::counted(count as u64, "snapshot", "snapshots");
+            let count = format::pluralize(count as u64, "snapshot", "snapshots");
             format!("; {count} already signed with this key will be kept: forget any that you do not trust")
         }
     };
     let advice = "if it was stolen, revoke its access to the store too, and run: lifeboat key rotate";
-    format!("snapshots signed with this key from now on are invalid{stay}\n{advice}\n")
+    format!("snapshots signed with this key from now on are invalid{snapshots_note}\n{advice}\n")
 }
 
 /// `lifeboat key rotate`: new keys for everything that is stored from now on.
@@ -174,7 +174,7 @@ pub(crate) fn rotate(context: &Context) -> CommandResult {
     let _ = repository.with_newest_keys().map(|renewed| renewed.check_generation());
     let (generation, slots) = (rotated.generation, &rotated.slots);
     context.output.report(&object! { schema: "lifeboat.key-rotate/1", generation, slots }, || {
-        let count = format::counted(slots.len() as u64, "key slot has", "key slots have");
+        let count = format::pluralize(slots.len() as u64, "key slot has", "key slots have");
         let slots: String = slots.iter().map(|slot| format!("  {}\n", escape::text(slot))).collect();
         format!(
             "{count} new keys for everything that is stored from now on:\n{slots}The old keys still open \
@@ -195,7 +195,7 @@ pub(crate) fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
     let pinned = choice.fingerprint.as_deref();
     check_fingerprint(&client, &config, pinned, &paths)?;
     let source = choice.passphrase.clone().unwrap_or(PassphraseSource::Terminal);
-    let identities = opening::passphrase(&source, &choice)?;
+    let identities = opening::passphrase_identities(&source, &choice)?;
     let credentials = Credentials { identities, exports: Vec::new() };
     let repository = open_with(client, config, &credentials, Role::Writer, pinned, paths)?;
     let recipient = match args.passphrase.recipient()? {
@@ -206,10 +206,10 @@ pub(crate) fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
     let old = repository.keyring().origin();
     let new =
         change_recipient(repository.client(), repository.keyring(), old, &recipient, &prompts())?.to_string();
-    let affected = warn_of_kits(kit::after_passwd(old, &new, context), context);
+    let affected_kits = warn_of_kits(kit::record_passphrase_change(old, &new, context), context);
     context
         .output
-        .report(&object! { schema: "lifeboat.key-passwd/1", old, new: &new, kits: &affected }, || {
+        .report(&object! { schema: "lifeboat.key-passwd/1", old, new: &new, kits: &affected_kits }, || {
             format!("changed the passphrase: {new} replaces {old}\n")
         })?;
     // The old passphrase still opens a replica that could not be reached.
@@ -218,6 +218,6 @@ pub(crate) fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
 
 /// Reports the disks and replicas that did not receive the change.
 fn finish_change(context: &Context, repository: &Repository) -> CommandResult {
-    rotation::keys_changed(context, repository);
+    rotation::on_keys_changed(context, repository);
     Ok(replicas::finish(context, repository.client()))
 }

@@ -45,7 +45,7 @@ pub(crate) fn list(context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let client = store(context, &choice, ExpectedContents::Repository)?;
     let config = Config::load(&client)?;
-    let listed = list_slots(&client)?;
+    let slot_infos = list_slots(&client)?;
     let keyring = match open_if_possible(context, &choice, &client, &config) {
         Ok(keyring) => keyring,
         Err(failure) => {
@@ -56,7 +56,7 @@ pub(crate) fn list(context: &Context) -> CommandResult {
     };
     let open = keyring.as_ref();
     let describe = |slot| describe(&client, &config, slot, open);
-    let slots: Vec<SlotRow> = listed.into_iter().map(describe).collect();
+    let slots: Vec<SlotRow> = slot_infos.into_iter().map(describe).collect();
     if context.output.json {
         let open = open.map(|keyring| {
             object! {
@@ -109,7 +109,7 @@ fn show(context: &Context, slots: &[SlotRow]) -> CommandResult {
         ];
         row.extend(has_groups.then(|| slot.group.as_deref().unwrap_or_default()));
         row.extend([slot.opens_with.as_deref().unwrap_or("unknown"), &written]);
-        table.row(row);
+        table.add_row(row);
     }
     if slots.is_empty() {
         context.output.note("no key slots: only an exported key opens this repository");
@@ -147,7 +147,7 @@ fn open_if_possible(
     }
     let (paths, pinned) = (context.local_paths()?, choice.fingerprint.as_deref());
     check_fingerprint(client, config, pinned, &paths)?;
-    let credentials = Credentials::of(choice)?;
+    let credentials = Credentials::load(choice)?;
     let opened = open_with(client.clone(), config.clone(), &credentials, Role::Writer, pinned, paths)?;
     Ok(Some(opened.keyring().clone()))
 }
@@ -203,28 +203,30 @@ pub(crate) fn trust(args: &KeyTrustArgs, context: &Context) -> CommandResult {
     let client = store(context, &choice, ExpectedContents::Repository)?;
     let paths = context.local_paths()?;
     let config = Config::load(&client)?;
-    let (found, location) = (config.fingerprint(), client.location());
-    found.check_pinned(&args.fingerprint, "the command line").map_err(|error| match error {
+    let (actual, location) = (config.fingerprint(), client.location());
+    actual.check_pinned(&args.fingerprint, "the command line").map_err(|error| match error {
         ConfigError::PinSyntax { .. } => {
             Failure::usage("invalid fingerprint: expected 32 or 64 hexadecimal digits")
         }
         _ => Failure::new(
             ErrorKind::Key,
-            format!("the repository at {location} has fingerprint {found}, not the one typed"),
+            format!("the repository at {location} has fingerprint {actual}, not the one typed"),
         )
         .hint("nothing was changed; compare both with what `lifeboat init` showed"),
     })?;
-    let known = LocationPin::of(&paths.state, &location);
-    let previous = known.pinned()?;
-    known.pin(&found)?;
+    let pin = LocationPin::of(&paths.state, &location);
+    let previous = pin.pinned()?;
+    pin.pin(&actual)?;
     // Accepting the repository includes accepting its present state.
     epoch_store::forget_seen(&history_dir(&paths.state, &config, &location))?;
-    let (schema, fingerprint) = ("lifeboat.key-trust/1", found.to_hex());
+    let (schema, fingerprint) = ("lifeboat.key-trust/1", actual.to_hex());
     context.output.report(&object! { schema, location: &location, fingerprint, previous }, || {
-        format!("this machine now trusts {found} at {}\n", escape::text(&location))
+        format!("this machine now trusts {actual} at {}\n", escape::text(&location))
     })?;
-    if choice.fingerprint.is_some_and(|pinned| found.check_pinned(&pinned, "").is_err()) {
-        context.output.note("lifeboat: warning: the configuration pins a different fingerprint: update it too");
+    if choice.fingerprint.is_some_and(|pinned| actual.check_pinned(&pinned, "").is_err()) {
+        context
+            .output
+            .note("lifeboat: warning: the configuration pins a different fingerprint: update it too");
     }
     Ok(CommandOutcome::Done)
 }

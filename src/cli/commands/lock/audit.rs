@@ -27,38 +27,43 @@ const WITHIN_DEFAULT: Duration = Duration::from_secs(7 * 86_400);
 pub(crate) fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> CommandResult {
     let choice = context.repository(None)?;
     let places = locks::open_stores(context, &choice)?;
-    let window = locks::ages(args.window.window, &choice, &places).snapshots;
+    let window = locks::lock_ages(args.window.window, &choice, &places).snapshots;
     let within = args.within.unwrap_or_else(|| within_default(&places));
 
     let interrupt = context.interrupt()?;
     let repository =
         opening::with_role(context, None, Role::Maintainer, "determining which packs a snapshot needs")?;
     let statuses = compute::current(&repository)?;
-    let kept = RetainedSet::of(&statuses, context.clock.now());
+    let retained = RetainedSet::of(&statuses, context.clock.now());
     let indexed = lock::load_index(repository)?;
-    let keep_evidence = locks::ages(None, &choice, &places).evidence;
-    let question = AuditOptions { within, keep_evidence, retained: Some((indexed.repository(), &kept)) };
+    let keep_evidence = locks::lock_ages(None, &choice, &places).evidence;
+    let options = AuditOptions {
+        expiry_window: within,
+        keep_evidence,
+        retained: Some((indexed.repository(), &retained)),
+    };
     let progress = context.output.progress();
-    let locking = lock::LockContext { monitor: &*progress, interrupt };
-    let audits: Vec<StoreAudit> = PackReferences::of(
-        &indexed,
-        ChosenSnapshots::of(&statuses, &kept, window),
-        &locking,
-    )
-    .and_then(|references| {
-        places.iter().map(|place| audit_one(question, context, place, &references, &locking)).collect()
-    })?;
+    let lock_context = lock::LockContext { monitor: &*progress, interrupt };
+    let audits: Vec<StoreAudit> =
+        PackReferences::of(&indexed, ChosenSnapshots::of(&statuses, &retained, window), &lock_context)
+            .and_then(|references| {
+                places
+                    .iter()
+                    .map(|place| audit_store(options, context, place, &references, &lock_context))
+                    .collect()
+            })?;
     progress.finish();
-    let (locking, left_out) =
+    let (locking_audits, has_skipped_stores) =
         (audits.iter().filter(|audit| audit.is_locking), places.len() < choice.urls().count());
-    let snapshots = locking.clone().flat_map(|audit| &audit.snapshots);
+    let snapshots = locking_audits.clone().flat_map(|audit| &audit.snapshots);
     // An unlocked object is treated as expiring now.
     let expiry =
         |one: &SnapshotLockStatus| one.until.map_or_else(|| context.clock.now().seconds, |at| at.seconds);
     activity.metrics.lock_expiry = snapshots.map(expiry).min();
-    let is_met = locking.clone().next().is_some() && locking.clone().all(StoreAudit::is_met);
-    audits.iter().for_each(|audit| activity.findings.push_str(&shortfall(audit, within)));
-    if locking.clone().next().is_none() {
+    let is_met =
+        locking_audits.clone().next().is_some() && locking_audits.clone().all(StoreAudit::is_satisfied);
+    audits.iter().for_each(|audit| activity.findings.push_str(&describe_shortfall(audit, within)));
+    if locking_audits.clone().next().is_none() {
         activity.findings.push_str("no store of this repository locks its objects\n");
     }
     if context.output.json {
@@ -73,12 +78,12 @@ pub(crate) fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) 
         context
             .output
             .text(&audits.iter().map(|audit| describe_audit(context, audit, within)).collect::<String>())?;
-        if locking.count() == 0 {
+        if locking_audits.count() == 0 {
             let text = "lifeboat: no store of this repository locks its objects (see `lifeboat lock --help`)";
             context.output.note(text);
         }
     }
-    Ok(match (is_met, left_out) {
+    Ok(match (is_met, has_skipped_stores) {
         (false, _) => CommandOutcome::Reported(ErrorKind::Objective),
         (true, true) => CommandOutcome::Reported(ErrorKind::Degraded),
         (true, false) => CommandOutcome::Done,
@@ -87,41 +92,42 @@ pub(crate) fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) 
 
 /// The default for `--within`: a week, or less if that would flag regularly renewed locks. Such locks can
 /// have as little as half of `lock-for` left, minus the renewal interval.
-fn within_default(places: &[LockStore]) -> Duration {
-    let renewals = places.iter().filter_map(|place| Some(place.policy()?.renew_below / 2));
+fn within_default(stores: &[LockStore]) -> Duration {
+    let renewals = stores.iter().filter_map(|store| Some(store.policy()?.renew_below / 2));
     renewals.min().map_or(WITHIN_DEFAULT, |half| half.min(WITHIN_DEFAULT))
 }
 
-fn audit_one(
-    question: AuditOptions<'_>,
+fn audit_store(
+    options: AuditOptions<'_>,
     context: &Context,
-    place: &LockStore,
+    store: &LockStore,
     references: &PackReferences,
-    locking: &lock::LockContext<'_>,
+    lock_context: &lock::LockContext<'_>,
 ) -> Result<StoreAudit, ObjectLockError> {
     let now = context.clock.now();
-    let mut ledger = locks::ledger(context, place);
-    let audit = audit::audit(place, references, question, &mut ledger, now, locking)?;
+    let mut ledger = locks::lock_cache(context, store);
+    let audit = audit::audit(store, references, options, &mut ledger, now, lock_context)?;
     let _ = ledger.save(now);
     Ok(audit)
 }
 
 /// Summarises the gaps in a store's protection. Empty if there are none or the store is not meant to lock.
-fn shortfall(audit: &StoreAudit, within: Duration) -> String {
-    if !audit.is_locking || audit.is_met() {
+fn describe_shortfall(audit: &StoreAudit, within: Duration) -> String {
+    if !audit.is_locking || audit.is_satisfied() {
         return String::new();
     }
     let name = audit.name.as_deref().unwrap_or(&audit.location);
     if audit.snapshots.is_empty() {
         return format!("{name}: there is no snapshot; if any were deleted, see lifeboat recover\n");
     }
-    let missed = audit.snapshots.iter().filter(|snapshot| snapshot.cover != LockStatus::Covered).count();
+    let uncovered_count =
+        audit.snapshots.iter().filter(|snapshot| snapshot.cover != LockStatus::Covered).count();
     let mut text = format!(
-        "{name}: {missed} of {} not locked for {}; {} their lock before then, {} no lock or cannot be found\n",
-        format::counted(audit.snapshots.len() as u64, "snapshot is", "snapshots are"),
+        "{name}: {uncovered_count} of {} not locked for {}; {} their lock before then, {} no lock or cannot be found\n",
+        format::pluralize(audit.snapshots.len() as u64, "snapshot is", "snapshots are"),
         format::duration(within),
-        format::counted(audit.losing, "object loses", "objects lose"),
-        format::counted(audit.uncovered, "has", "have"),
+        format::pluralize(audit.losing, "object loses", "objects lose"),
+        format::pluralize(audit.uncovered, "has", "have"),
     );
     advice(audit, within).iter().for_each(|line| text.push_str(&format!("{line}\n")));
     text
@@ -130,30 +136,33 @@ fn shortfall(audit: &StoreAudit, within: Duration) -> String {
 fn describe_audit(context: &Context, audit: &StoreAudit, within: Duration) -> String {
     let style = context.output.style;
     let name = escape::text(audit.name.as_deref().unwrap_or(&audit.location)).into_owned();
-    let objects = format::counted(audit.objects, "object", "objects");
-    let snapshots = format::counted(audit.snapshots.len() as u64, "snapshot", "snapshots");
-    let asked = format::duration(within);
-    let missed =
+    let objects = format::pluralize(audit.objects, "object", "objects");
+    let snapshots = format::pluralize(audit.snapshots.len() as u64, "snapshot", "snapshots");
+    let within_text = format::duration(within);
+    let uncovered_count =
         audit.snapshots.iter().filter(|snapshot| snapshot.cover != LockStatus::Covered).count() as u64;
-    let verdict = match (audit.is_met(), audit.is_locking) {
-        (true, _) => format!("{snapshots} locked for longer than {asked} ({objects})"),
+    let verdict = match (audit.is_satisfied(), audit.is_locking) {
+        (true, _) => format!("{snapshots} locked for longer than {within_text} ({objects})"),
         (false, true) if audit.snapshots.is_empty() => {
             style.red("there is no snapshot; if any were deleted, see lifeboat recover").to_string()
         }
-        (false, true) if missed == 0 => {
-            let records = audit.records.losing + audit.records.uncovered;
-            let of = format::counted(audit.records.objects, "record", "records");
+        (false, true) if uncovered_count == 0 => {
+            let uncovered_records = audit.records.losing + audit.records.uncovered;
+            let total_records = format::pluralize(audit.records.objects, "record", "records");
             let text = format!(
-                "{} of {of} (runbooks, evidence, decisions, logs) not locked for {asked}",
-                format::count(records)
+                "{} of {total_records} (runbooks, evidence, decisions, logs) not locked for {within_text}",
+                format::count(uncovered_records)
             );
             format!("{snapshots} locked; {}", style.red(&text))
         }
         (false, true) => {
-            let missed = format!("{} of {snapshots} not locked for {asked}", format::count(missed));
-            style.red(&missed).to_string()
+            let uncovered_text =
+                format!("{} of {snapshots} not locked for {within_text}", format::count(uncovered_count));
+            style.red(&uncovered_text).to_string()
         }
-        (false, false) => format!("locking is not configured, and nothing is locked ({snapshots}, {objects})"),
+        (false, false) => {
+            format!("locking is not configured, and nothing is locked ({snapshots}, {objects})")
+        }
     };
     let mut text = format!("{name}: {verdict}\n");
     let is_shown =
@@ -172,8 +181,8 @@ fn describe_audit(context: &Context, audit: &StoreAudit, within: Duration) -> St
 
 /// Lists the objects that are not covered. Writing to a string cannot fail.
 fn list_uncovered(audit: &StoreAudit, text: &mut String) {
-    let named = audit.losing + audit.uncovered;
-    if named > 0 {
+    let total = audit.losing + audit.uncovered;
+    if total > 0 {
         let (losing, uncovered) = (format::count(audit.losing), format::count(audit.uncovered));
         let _ = writeln!(text, "    objects: {losing} lose their lock, {uncovered} have none or are missing");
     }
@@ -186,7 +195,7 @@ fn list_uncovered(audit: &StoreAudit, text: &mut String) {
         };
         let _ = writeln!(text, "    {} {state}", escape::text(&object.key));
     }
-    if let Some(more) = named.checked_sub(OBJECTS_SHOWN as u64).filter(|more| *more > 0) {
+    if let Some(more) = total.checked_sub(OBJECTS_SHOWN as u64).filter(|more| *more > 0) {
         let _ = writeln!(text, "    and {} more; --json lists up to a thousand", format::count(more));
     }
 }
@@ -194,27 +203,27 @@ fn list_uncovered(audit: &StoreAudit, text: &mut String) {
 /// Suggests fixes. Renewing helps only objects that are due, and no lock lasts longer than `lock-for`.
 fn advice(audit: &StoreAudit, within: Duration) -> Vec<String> {
     let mut lines = Vec::new();
-    let (Some(lock_for), Some(renew)) = (audit.lock_for_seconds, audit.renew_below_seconds) else {
+    let (Some(lock_for), Some(renew_below)) = (audit.lock_for_seconds, audit.renew_below_seconds) else {
         return lines;
     };
     if audit.due > 0 {
-        let due = format::counted(audit.due, "object", "objects");
+        let due = format::pluralize(audit.due, "object", "objects");
         lines.push(format!("run `lifeboat lock extend`: {due} would be renewed"));
     }
     if audit.losing == 0 {
         return lines;
     }
-    let shown = |seconds: u64| format::duration(Duration::from_secs(seconds));
+    let format_seconds = |seconds: u64| format::duration(Duration::from_secs(seconds));
     match within.as_secs() {
         asked if asked >= lock_for => lines.push(format!(
             "a lock lasts {} (lock-for), so nothing is ever locked for {}: use a shorter --within, or raise lock-for",
-            shown(lock_for),
-            shown(asked)
+            format_seconds(lock_for),
+            format_seconds(asked)
         )),
-        asked if asked > renew => lines.push(format!(
+        asked if asked > renew_below => lines.push(format!(
             "a lock is renewed when less than {} is left (half of lock-for): set --within to at most that, or \
              raise lock-for",
-            shown(renew)
+            format_seconds(renew_below)
         )),
         _ => {}
     }

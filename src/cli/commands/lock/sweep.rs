@@ -42,7 +42,7 @@ pub(crate) fn run(args: &SweepArgs, context: &Context) -> CommandResult {
         return Err(Failure::usage("no store of this repository keeps versions: there is nothing to sweep"));
     }
     let rows = sweep_all(args, context, &choice, places)?;
-    let failed = rows.iter().any(|row| !row.failures.is_empty());
+    let has_failures = rows.iter().any(|row| !row.failures.is_empty());
     if context.output.json {
         context.output.document(&object! {
             schema: "lifeboat.lock-sweep/1",
@@ -56,56 +56,62 @@ pub(crate) fn run(args: &SweepArgs, context: &Context) -> CommandResult {
         }
         context.output.text(&rows.iter().map(|row| describe_row(args, row)).collect::<String>())?;
     }
-    Ok(if failed { CommandOutcome::Reported(ErrorKind::Failed) } else { CommandOutcome::Done })
+    Ok(if has_failures { CommandOutcome::Reported(ErrorKind::Failed) } else { CommandOutcome::Done })
 }
 
 fn sweep_all(
     args: &SweepArgs,
     context: &Context,
     choice: &RepositoryChoice,
-    places: Vec<LockStore>,
+    stores: Vec<LockStore>,
 ) -> Result<Vec<SweepRow>, Failure> {
-    const DOING: &str = "destroying old versions";
-    let repository = opening::for_modification(context, None, Role::Maintainer, DOING)?;
+    const OPERATION: &str = "destroying old versions";
+    let repository = opening::for_modification(context, None, Role::Maintainer, OPERATION)?;
     repository.keyring().require_newest_keys()?;
     replicas::require_all(repository.client())?;
     let clearance = compute::current(&repository)?
         .prune_permit(RevokedPolicy::Keep)
         .map_err(|_| refusal("a snapshot is lost or unreadable"))?;
-    let ages = SweepAges { hidden: args.older_than, evidence: locks::ages(None, choice, &places).evidence };
+    let ages =
+        SweepAges { hidden: args.older_than, evidence: locks::lock_ages(None, choice, &stores).evidence };
     let progress = context.output.progress();
-    let working = lock::LockContext { monitor: &*progress, interrupt: context.interrupt()? };
+    let lock_context = lock::LockContext { monitor: &*progress, interrupt: context.interrupt()? };
     let opener = FreshOpener::with_key_of(context, choice, &repository)?;
     let request = RecoverOptions {
-        pinned: Some(repository.config().fingerprint().to_string()),
+        pinned_fingerprint: Some(repository.config().fingerprint().to_string()),
         ..RecoverOptions::default()
     };
-    let (survey, _) = VersionSurvey::take(VersionHistory::read(places, None)?, &request, &opener, &working)
-        .map_err(survey_failure)?;
+    let (survey, _) =
+        VersionSurvey::run(VersionHistory::read(stores, None)?, &request, &opener, &lock_context)
+            .map_err(survey_failure)?;
     let opened = survey.opened.as_ref().ok_or_else(|| refusal("a key rotation is hidden"))?;
-    if let Some(earlier) =
-        sweep::displaced(&survey, opened).map_err(recover_failure)?.filter(|_| !args.earlier_repositories)
+    if let Some(earlier) = sweep::displaced_fingerprint(&survey, opened)
+        .map_err(recover_failure)?
+        .filter(|_| !args.earlier_repositories)
     {
         return Err(refusal(&format!("another repository was here before, with fingerprint {earlier}"))
             .hint("`lifeboat recover` can restore it; if it is not needed, add --earlier-repositories"));
     }
     let plans =
-        sweep::plan((&survey, opened), ages, context.clock.now(), &working).map_err(recover_failure)?;
-    if let Some(key) = plans.iter().flat_map(SweepPlan::lost).next() {
+        sweep::plan((&survey, opened), ages, context.clock.now(), &lock_context).map_err(recover_failure)?;
+    if let Some(key) = plans.iter().flat_map(SweepPlan::lost_objects).next() {
         return Err(refusal(&format!("{key} was deleted or overwritten, and may be needed")));
     }
     let versioned =
         survey.history.stores.iter().zip(&plans).filter(|(place, _)| place.client.store().vault().is_some());
-    let sweep = |(place, plan): (&LockStore, &SweepPlan)| {
-        let predicted =
-            VersionSweepStats { versions: plan.versions, bytes: plan.bytes, ..VersionSweepStats::default() };
+    let sweep = |(store, plan): (&LockStore, &SweepPlan)| {
+        let predicted = VersionSweepStats {
+            versions: plan.version_count,
+            bytes: plan.bytes,
+            ..VersionSweepStats::default()
+        };
         Ok(row(
-            place,
+            store,
             plan,
             if args.dry_run {
                 predicted
             } else {
-                plan.execute(place, &clearance, &working).map_err(recover_failure)?
+                plan.execute(store, &clearance, &lock_context).map_err(recover_failure)?
             },
         ))
     };
@@ -119,41 +125,41 @@ fn refusal(why: &str) -> Failure {
         .hint("`lifeboat recover` shows what can be recovered, and `lifeboat check` shows what is lost")
 }
 
-fn row(place: &LockStore, plan: &SweepPlan, swept: VersionSweepStats) -> SweepRow {
+fn row(store: &LockStore, plan: &SweepPlan, stats: VersionSweepStats) -> SweepRow {
     SweepRow {
-        name: place.name.clone(),
-        location: place.client.location(),
-        versions: swept.versions,
-        bytes: swept.bytes,
-        markers: swept.markers,
-        locked: swept.locked,
-        kept: plan.kept,
+        name: store.name.clone(),
+        location: store.client.location(),
+        versions: stats.versions,
+        bytes: stats.bytes,
+        markers: stats.markers,
+        locked: stats.locked,
+        kept: plan.kept_count,
         overwritten: plan.overwritten.iter().map(ToString::to_string).collect(),
         deleted: plan.deleted.iter().map(ToString::to_string).collect(),
-        failures: swept.failures,
+        failures: stats.failures,
     }
 }
 
 /// Explains why versions are kept: an overwritten object, or deleted evidence or runbooks, may indicate an
 /// attack, in which case the hidden version is the good one.
 fn report_kept(context: &Context, keys: &[String], what: &str) {
-    const SHOWN: usize = 10;
-    for key in keys.iter().take(SHOWN) {
+    const KEYS_SHOWN_MAX: usize = 10;
+    for key in keys.iter().take(KEYS_SHOWN_MAX) {
         context.output.warning(&format!(
             "{key} was {what}: all its versions are kept; restore it with `lifeboat recover`"
         ));
     }
-    if let Some(more) = keys.len().checked_sub(SHOWN).filter(|more| *more > 0) {
-        let more = format::counted(more as u64, "more object", "more objects");
+    if let Some(more) = keys.len().checked_sub(KEYS_SHOWN_MAX).filter(|more| *more > 0) {
+        let more = format::pluralize(more as u64, "more object", "more objects");
         context.output.warn(&format!("warning: {more} {what}; --json lists all"));
     }
 }
 
 fn describe_row(args: &SweepArgs, row: &SweepRow) -> String {
     let name = escape::text(row.name.as_deref().unwrap_or(&row.location)).into_owned();
-    let versions = format::counted(row.versions, "hidden version", "hidden versions");
-    let (done, size) = (if args.dry_run { "would be deleted" } else { "deleted" }, format::size(row.bytes));
-    let mut text = format!("{name}: {versions} ({size}) {done}");
+    let versions = format::pluralize(row.versions, "hidden version", "hidden versions");
+    let (verb, size) = (if args.dry_run { "would be deleted" } else { "deleted" }, format::size(row.bytes));
+    let mut text = format!("{name}: {versions} ({size}) {verb}");
     if row.locked > 0 {
         text.push_str(&format!("; {} still locked", format::count(row.locked)));
     }
@@ -161,7 +167,7 @@ fn describe_row(args: &SweepArgs, row: &SweepRow) -> String {
         text.push_str(&format!("; {} kept", format::count(row.kept)));
     }
     if let Some(first) = row.failures.first() {
-        let count = format::counted(row.failures.len() as u64, "failure", "failures");
+        let count = format::pluralize(row.failures.len() as u64, "failure", "failures");
         text.push_str(&format!("; {count}: {}", escape::text(&first.why)));
     }
     text.push('\n');

@@ -24,7 +24,7 @@ fn resolve_name<'h>(
     health: &'h HealthReport,
     notifier: &Notifier<'_>,
 ) -> Result<(Vec<OutboxEntry>, Vec<&'h HealthProblem>), Failure> {
-    let mut open = notifier.unresolved()?;
+    let mut unresolved = notifier.unresolved()?;
     let mut problems: Vec<&HealthProblem> =
         health.problems.iter().filter(|one| name.is_none_or(|name| one.about == name)).collect();
     if name.is_none() || problems.iter().any(|one| one.occasion.is_some()) {
@@ -32,28 +32,30 @@ fn resolve_name<'h>(
     }
     match name {
         Some(name) if health.jobs.iter().any(|job| job.title() == name) || !problems.is_empty() => {
-            open.retain(|entry| problems.iter().any(|problem| is_about(entry, problem)));
+            unresolved.retain(|entry| problems.iter().any(|problem| is_about(entry, problem)));
         }
-        Some(id) => open = vec![notifier.status(id)?],
+        Some(id) => unresolved = vec![notifier.status(id)?],
         None => {
-            open.retain(|entry| entry.acknowledged.is_empty());
-            problems.retain(|problem| !open.iter().any(|entry| is_about(entry, problem)));
-            let notified = open.iter().map(|entry| format!("{}: {}", entry.event.id, entry.event.title));
-            let all = notified.chain(problems.iter().map(|one| format!("{}: {}", one.about, one.text)));
-            let all: Vec<String> = all.map(|line| escape::text(&line).into_owned()).collect();
-            if all.len() > 1 {
-                return Err(Failure::usage(format!("{} problems are open: specify one", all.len()))
-                    .hint(all.join("\n  ")));
+            unresolved.retain(|entry| entry.acknowledged.is_empty());
+            problems.retain(|problem| !unresolved.iter().any(|entry| is_about(entry, problem)));
+            let notified =
+                unresolved.iter().map(|entry| format!("{}: {}", entry.event.id, entry.event.title));
+            let candidates =
+                notified.chain(problems.iter().map(|one| format!("{}: {}", one.about, one.text)));
+            let candidates: Vec<String> = candidates.map(|line| escape::text(&line).into_owned()).collect();
+            if candidates.len() > 1 {
+                return Err(Failure::usage(format!("{} problems are open: specify one", candidates.len()))
+                    .hint(candidates.join("\n  ")));
             }
         }
     }
-    Ok((open, problems))
+    Ok((unresolved, problems))
 }
 
 pub(crate) fn run(args: &NotifyAckArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     let (notifier, health) = (notifications.notifier()?, health::health_report(context, false)?);
-    let (notified, named) = resolve_name(args.event.as_deref(), &health, &notifier)?;
+    let (notified, named_problems) = resolve_name(args.event.as_deref(), &health, &notifier)?;
     let user = || context.environment.get("USER").map(|user| user.to_string_lossy().into_owned());
     let by = args.by.clone().or_else(user).unwrap_or_else(|| "somebody".into());
     let ack = Acknowledgement {
@@ -68,7 +70,8 @@ pub(crate) fn run(args: &NotifyAckArgs, context: &Context) -> CommandResult {
         .collect::<Result<_, _>>()?;
     for problem in &health.problems {
         let was_notified = entries.iter().any(|entry| entry.is_open() && is_about(entry, problem));
-        let Some(occasion) = problem.occasion.as_ref().filter(|_| was_notified || named.contains(&problem))
+        let Some(occasion) =
+            problem.occasion.as_ref().filter(|_| was_notified || named_problems.contains(&problem))
         else {
             continue;
         };
@@ -92,14 +95,16 @@ pub(crate) fn run(args: &NotifyAckArgs, context: &Context) -> CommandResult {
     }
     let first = entries.first().ok_or_else(|| Failure::usage("there is nothing to acknowledge"))?;
     if context.output.json {
-        return outbox::document(context, first);
+        return outbox::print_document(context, first);
     }
     for entry in &entries {
-        let also = match entry.acknowledged.len() as u64 - 1 {
+        let others_note = match entry.acknowledged.len() as u64 - 1 {
             0 => String::new(),
-            count => format!(" (besides {})", format::counted(count, "other", "others")),
+            count => format!(" (besides {})", format::pluralize(count, "other", "others")),
         };
-        context.output.note(&escape::text(&format!("acknowledged by {by}{also}: {}", entry.event.title)));
+        context
+            .output
+            .note(&escape::text(&format!("acknowledged by {by}{others_note}: {}", entry.event.title)));
     }
     Ok(CommandOutcome::Done)
 }

@@ -52,32 +52,34 @@ pub(crate) fn run(args: &CallTreeArgs, context: &Context) -> CommandResult {
         event.is_drill = true;
         let to = [contact.clone()];
         let id = notifier.send(event, AlertAction::Trigger, &to, None)?;
-        let word = escape::shell(&contact);
-        context.output.note(&escape::text(&format!("{contact}: lifeboat notify ack {id} --by {word}")));
+        let quoted_contact = escape::shell(&contact);
+        context
+            .output
+            .note(&escape::text(&format!("{contact}: lifeboat notify ack {id} --by {quoted_contact}")));
         events.push((contact, id));
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
         notifier.run(DELIVERY_TIMEOUT.min(args.wait.max(POLL_INTERVAL)))?;
         let entries = read(&notifier, &events)?;
-        let is_over = entries.iter().all(|entry| !entry.acknowledged.is_empty());
-        if is_over || begun.elapsed() >= args.wait || interrupt.is_set() {
+        let all_acknowledged = entries.iter().all(|entry| !entry.acknowledged.is_empty());
+        if all_acknowledged || started.elapsed() >= args.wait || interrupt.is_set() {
             break;
         }
-        thread::sleep(POLL_INTERVAL.min(args.wait.saturating_sub(begun.elapsed())));
+        thread::sleep(POLL_INTERVAL.min(args.wait.saturating_sub(started.elapsed())));
     }
     let entries = read(&notifier, &events)?;
-    let answers: Vec<ContactResponse> =
+    let responses: Vec<ContactResponse> =
         events.iter().zip(&entries).map(|((contact, id), entry)| response_of(contact, id, entry)).collect();
     for (_, id) in &events {
         // The drill is over, so cancel its pending messages and resolve its events.
         notifier.drop_pending(id)?;
         notifier.outbox.update(id, |entry| entry.resolved = Some(id.clone()))?;
     }
-    print_result(context, &answers, begun.elapsed())?;
+    print_result(context, &responses, started.elapsed())?;
     match interrupt.is_set() {
         true => Err(Failure::new(ErrorKind::Interrupted, "interrupted; the report above is incomplete")),
-        false if answers.iter().all(|one| one.acknowledged) => Ok(CommandOutcome::Done),
+        false if responses.iter().all(|one| one.acknowledged) => Ok(CommandOutcome::Done),
         false => Ok(CommandOutcome::Reported(ErrorKind::Objective)),
     }
 }
@@ -109,53 +111,53 @@ fn read(notifier: &Notifier<'_>, events: &[(String, EventId)]) -> Result<Vec<Out
 }
 
 fn response_of(contact: &str, id: &EventId, entry: &OutboxEntry) -> ContactResponse {
-    let since = |time: engine::base::time::Timestamp| time.seconds - entry.event.time.seconds;
-    let reached = entry.deliveries.iter().find(|one| one.state == DeliveryState::Delivered);
+    let seconds_after_event = |time: engine::base::time::Timestamp| time.seconds - entry.event.time.seconds;
+    let delivered = entry.deliveries.iter().find(|one| one.state == DeliveryState::Delivered);
     let ack = entry.acknowledged.first();
     ContactResponse {
         contact: contact.to_owned(),
         event: id.to_string(),
-        reached: reached.is_some(),
-        by_channel: reached.and_then(|one| one.by.clone()),
-        reached_after_seconds: reached.and_then(|one| one.at).map(since),
+        reached: delivered.is_some(),
+        by_channel: delivered.and_then(|one| one.by.clone()),
+        reached_after_seconds: delivered.and_then(|one| one.at).map(seconds_after_event),
         acknowledged: ack.is_some(),
         acknowledged_by: ack.map(|ack| ack.by.clone()),
         via: ack.map(|ack| ack.via.clone()),
-        acknowledged_after_seconds: ack.map(|ack| since(ack.time)),
-        error: match reached {
+        acknowledged_after_seconds: ack.map(|ack| seconds_after_event(ack.time)),
+        error: match delivered {
             Some(_) => None,
             None => entry.deliveries.iter().find_map(|one| one.error.clone()),
         },
     }
 }
 
-fn print_result(context: &Context, answers: &[ContactResponse], waited: Duration) -> CommandResult {
-    let ok = answers.iter().all(|one| one.acknowledged);
+fn print_result(context: &Context, responses: &[ContactResponse], waited: Duration) -> CommandResult {
+    let ok = responses.iter().all(|one| one.acknowledged);
     if context.output.json {
         return context.output.document(&object! {
             schema: "lifeboat.notify-call-tree/1",
             ok,
             waited_seconds: waited.as_secs_f64(),
-            contacts: answers,
+            contacts: responses,
         });
     }
     let mut table = TextTable::from_header("CONTACT  REACHED BY  AFTER  ACKNOWLEDGED  AFTER  TROUBLE…");
-    let after = |seconds: Option<i64>| {
+    let format_delay = |seconds: Option<i64>| {
         let seconds = seconds.and_then(|seconds| u64::try_from(seconds).ok());
         seconds.map(|seconds| format::duration(Duration::from_secs(seconds))).unwrap_or_default()
     };
-    for one in answers {
-        table.row([
-            one.contact.clone(),
-            one.by_channel.clone().unwrap_or_else(|| "nobody".into()),
-            after(one.reached_after_seconds),
-            one.via.clone().unwrap_or_else(|| "no".into()),
-            after(one.acknowledged_after_seconds),
-            one.error.clone().unwrap_or_default(),
+    for response in responses {
+        table.add_row([
+            response.contact.clone(),
+            response.by_channel.clone().unwrap_or_else(|| "nobody".into()),
+            format_delay(response.reached_after_seconds),
+            response.via.clone().unwrap_or_else(|| "no".into()),
+            format_delay(response.acknowledged_after_seconds),
+            response.error.clone().unwrap_or_default(),
         ]);
     }
     context.output.table(&table)?;
-    let count = answers.iter().filter(|one| one.acknowledged).count();
-    context.output.note(&format!("{count} of {} acknowledged", answers.len()));
+    let acknowledged_count = responses.iter().filter(|one| one.acknowledged).count();
+    context.output.note(&format!("{acknowledged_count} of {} acknowledged", responses.len()));
     Ok(CommandOutcome::Done)
 }

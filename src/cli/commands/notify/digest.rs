@@ -16,16 +16,16 @@ pub(crate) fn run(args: &DigestArgs, context: &Context) -> CommandResult {
     let notifier = notifications.notifier()?;
     let event = digest(&status::health_report(context)?, &notifier.unresolved()?);
     if args.to.is_empty() && context.output.json {
-        return outbox::document(context, &OutboxEntry::new(event, AlertAction::Notice));
+        return outbox::print_document(context, &OutboxEntry::new(event, AlertAction::Notice));
     }
     if args.to.is_empty() {
         return context.output.text(&escape::lines(&format!("{}\n\n{}\n", event.title, event.text)));
     }
     let id = notifier.send(event, AlertAction::Notice, &args.to, None)?;
-    notify::warn(context, &notifier.run(notifications.config.wait)?);
+    notify::warn_of_delivery_errors(context, &notifier.run(notifications.config.delivery_timeout)?);
     let entry = notifier.status(id.as_str())?;
     if context.output.json {
-        outbox::document(context, &entry)?;
+        outbox::print_document(context, &entry)?;
     }
     Ok(outcome_of(&entry))
 }

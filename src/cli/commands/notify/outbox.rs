@@ -20,7 +20,7 @@ fn event_row(entry: &OutboxEntry) -> impl Serialize {
     object! {
         event: &entry.event,
         action: entry.action.as_str(),
-        state: state(entry),
+        state: delivery_state(entry),
         repeats: entry.repeats,
         resolved_by: entry.resolved.as_ref().map(|id| id.as_str()),
         acknowledged: &entry.acknowledged,
@@ -29,32 +29,32 @@ fn event_row(entry: &OutboxEntry) -> impl Serialize {
     }
 }
 
-fn delivery_row(one: &Delivery) -> impl Serialize {
+fn delivery_row(delivery: &Delivery) -> impl Serialize {
     object! {
-        contact: one.contact.as_deref(),
-        channels: one.route.iter().map(|hop| hop.channel.as_str()).collect::<Vec<_>>(),
-        action: one.action.as_str(),
-        state: one.state.as_str(),
-        step: one.step,
-        by: one.by.as_deref(),
-        at: one.at,
-        receipt: one.receipt.as_deref(),
-        error: one.error.as_deref(),
-        due: (one.state == DeliveryState::Pending).then_some(one.due),
+        contact: delivery.contact.as_deref(),
+        channels: delivery.route.iter().map(|hop| hop.channel.as_str()).collect::<Vec<_>>(),
+        action: delivery.action.as_str(),
+        state: delivery.state.as_str(),
+        step: delivery.step,
+        by: delivery.by.as_deref(),
+        at: delivery.at,
+        receipt: delivery.receipt.as_deref(),
+        error: delivery.error.as_deref(),
+        due: (delivery.state == DeliveryState::Pending).then_some(delivery.due),
     }
 }
 
 /// The event's state in one word: the worst of its deliveries.
-fn state(entry: &OutboxEntry) -> &'static str {
-    let any = |state: DeliveryState| entry.deliveries.iter().any(|one| one.state == state);
+fn delivery_state(entry: &OutboxEntry) -> &'static str {
+    let has_state = |state: DeliveryState| entry.deliveries.iter().any(|one| one.state == state);
     let order =
         [DeliveryState::Failed, DeliveryState::InDoubt, DeliveryState::Pending, DeliveryState::Delivered];
-    order.into_iter().find(|state| any(*state)).unwrap_or(DeliveryState::Dropped).as_str()
+    order.into_iter().find(|state| has_state(*state)).unwrap_or(DeliveryState::Dropped).as_str()
 }
 
 fn failed(error: NotifyError) -> Failure {
     let kind = error.kind();
-    let failure = Failure::of(kind, &error);
+    let failure = Failure::from_error(kind, &error);
     match error {
         NotifyError::NoEvent(_) => failure.hint("`lifeboat notify outbox --all` lists all events"),
         _ => failure,
@@ -62,7 +62,7 @@ fn failed(error: NotifyError) -> Failure {
 }
 
 /// Prints one event.
-pub(crate) fn document(context: &Context, entry: &OutboxEntry) -> CommandResult {
+pub(crate) fn print_document(context: &Context, entry: &OutboxEntry) -> CommandResult {
     context
         .output
         .document(&object! { schema: "lifeboat.notify-event/1", #[serde(flatten)] row: event_row(entry) })
@@ -71,7 +71,7 @@ pub(crate) fn document(context: &Context, entry: &OutboxEntry) -> CommandResult 
 pub(crate) fn run(args: &OutboxArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     let notifier = notifications.notifier()?;
-    let (found, what) = match &args.action {
+    let (count, new_state) = match &args.action {
         None => return list(args, context, &notifier),
         Some(OutboxAction::Show(arg)) => {
             let entry = notifier.status(&arg.event).map_err(failed)?;
@@ -88,29 +88,29 @@ pub(crate) fn run(args: &OutboxArgs, context: &Context) -> CommandResult {
     };
     context
         .output
-        .note(&format!("{} {what}", format::counted(found as u64, "delivery is", "deliveries are")));
+        .note(&format!("{} {new_state}", format::pluralize(count as u64, "delivery is", "deliveries are")));
     Ok(CommandOutcome::Done)
 }
 
 /// Channels that are disabled because the receiver wants no more messages.
-fn disabled(notifier: &Notifier<'_>) -> Result<Vec<DisabledChannel>, Failure> {
-    let known =
+fn disabled_channels(notifier: &Notifier<'_>) -> Result<Vec<DisabledChannel>, Failure> {
+    let lookup =
         |name: &String| notifier.disabled.get(name, notifier.config.channels.get(name)?, notifier.secrets);
-    Ok(notifier.disabled.names().map_err(failed)?.iter().filter_map(known).collect())
+    Ok(notifier.disabled.names().map_err(failed)?.iter().filter_map(lookup).collect())
 }
 
 fn list(args: &OutboxArgs, context: &Context, notifier: &Notifier<'_>) -> CommandResult {
-    let found = notifier.outbox.list().map_err(failed)?;
-    let disabled = disabled(notifier)?;
+    let listing = notifier.outbox.list().map_err(failed)?;
+    let disabled = disabled_channels(notifier)?;
     let is_shown = |entry: &&OutboxEntry| {
         let is_undelivered = |one: &Delivery| {
             matches!(one.state, DeliveryState::Pending | DeliveryState::Failed | DeliveryState::InDoubt)
         };
         args.all || entry.deliveries.iter().any(is_undelivered) || entry.is_open()
     };
-    let shown: Vec<&OutboxEntry> = found.entries.iter().filter(is_shown).collect();
+    let shown: Vec<&OutboxEntry> = listing.entries.iter().filter(is_shown).collect();
     let damaged: Vec<String> =
-        found.damaged.iter().map(|(path, why)| format!("{}: {why}", escape::path(path))).collect();
+        listing.damaged.iter().map(|(path, why)| format!("{}: {why}", escape::path(path))).collect();
     if context.output.json {
         let row = |one: &DisabledChannel| object! { channel: one.channel.clone(), since: one.since, why: one.why.clone() };
         let disabled: Vec<_> = disabled.iter().map(row).collect();
@@ -125,11 +125,11 @@ fn list(args: &OutboxArgs, context: &Context, notifier: &Notifier<'_>) -> Comman
     let mut table = TextTable::from_header("EVENT  TIME  DELIVERY  STATUS  REACHED  TITLE…");
     for entry in &shown {
         let delivered = entry.deliveries.iter().filter(|one| one.state == DeliveryState::Delivered).count();
-        table.row([
+        table.add_row([
             entry.event.id.to_string(),
-            zone.show(entry.event.time.seconds),
-            state(entry).into(),
-            status(entry).into(),
+            zone.format_time(entry.event.time.seconds),
+            delivery_state(entry).into(),
+            event_status(entry).into(),
             format!("{delivered} of {}", entry.deliveries.len()),
             entry.event.title.clone(),
         ]);
@@ -144,7 +144,7 @@ fn list(args: &OutboxArgs, context: &Context, notifier: &Notifier<'_>) -> Comman
             "channel {} is disabled since {} because it {}; `lifeboat notify test {}` enables it again if it \
              works",
             one.channel,
-            zone.show(one.since.seconds),
+            zone.format_time(one.since.seconds),
             one.why,
             escape::shell(&one.channel)
         )));
@@ -153,7 +153,7 @@ fn list(args: &OutboxArgs, context: &Context, notifier: &Notifier<'_>) -> Comman
     Ok(CommandOutcome::Done)
 }
 
-fn status(entry: &OutboxEntry) -> &'static str {
+fn event_status(entry: &OutboxEntry) -> &'static str {
     match (entry.is_open(), entry.acknowledged.is_empty()) {
         (true, true) => "open",
         (true, false) => "acknowledged",
@@ -164,56 +164,56 @@ fn status(entry: &OutboxEntry) -> &'static str {
 
 fn show(context: &Context, entry: &OutboxEntry) -> CommandResult {
     if context.output.json {
-        return document(context, entry);
+        return print_document(context, entry);
     }
     let zone = Zone::default();
     let event = &entry.event;
     let mut text = String::new();
     // Writing to a string cannot fail.
-    let mut line = |name: &str, value: &str| {
+    let mut write_field = |name: &str, value: &str| {
         let _ = writeln!(text, "{name:<13}{}", escape::text(value));
     };
-    line("event", event.id.as_str());
-    line("title", &event.title);
-    line("kind", &format!("{} {} ({})", event.kind, event.outcome.as_str(), event.severity.as_str()));
-    line("key", &event.key);
-    line("time", &zone.show(event.time.seconds));
+    write_field("event", event.id.as_str());
+    write_field("title", &event.title);
+    write_field("kind", &format!("{} {} ({})", event.kind, event.outcome.as_str(), event.severity.as_str()));
+    write_field("key", &event.key);
+    write_field("time", &zone.format_time(event.time.seconds));
     if entry.repeats > 0 {
-        line(
+        write_field(
             "repeated",
             &format!(
                 "{}, last at {}",
-                format::counted(entry.repeats, "time", "times"),
-                zone.show(entry.last.seconds)
+                format::pluralize(entry.repeats, "time", "times"),
+                zone.format_time(entry.last.seconds)
             ),
         );
     }
     if let Some(id) = &entry.resolved {
-        line("resolved by", id.as_str());
+        write_field("resolved by", id.as_str());
     }
     for ack in &entry.acknowledged {
         let note = ack.note.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
-        line(
+        write_field(
             "acknowledged",
-            &format!("by {} at {} ({}){note}", ack.by, zone.show(ack.time.seconds), ack.via),
+            &format!("by {} at {} ({}){note}", ack.by, zone.format_time(ack.time.seconds), ack.via),
         );
     }
     if let Some((_, due)) = entry.next_step() {
-        line("next step", &format!("at {} unless somebody acknowledges", zone.show(due)));
+        write_field("next step", &format!("at {} unless somebody acknowledges", zone.format_time(due)));
     }
-    for one in &entry.deliveries {
-        let channels: Vec<&str> = one.route.iter().map(|hop| hop.channel.as_str()).collect();
-        let how = match (&one.by, one.state) {
-            (Some(by), _) => format!("{} by {by}", one.state.as_str()),
-            (None, DeliveryState::Pending) => format!("pending, due at {}", zone.show(one.due)),
+    for delivery in &entry.deliveries {
+        let channels: Vec<&str> = delivery.route.iter().map(|hop| hop.channel.as_str()).collect();
+        let how = match (&delivery.by, delivery.state) {
+            (Some(by), _) => format!("{} by {by}", delivery.state.as_str()),
+            (None, DeliveryState::Pending) => format!("pending, due at {}", zone.format_time(delivery.due)),
             (None, state) => state.as_str().to_owned(),
         };
-        line("sent to", &format!("{} ({}): {how}", one.recipient(), channels.join(", ")));
-        if let Some(error) = one.error.as_ref().filter(|_| one.state != DeliveryState::Delivered) {
-            line("", error);
+        write_field("sent to", &format!("{} ({}): {how}", delivery.recipient(), channels.join(", ")));
+        if let Some(error) = delivery.error.as_ref().filter(|_| delivery.state != DeliveryState::Delivered) {
+            write_field("", error);
         }
-        if let Some(why) = one.rejected_addresses() {
-            line("but not to", why);
+        if let Some(why) = delivery.rejected_addresses() {
+            write_field("but not to", why);
         }
     }
     context.output.text(&text)

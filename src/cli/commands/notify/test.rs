@@ -27,52 +27,55 @@ struct ChannelTestResult {
 
 pub(crate) fn run(args: &NotifyTestArgs, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
-    let directory = &notifications.config;
-    let mut tried = Vec::new();
-    match directory.find(&args.name) {
+    let config = &notifications.config;
+    let mut results = Vec::new();
+    match config.find(&args.name) {
         Some(NamedRecipient::Channel(_)) => {
-            tried.push(test_channel(context, &notifications, &args.name, None))
+            results.push(test_channel(context, &notifications, &args.name, None))
         }
         Some(NamedRecipient::Contact(contact)) => {
-            test_contact(context, &notifications, &args.name, contact, &mut tried)
+            test_contact(context, &notifications, &args.name, contact, &mut results)
         }
         Some(NamedRecipient::Group(group)) => {
             for name in &group.members {
-                if let Some(contact) = directory.contacts.get(name) {
-                    test_contact(context, &notifications, name, contact, &mut tried);
+                if let Some(contact) = config.contacts.get(name) {
+                    test_contact(context, &notifications, name, contact, &mut results);
                 }
             }
         }
         None => {
-            let names = directory.names();
+            let names = config.names();
             let failure =
                 Failure::usage(format!("there is no channel, contact or group named {}", args.name));
             let nearest = support::schema::diagnostic::closest_match(&args.name, names.iter().copied());
             return Err(match nearest {
                 Some(name) => failure.hint(format!("did you mean {name}?")),
-                None if names.is_empty() => {
-                    failure.hint("none are configured: see lifeboat.toml(5)")
-                }
+                None if names.is_empty() => failure.hint("none are configured: see lifeboat.toml(5)"),
                 None => failure.hint(format!("available names: {}", names.join(", "))),
             });
         }
     }
-    update_disabled(context, &notifications, &mut tried)?;
-    let ok = tried.iter().all(|one| one.ok);
+    update_disabled(context, &notifications, &mut results)?;
+    let ok = results.iter().all(|one| one.ok);
     if context.output.json {
-        context.output.document(&object! { schema: "lifeboat.notify-test/1", ok, attempts: &tried })?;
+        context.output.document(&object! { schema: "lifeboat.notify-test/1", ok, attempts: &results })?;
     } else {
         let mut table = TextTable::from_header("CHANNEL  CONTACT  RESULT  SAID…");
-        for one in &tried {
-            let contact = one.contact.clone().unwrap_or_default();
-            let said = one.said.clone().unwrap_or_default();
-            table.row([one.channel.clone(), contact, if one.ok { "ok" } else { "failed" }.into(), said]);
+        for result in &results {
+            let contact = result.contact.clone().unwrap_or_default();
+            let message = result.said.clone().unwrap_or_default();
+            table.add_row([
+                result.channel.clone(),
+                contact,
+                if result.ok { "ok" } else { "failed" }.into(),
+                message,
+            ]);
         }
         context.output.table(&table)?;
         // Repeat the errors in full, because a narrow table truncates them.
-        for one in tried.iter().filter(|one| !one.ok) {
-            let said = one.said.as_deref().unwrap_or_default();
-            context.output.warn(&escape::text(&format!("{}: {said}", one.channel)));
+        for result in results.iter().filter(|one| !one.ok) {
+            let message = result.said.as_deref().unwrap_or_default();
+            context.output.warn(&escape::text(&format!("{}: {message}", result.channel)));
         }
     }
     Ok(if ok { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Failed) })
@@ -82,18 +85,21 @@ pub(crate) fn run(args: &NotifyTestArgs, context: &Context) -> CommandResult {
 fn update_disabled(
     context: &Context,
     notifications: &Notifications,
-    tried: &mut [ChannelTestResult],
+    results: &mut [ChannelTestResult],
 ) -> Result<(), Failure> {
     let notifier = notifications.notifier()?;
-    for one in tried {
-        let Some(channel) = notifications.config.channels.get(&one.channel) else { continue };
-        if one.is_gone {
-            let why = one.said.clone().unwrap_or_default();
-            notifier.disable_channel(&one.channel, channel, &why)?;
-            one.said =
-                Some(format!("{why}; it is disabled until its configuration changes or this test succeeds"));
-        } else if one.ok && notifier.disabled.remove(&one.channel)? {
-            context.output.note(&escape::text(&format!("{} was disabled and is enabled again", one.channel)));
+    for result in results {
+        let Some(channel) = notifications.config.channels.get(&result.channel) else { continue };
+        if result.is_gone {
+            let reason = result.said.clone().unwrap_or_default();
+            notifier.disable_channel(&result.channel, channel, &reason)?;
+            result.said = Some(format!(
+                "{reason}; it is disabled until its configuration changes or this test succeeds"
+            ));
+        } else if result.ok && notifier.disabled.remove(&result.channel)? {
+            context
+                .output
+                .note(&escape::text(&format!("{} was disabled and is enabled again", result.channel)));
         }
     }
     Ok(())
@@ -104,10 +110,10 @@ fn test_contact(
     notifications: &Notifications,
     name: &str,
     contact: &Contact,
-    tried: &mut Vec<ChannelTestResult>,
+    results: &mut Vec<ChannelTestResult>,
 ) {
     for channel in &contact.channels {
-        tried.push(test_channel(context, notifications, channel, Some((name, contact))));
+        results.push(test_channel(context, notifications, channel, Some((name, contact))));
     }
 }
 
@@ -117,7 +123,7 @@ fn test_channel(
     name: &str,
     contact: Option<(&str, &Contact)>,
 ) -> ChannelTestResult {
-    let answer = |ok, said| ChannelTestResult {
+    let test_result = |ok, said| ChannelTestResult {
         channel: name.to_owned(),
         contact: contact.map(|(name, _)| name.to_owned()),
         ok,
@@ -125,7 +131,7 @@ fn test_channel(
         is_gone: false,
     };
     let Some(channel) = notifications.config.channels.get(name) else {
-        return answer(false, Some("there is no such channel".into()));
+        return test_result(false, Some("there is no such channel".into()));
     };
     let now = engine::base::time::Clock::now(&engine::sys::clock::SystemClock);
     let host = selection::event_host(context);
@@ -141,8 +147,8 @@ fn test_channel(
     } else {
         &[AlertAction::Notice]
     };
-    let secrets = CliSecrets::of(context);
-    let mut said = None;
+    let secrets = CliSecrets::new(context);
+    let mut last_receipt = None;
     for action in actions {
         // This tests the channel and not the templates, so it uses the default text.
         let message = ChannelMessage {
@@ -155,18 +161,24 @@ fn test_channel(
             ack_url: None,
             token: "",
             contact: person,
-            reached: &[],
+            reached_addresses: &[],
             check_down: None,
             now,
         };
         match (SendAttempt { channel, secrets: &secrets, timeout: channel.timeout }).send(&message) {
-            SendResult::Delivered(receipt) => said = receipt,
-            SendResult::Retry(_, why) | SendResult::Refused(why) | SendResult::Partial { why, .. } => {
-                return answer(false, Some(why));
+            SendResult::Delivered(receipt) => last_receipt = receipt,
+            SendResult::Retry(_, why)
+            | SendResult::Refused(why)
+            | SendResult::Partial { reason: why, .. } => {
+                return test_result(false, Some(why));
             }
-            SendResult::Gone(why) => return ChannelTestResult { is_gone: true, ..answer(false, Some(why)) },
-            SendResult::InDoubt(why) => return answer(false, Some(format!("it may have arrived: {why}"))),
+            SendResult::Gone(why) => {
+                return ChannelTestResult { is_gone: true, ..test_result(false, Some(why)) };
+            }
+            SendResult::InDoubt(why) => {
+                return test_result(false, Some(format!("it may have arrived: {why}")));
+            }
         }
     }
-    answer(true, said)
+    test_result(true, last_receipt)
 }

@@ -17,7 +17,7 @@ use recovery::plan::apply::predecessors::{self, RepeatedLoads};
 use recovery::plan::apply::record::{PlanOutcome, RunRecord};
 use recovery::plan::apply::{apply, select};
 use recovery::plan::artefact::BuiltPlan;
-use recovery::plan::explain::{estimate, verdict};
+use recovery::plan::explain::{format_estimate, format_verdict};
 use recovery::plan::forecast::VerdictState;
 use recovery::plan::{explain, saved};
 
@@ -40,8 +40,8 @@ pub(crate) fn run(args: &PlanApplyArgs, context: &Context) -> CommandResult {
     if let Some(loads) = predecessors::repeated_loads(&state_dir, &plan, &options)? {
         return Err(repeated_loads_error(&loads));
     }
-    let of_repository = Activity::of_repository("restore", &context.repository(None)?);
-    let mut activity = Activity { name: plan.content.name.clone(), ..of_repository };
+    let repository_activity = Activity::of_repository("restore", &context.repository(None)?);
+    let mut activity = Activity { name: plan.content.name.clone(), ..repository_activity };
     activity.add_detail("plan", plan.short_id());
     notify::run_and_report(context, activity, |activity| {
         let outcome = execute(args, context, &plan, &options, &mut activity.findings)?;
@@ -54,12 +54,12 @@ fn repeated_loads_error(loads: &RepeatedLoads) -> Failure {
     let text = format!(
         "nothing was changed: the unfinished run of {} ({}) may have done this already, and doing it again would discard \
          what was written since: {}",
-        escape::text(&loads.name),
-        format::timestamp(loads.began),
+        escape::text(&loads.plan_name),
+        format::timestamp(loads.started_at),
         escape::text(&loads.titles.join("; "))
     );
     let options: Vec<String> =
-        loads.done.iter().map(|id| format!("--assume-done {}", escape::shell(id))).collect();
+        loads.done_steps.iter().map(|id| format!("--assume-done {}", escape::shell(id))).collect();
     let hint = format!("to keep the current data, add {}; to load again, add --restart", options.join(" "));
     Failure::new(ErrorKind::Waiting, text).hint(hint)
 }
@@ -69,13 +69,13 @@ fn is_plan_file(path: &Path) -> bool {
     path.is_file() && path.extension().is_some_and(|end| end == "toml")
 }
 
-/// Applies the plan; errors are also written to `found`, for notifications.
+/// Applies the plan; errors are also written to `findings`, for notifications.
 fn execute(
     args: &PlanApplyArgs,
     context: &Context,
     plan: &BuiltPlan,
     options: &ApplyOptions,
-    found: &mut String,
+    findings: &mut String,
 ) -> CommandResult {
     let state_dir = context.state_dir()?;
     let interrupt = context.interrupt()?;
@@ -84,7 +84,7 @@ fn execute(
     let indexed = repository.load_for_reading(OpenPurpose::Other)?;
     let safeguards = safeguards::safeguards(&choice, context)?;
     let host = selection::event_host(context);
-    let people = ConsoleOperator::new(context.output, args.secret.clone());
+    let operator = ConsoleOperator::new(context.output, args.secret.clone());
     let progress = context.output.progress();
     let run_context = ApplyContext {
         plan,
@@ -92,7 +92,7 @@ fn execute(
         indexed: &indexed,
         state_dir: &state_dir,
         safeguards: &safeguards,
-        operator: &people,
+        operator: &operator,
         monitor: &*progress,
         interrupt,
         clock: context.clock,
@@ -101,27 +101,27 @@ fn execute(
     let record =
         args.cold.with_warm_up(&choice, &*progress, interrupt, |warming| apply(&run_context, warming))?;
     progress.finish();
-    warn(&record, context);
+    print_warnings(&record, context);
     if record.outcome != PlanOutcome::Done {
-        found.push_str(&summary(&record));
+        findings.push_str(&summary(&record));
     }
     if context.output.json {
         context.output.document(&record)?;
     } else {
         context.output.text(&summary(&record))?;
     }
-    let missed = record.verdicts.iter().any(|verdict| verdict.state == VerdictState::Missed);
-    let stays = record.sandbox.as_ref().is_some_and(|removal| !removal.left.is_empty());
+    let missed_objective = record.verdicts.iter().any(|verdict| verdict.state == VerdictState::Missed);
+    let has_sandbox_leftovers = record.sandbox.as_ref().is_some_and(|removal| !removal.left.is_empty());
     Ok(match record.outcome.kind() {
         Some(kind) => CommandOutcome::Reported(kind),
-        None if stays => CommandOutcome::Reported(ErrorKind::Failed),
-        None if missed => CommandOutcome::Reported(ErrorKind::Objective),
+        None if has_sandbox_leftovers => CommandOutcome::Reported(ErrorKind::Failed),
+        None if missed_objective => CommandOutcome::Reported(ErrorKind::Objective),
         None => CommandOutcome::Done,
     })
 }
 
 /// Prints warnings that the outcome alone does not show.
-fn warn(record: &RunRecord, context: &Context) {
+fn print_warnings(record: &RunRecord, context: &Context) {
     if record.done_before {
         let (run, when) = (escape::text(&record.run), format::timestamp(record.finished));
         context.output.warn(&format!("run {run} already applied this plan at {when}; nothing was done now"));
@@ -151,12 +151,12 @@ fn options(args: &PlanApplyArgs) -> ApplyOptions {
         restart: args.restart,
         assume_done: args.assume_done.clone(),
         repeat: args.repeat.clone(),
-        once: args.once.clone(),
+        idempotency_key: args.once.clone(),
     }
 }
 
 fn dry_run(plan: &BuiltPlan, options: &ApplyOptions, context: &Context) -> CommandResult {
-    let chosen = select::select_steps(plan, options)?;
+    let selected_steps = select::select_steps(plan, options)?;
     if context.output.json {
         return context.output.document(&plan.document()?);
     }
@@ -164,9 +164,9 @@ fn dry_run(plan: &BuiltPlan, options: &ApplyOptions, context: &Context) -> Comma
     if !plan.forecast.warm_up.is_empty() {
         text.push_str(&warm_up_line(plan));
     }
-    for step in plan.content.steps.iter().filter(|step| chosen.contains(&step.id)) {
+    for step in plan.content.steps.iter().filter(|step| selected_steps.contains(&step.id)) {
         text.push_str(&format!("# {}: {}\n", escape::text(&step.id), escape::text(&step.title)));
-        for line in explain::lines(step, &plan.content.target.root) {
+        for line in explain::step_lines(step, &plan.content.target.root) {
             text.push_str(&format!("    {}\n", escape::lines(&line).replace('\n', "\n    ")));
         }
     }
@@ -183,25 +183,25 @@ fn warm_up_line(plan: &BuiltPlan) -> String {
     let bytes = plan.forecast.warm_up.iter().map(|pack| pack.bytes).sum();
     format!(
         "# first, with --warm-up: {}, {}, in cold storage when the plan was built\n",
-        format::counted(plan.forecast.warm_up.len() as u64, "pack", "packs"),
+        format::pluralize(plan.forecast.warm_up.len() as u64, "pack", "packs"),
         format::size(bytes)
     )
 }
 
 /// The result of a run, as text.
 pub(crate) fn summary(record: &RunRecord) -> String {
-    let done = record.steps.iter().filter(|step| step.is_done());
+    let completed_steps = record.steps.iter().filter(|step| step.is_done());
     let mut text = format!(
         "run       {} of {}: {}\nsteps     {} of {} done\ntook      {}, including {} waiting for people; \
          predicted {}\n",
         escape::text(&record.run),
         escape::text(&record.name),
         record.outcome.as_str(),
-        format::count(done.count() as u64),
+        format::count(completed_steps.count() as u64),
         format::count(record.steps.len() as u64),
         format::seconds(record.machine_seconds + record.waited_seconds + record.warm_up_seconds),
         format::seconds(record.waited_seconds),
-        estimate(&record.predicted),
+        format_estimate(&record.predicted),
     );
     if record.warm_up_seconds > 0.0 {
         text.push_str(&format!(
@@ -213,7 +213,10 @@ pub(crate) fn summary(record: &RunRecord) -> String {
         let why = step.why.as_deref().unwrap_or_default();
         text.push_str(&format!("{:<9} {}: {}\n", step.state, escape::text(&step.id), escape::lines(why)));
     }
-    record.verdicts.iter().for_each(|one| text.push_str(&format!("{}\n", escape::text(&verdict(one)))));
+    record
+        .verdicts
+        .iter()
+        .for_each(|one| text.push_str(&format!("{}\n", escape::text(&format_verdict(one)))));
     if let Some(removal) = &record.sandbox
         && removal.left.is_empty()
     {

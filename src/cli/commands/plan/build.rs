@@ -12,10 +12,10 @@ use engine::repo::open::prefetch::OpenPurpose;
 use engine::text::{escape, format};
 use recovery::plan::apply::housekeeping::PLANS_KEPT;
 use recovery::plan::apply::interrupted::interrupted_runs;
-use recovery::plan::apply::record::history;
+use recovery::plan::apply::record::past_timings;
 use recovery::plan::artefact::{BuiltPlan, PlanStep};
 use recovery::plan::build::{BuildContext, build, hash};
-use recovery::plan::explain::{describe_warm_up, estimate, verdict_lines};
+use recovery::plan::explain::{describe_warm_up, format_estimate, verdict_lines};
 use recovery::plan::file::model::PlanFile;
 use recovery::plan::saved;
 
@@ -34,9 +34,9 @@ pub(crate) fn run(args: &PlanBuildArgs, context: &Context) -> CommandResult {
         context.output.text(&summary(&plan))?;
     }
     Ok(match () {
-        () if !plan.forecast.fits() => CommandOutcome::Reported(ErrorKind::Failed),
+        () if !plan.forecast.has_enough_space() => CommandOutcome::Reported(ErrorKind::Failed),
         () if plan.forecast.missing > 0 => CommandOutcome::Reported(ErrorKind::Partial),
-        () if plan.forecast.is_missed() => CommandOutcome::Reported(ErrorKind::Objective),
+        () if plan.forecast.misses_objective() => CommandOutcome::Reported(ErrorKind::Objective),
         () => CommandOutcome::Done,
     })
 }
@@ -58,7 +58,7 @@ pub(crate) fn build_or_resume(path: &Path, restart: bool, context: &Context) -> 
     if !context.output.json {
         context.output.note(summary(&plan).trim_end());
     }
-    if plan.forecast.fits() {
+    if plan.forecast.has_enough_space() {
         Ok(plan)
     } else {
         Err(Failure::new(ErrorKind::Failed, "there is not enough space for what the plan restores"))
@@ -70,7 +70,7 @@ fn build_and_save(source: &str, file: &PlanFile, context: &Context) -> Result<Bu
     let repository = opening::with_role(context, None, Role::Restorer, "planning a restore")?;
     let indexed = repository.load_for_reading(OpenPurpose::Other)?;
     let state_dir = context.state_dir()?;
-    let past = history(&state_dir)?;
+    let run_history = past_timings(&state_dir)?;
     let progress = context.output.progress();
     let build_context = BuildContext {
         file,
@@ -79,7 +79,7 @@ fn build_and_save(source: &str, file: &PlanFile, context: &Context) -> Result<Bu
         own_hosts: &selection::own_hosts(context)?,
         safeguards: &safeguards::safeguards(&context.repository(None)?, context)?,
         state_dir: &state_dir,
-        history: &past,
+        history: &run_history,
         now: context.clock.now(),
         monitor: &*progress,
         interrupt,
@@ -121,12 +121,12 @@ fn summary(plan: &BuiltPlan) -> String {
     text.push_str(&format!(
         "steps     {} in {}\ndata      {} in {}; {} to fetch in {}\nexpected  {}\n",
         format::count(content.steps.len() as u64),
-        format::counted(content.components.len() as u64, "component", "components"),
+        format::pluralize(content.components.len() as u64, "component", "components"),
         format::size(bytes),
-        format::counted(entries, "entry", "entries"),
+        format::pluralize(entries, "entry", "entries"),
         format::size(fetch),
-        format::counted(requests, "request", "requests"),
-        estimate(&plan.forecast.total),
+        format::pluralize(requests, "request", "requests"),
+        format_estimate(&plan.forecast.total),
     ));
     if !plan.forecast.warm_up.is_empty() {
         text.push_str(&format!("cold      {}\n", describe_warm_up(&plan.forecast)));

@@ -37,7 +37,7 @@ pub(crate) fn list(args: &PlanRunsArgs, context: &Context) -> CommandResult {
     let records = if args.repository {
         signed_records(&repository(context)?, context)?
     } else {
-        let paths = record::runs(&context.state_dir()?)?;
+        let paths = record::run_record_paths(&context.state_dir()?)?;
         paths.iter().filter_map(|path| read_one(path)).collect()
     };
     let unfinished = if args.repository { Vec::new() } else { interrupted_runs(&context.state_dir()?) };
@@ -52,7 +52,7 @@ pub(crate) fn list(args: &PlanRunsArgs, context: &Context) -> CommandResult {
     let mut table = TextTable::from_header("RUN  PLAN…  OUTCOME  #TOOK  #EXPECTED  SIGNED");
     for record in &records {
         let signed = if record.evidence.is_some() { "yes" } else { "no" };
-        table.row([
+        table.add_row([
             record.run.clone(),
             record.name.clone(),
             record.outcome.as_str().to_owned(),
@@ -61,16 +61,16 @@ pub(crate) fn list(args: &PlanRunsArgs, context: &Context) -> CommandResult {
             signed.to_owned(),
         ]);
     }
-    let recorded = |run: &&InterruptedRun| records.iter().any(|record| record.run == run.run);
-    for run in unfinished.iter().filter(|run| !recorded(run)) {
+    let is_recorded = |run: &&InterruptedRun| records.iter().any(|record| record.run == run.run);
+    for run in unfinished.iter().filter(|run| !is_recorded(run)) {
         let (run, name) = (run.run.clone(), run.name.clone());
-        table.row([run, name, "cut off".into(), String::new(), String::new(), "no".into()]);
+        table.add_row([run, name, "cut off".into(), String::new(), String::new(), "no".into()]);
     }
     context.output.table(&table)?;
     if !unfinished.is_empty() {
         let line = |run: &InterruptedRun| {
-            let (name, done, all) = (escape::text(&run.name), run.steps_done, run.steps);
-            format!("  {}   # {name}: {done} of {all} steps are done\n", run.command())
+            let (name, done, total) = (escape::text(&run.name), run.steps_done, run.steps);
+            format!("  {}   # {name}: {done} of {total} steps are done\n", run.resume_command())
         };
         let lines: String = unfinished.iter().map(line).collect();
         context.output.text(&format!("\nNot finished; to continue:\n{lines}"))?;
@@ -99,7 +99,7 @@ fn signed_records(repository: &Repository, context: &Context) -> Result<Vec<RunR
     let (mut records, mut ignored) = (Vec::new(), Vec::new());
     for run in evidence::runs(repository).map_err(to_failure)? {
         let last = evidence::latest_evidence(repository, &run).map_err(to_failure)?;
-        records.extend(last.found.map(|found| found.record.body.record));
+        records.extend(last.evidence.map(|found| found.record.body.record));
         ignored.extend(last.ignored);
     }
     for what in summarise_ignored(ignored, EVIDENCE_PREFIX) {
@@ -121,8 +121,8 @@ pub(crate) fn show(name: &str, context: &Context) -> CommandResult {
         None => {
             let found = evidence::latest_evidence(&repository(context)?, &run);
             let found = found.map_err(|error| Failure::from(PlanError::Evidence(error)))?;
-            let nothing = || Failure::usage(format!("there is no run {}", escape::text(&run)));
-            found.found.ok_or_else(nothing)?.record.body.record
+            let no_run_error = || Failure::usage(format!("there is no run {}", escape::text(&run)));
+            found.evidence.ok_or_else(no_run_error)?.record.body.record
         }
     };
     if context.output.json {
@@ -132,7 +132,7 @@ pub(crate) fn show(name: &str, context: &Context) -> CommandResult {
     for step in &record.steps {
         let expected =
             step.predicted.as_ref().map(|bar| format::seconds(bar.expected_seconds)).unwrap_or_default();
-        table.row([step.id.clone(), step.state.to_string(), format::seconds(step.seconds), expected]);
+        table.add_row([step.id.clone(), step.state.to_string(), format::seconds(step.seconds), expected]);
     }
     context.output.text(&summary(&record))?;
     context.output.table(&table)
@@ -149,7 +149,7 @@ pub(crate) fn verify(name: &str, context: &Context) -> CommandResult {
         context.output.document(&object! { schema, holds, #[serde(flatten)] finding: &finding })?;
     } else {
         let mut text = format!("run       {}, {} of its journal\n", escape::text(&run), {
-            format::counted(finding.lines, "line", "lines")
+            format::pluralize(finding.lines, "line", "lines")
         });
         if let (Some(key), Some(signer), Some(host)) = (&finding.evidence, &finding.signer, &finding.host) {
             let when = finding.time.map(format::timestamp).unwrap_or_default();
@@ -176,17 +176,17 @@ pub(crate) fn verify(name: &str, context: &Context) -> CommandResult {
 
 /// Expands the prefix `name` to a unique run id, searching this machine and then the repository.
 fn resolve_run_id(name: &str, context: &Context, state_dir: &Path) -> Result<String, Failure> {
-    let here = record::runs(state_dir)?;
-    let run = |path: &Path| path.file_stem()?.to_str()?.strip_prefix("run-").map(str::to_owned);
-    let mut known: Vec<String> = here.iter().filter_map(|path| run(path)).collect();
-    known.retain(|run| run.starts_with(name));
-    if known.is_empty() {
+    let local_paths = record::run_record_paths(state_dir)?;
+    let run_id_of = |path: &Path| path.file_stem()?.to_str()?.strip_prefix("run-").map(str::to_owned);
+    let mut run_ids: Vec<String> = local_paths.iter().filter_map(|path| run_id_of(path)).collect();
+    run_ids.retain(|run| run.starts_with(name));
+    if run_ids.is_empty() {
         let to_failure = |error| Failure::from(PlanError::Evidence(error));
-        known = evidence::runs(&repository(context)?).map_err(to_failure)?;
-        known.retain(|run| run.starts_with(name));
+        run_ids = evidence::runs(&repository(context)?).map_err(to_failure)?;
+        run_ids.retain(|run| run.starts_with(name));
     }
     let hint = "`lifeboat plan runs` lists the runs of this machine, and --repository lists all signed runs";
-    match known.as_slice() {
+    match run_ids.as_slice() {
         [run] => Ok(run.clone()),
         [] => Err(Failure::usage(format!(
             "there is no run {} in {} or in the repository",

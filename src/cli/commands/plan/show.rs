@@ -28,10 +28,10 @@ pub(crate) fn show(args: &PlanShowArgs, context: &Context) -> CommandResult {
     };
     let output = &context.output;
     // A plan can be read without its repository.
-    let holds = safeguards::protected(context.repository(None).ok().as_ref(), context)?.in_use();
+    let in_use = safeguards::protected_paths(context.repository(None).ok().as_ref(), context)?.dirs_in_use();
     let target = &plan.content.target;
     for disk in &target.disks {
-        if let Err(error) = disks::ensure_unused(&disk.disk.place, &target.root, &holds) {
+        if let Err(error) = disks::ensure_unused(&disk.disk.place, &target.root, &in_use) {
             output.warn(&format!(
                 "warning: this plan cannot be applied now: {}",
                 escape::text(&error.to_string())
@@ -54,21 +54,27 @@ pub(crate) fn diff(args: &PlanDiffArgs, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
     let find = |name| saved::find(&state_dir, name).map_err(Failure::from);
     let (old, new) = (find(&args.old)?, find(&args.new)?);
-    let found = recovery::plan::diff::diff((&old.id, &old.content), (&new.id, &new.content))?;
+    let plan_diff = recovery::plan::diff::diff((&old.id, &old.content), (&new.id, &new.content))?;
     if context.output.json {
-        return context.output.document(&found);
+        return context.output.document(&plan_diff);
     }
     let mut text = String::new();
-    for change in &found.changes {
-        let side = |value: &Option<String>| escape::text(value.as_deref().unwrap_or("nothing")).into_owned();
+    for change in &plan_diff.changes {
+        let format_value =
+            |value: &Option<String>| escape::text(value.as_deref().unwrap_or("nothing")).into_owned();
         text.push_str(&match change.change {
-            "added" => format!("+ {}: {}\n", escape::text(&change.what), side(&change.new)),
-            "removed" => format!("- {}: {}\n", escape::text(&change.what), side(&change.old)),
-            _ => format!("~ {}: {} → {}\n", escape::text(&change.what), side(&change.old), side(&change.new)),
+            "added" => format!("+ {}: {}\n", escape::text(&change.what), format_value(&change.new)),
+            "removed" => format!("- {}: {}\n", escape::text(&change.what), format_value(&change.old)),
+            _ => format!(
+                "~ {}: {} → {}\n",
+                escape::text(&change.what),
+                format_value(&change.old),
+                format_value(&change.new)
+            ),
         });
     }
     context.output.text(&text)?;
-    if found.changes.is_empty() {
+    if plan_diff.changes.is_empty() {
         context.output.note("the plans are equivalent");
     }
     Ok(CommandOutcome::Done)
@@ -82,17 +88,22 @@ pub(crate) fn verify(args: &PlanVerifyArgs, context: &Context) -> CommandResult 
     let plan = saved::find(&state_dir, &args.plan)?;
     let repository = opening::repository(context, None, Role::Restorer)?;
     let indexed = repository.load_index()?;
-    let is_begun = housekeeping::active_journal_path(&state_dir, &plan.id).exists();
-    let found = changes(&plan, &indexed, is_begun)?;
+    let has_started = housekeeping::active_journal_path(&state_dir, &plan.id).exists();
+    let differences = changes(&plan, &indexed, has_started)?;
     if context.output.json {
         let schema = "lifeboat.plan-verify/1";
-        let document = object! { schema, plan: &plan.id, fits: found.is_empty(), changes: &found };
+        let document =
+            object! { schema, plan: &plan.id, fits: differences.is_empty(), changes: &differences };
         context.output.document(&document)?;
-    } else if found.is_empty() {
+    } else if differences.is_empty() {
         context.output.text(&format!("plan {} is still valid\n", plan.short_id()))?;
     } else {
-        let lines: Vec<String> = found.iter().map(|line| format!("{}\n", escape::text(line))).collect();
+        let lines: Vec<String> = differences.iter().map(|line| format!("{}\n", escape::text(line))).collect();
         context.output.text(&lines.concat())?;
     }
-    Ok(if found.is_empty() { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Failed) })
+    Ok(if differences.is_empty() {
+        CommandOutcome::Done
+    } else {
+        CommandOutcome::Reported(ErrorKind::Failed)
+    })
 }

@@ -18,23 +18,24 @@ use engine::store::key::ObjectKey;
 use engine::store::kind::ObjectKind;
 use engine::text::{escape, format};
 
-/// Prints all warnings. `clean` is the last time at which the repository is assumed to be uncompromised.
+/// Prints all warnings. `clean_time` is the last time at which the repository is assumed to be uncompromised.
 pub(crate) fn warn(
     context: &Context,
     plan: &RecoverPlan,
     repository: &Repository,
-    clean: Timestamp,
+    clean_time: Timestamp,
 ) -> Result<(), Failure> {
     let history = &plan.history;
     warn_of_rewritten(context, plan, repository);
     warn_of_silenced(context, history, repository)?;
-    let is_later =
-        |key: &&ObjectKey| history.is_visible(key.as_str()) && history.created(key.as_str()) > Some(clean);
-    let later: Vec<&str> = history.objects.keys().filter(is_later).map(ObjectKey::as_str).collect();
+    let is_later = |key: &&ObjectKey| {
+        history.is_visible(key.as_str()) && history.created_at(key.as_str()) > Some(clean_time)
+    };
+    let later_keys: Vec<&str> = history.objects.keys().filter(is_later).map(ObjectKey::as_str).collect();
     let published =
-        later.iter().filter_map(|key| key.strip_prefix(ObjectKind::Runbook.prefix())?.split_once('/'));
+        later_keys.iter().filter_map(|key| key.strip_prefix(ObjectKind::Runbook.prefix())?.split_once('/'));
     let published: BTreeSet<_> = published.map(|(name, _)| escape::text(name).into_owned()).collect();
-    let time = format::rfc3339(clean);
+    let time = format::rfc3339(clean_time);
     if !published.is_empty() {
         context.output.warning(&format!(
             "published since {time}: {}; a new machine would run their commands; if an attacker did that, restore the \
@@ -42,7 +43,7 @@ pub(crate) fn warn(
             Vec::from_iter(published).join(", ")
         ));
     }
-    let slots = later.iter().filter_map(|key| slots::slot_name(key));
+    let slots = later_keys.iter().filter_map(|key| slots::slot_name(key));
     for slot in slots.filter(|slot| *slot != repository.keyring().origin()).map(escape::text) {
         context.output.warning(&format!(
             "key slot {slot} was added since {time}; if an attacker did that: lifeboat key remove {slot}"
@@ -58,10 +59,10 @@ fn warn_of_rewritten(context: &Context, plan: &RecoverPlan, repository: &Reposit
     let revived: HashSet<SnapshotId> = plan.revival.revived.iter().map(|one| one.snapshot.id).collect();
     for snapshot in listed.iter().flat_map(|entry| &entry.snapshot) {
         if let Some(original) = snapshot.replaces.filter(|id| revived.contains(id)) {
-            let (original, own) = (original.short(), snapshot.id.short());
+            let (original, rewritten) = (original.short(), snapshot.id.short());
             context.output.warning(&format!(
-                "{original} is recovered, but its rewritten version {own} still replaces it; if an attacker rewrote it: \
-                 lifeboat forget {own}"
+                "{original} is recovered, but its rewritten version {rewritten} still replaces it; if an attacker rewrote it: \
+                 lifeboat forget {rewritten}"
             ));
         }
     }
@@ -73,9 +74,9 @@ fn warn_of_silenced(
     history: &VersionHistory,
     repository: &Repository,
 ) -> Result<(), Failure> {
-    let all = HostNotes::read(repository)?.valid;
-    for note in notes::partition_current(&all, &Default::default()).0 {
-        let is_since = |time| history.created(&note.key).is_none_or(|stored| stored > time);
+    let valid_notes = HostNotes::read(repository)?.valid;
+    for note in notes::partition_current(&valid_notes, &Default::default()).0 {
+        let is_since = |time| history.created_at(&note.key).is_none_or(|stored| stored > time);
         let is_silent = note
             .body
             .directive()

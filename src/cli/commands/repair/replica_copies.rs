@@ -24,7 +24,7 @@ pub(crate) struct ReplicaRepairs {
     pub replaced: Vec<String>,
     /// Objects that were copied to the replicas that lacked them.
     pub added: Vec<String>,
-    pub kept_aside: Vec<String>,
+    pub quarantined: Vec<String>,
 }
 
 /// Makes the replicas equal. Objects without a good copy are left to the rest of the repair, which may still
@@ -50,51 +50,52 @@ fn sync_replicas(
     copies: &mut ReplicaRepairs,
 ) -> Result<(), Failure> {
     let client = repository.client();
-    let members = replicas::set_of(client)?.members();
-    let quick = replicas::with_short_timeout(&context.repository(None)?);
+    let members = replicas::replica_set(client)?.members();
+    let short_timeout_choice = replicas::with_short_timeout(&context.repository(None)?);
     // A replica that has lost only its config is not an unmounted disk: the redundant copy of the config identifies it.
     for member in members.iter().filter(|member| member.store().is_none()) {
-        if let Ok(store) =
-            opening::single_store(context, &quick, &member.spec.url).map(|one| Arc::clone(one.store()))
+        if let Ok(store) = opening::single_store(context, &short_timeout_choice, &member.spec.url)
+            .map(|one| Arc::clone(one.store()))
             && detect_contents(client, &*store)
                 .is_ok_and(|site| site == StoreContents::Repository(repository.id()))
         {
             member.include(store);
         }
     }
-    let mut keep = |key: &ObjectKey, bad: &Bytes| {
-        quarantine::save_body(repository, key, bad).map(|kept| copies.kept_aside.push(kept)).is_ok()
+    let mut quarantine = |key: &ObjectKey, bad_copy: &Bytes| {
+        quarantine::save_body(repository, key, bad_copy).map(|kept| copies.quarantined.push(kept)).is_ok()
     };
     copies.replaced = heal(
         repository,
         CompareDepth::Metadata,
         is_dry_run,
         (&*context.output.progress(), context.interrupt()?),
-        &mut keep,
+        &mut quarantine,
     )?
     .repaired;
     if !is_dry_run {
         // Otherwise a removed key slot could be copied back.
         removal::delete_all_leftovers(client)?;
     }
-    let compared = status::compare(context, client, CompareDepth::Listings)?.replicas;
-    let missing: BTreeSet<String> = compared.iter().flat_map(|one| &one.missing).cloned().collect();
+    let diffs = status::compare(context, client, CompareDepth::Listings)?.replicas;
+    let missing: BTreeSet<String> = diffs.iter().flat_map(|one| &one.missing).cloned().collect();
     let is_behind = |at: &usize| {
-        compared[*at].is_reachable && !(compared[*at].missing.is_empty() && members[*at].queue.is_empty())
+        diffs[*at].is_reachable && !(diffs[*at].missing.is_empty() && members[*at].queue.is_empty())
     };
-    let which: Vec<usize> = (0..compared.len()).filter(is_behind).collect();
-    if is_dry_run || which.is_empty() {
+    let behind_indices: Vec<usize> = (0..diffs.len()).filter(is_behind).collect();
+    if is_dry_run || behind_indices.is_empty() {
         copies.added = missing.into_iter().collect();
         return Ok(());
     }
     let (progress, interrupt) = (context.output.progress(), context.interrupt()?);
-    let filling =
-        SyncContext { spare_rules: spare::SPARE_RULES, monitor: &*progress, interrupt, until: None };
-    let filled = client.with_replicas(|set| set.sync(&which, &missing, &filling)).unwrap_or_default();
+    let sync_context =
+        SyncContext { spare_rules: spare::SPARE_RULES, monitor: &*progress, interrupt, deadline: None };
+    let sync_stats =
+        client.with_replicas(|set| set.sync(&behind_indices, &missing, &sync_context)).unwrap_or_default();
     progress.finish();
-    filled.iter().flat_map(|one| &one.failures).for_each(|failure| context.output.warning(failure));
-    let after = status::compare(context, client, CompareDepth::Listings)?.replicas;
-    let left: BTreeSet<String> = after.into_iter().flat_map(|one| one.missing).collect();
-    copies.added = (&missing - &left).into_iter().collect();
+    sync_stats.iter().flat_map(|one| &one.failures).for_each(|failure| context.output.warning(failure));
+    let diffs_after = status::compare(context, client, CompareDepth::Listings)?.replicas;
+    let still_missing: BTreeSet<String> = diffs_after.into_iter().flat_map(|one| one.missing).collect();
+    copies.added = (&missing - &still_missing).into_iter().collect();
     Ok(())
 }

@@ -14,21 +14,21 @@ use crate::cli::commands::repair::replica_copies::ReplicaRepairs;
 const FINDINGS_SHOWN: usize = 20;
 
 /// Lists the findings that the repair will try to fix.
-pub(crate) fn print_plan(context: &Context, found: &CheckReport) -> CommandResult {
+pub(crate) fn print_plan(context: &Context, report: &CheckReport) -> CommandResult {
     if context.output.json || context.output.quiet {
         return Ok(CommandOutcome::Done);
     }
     let is_planned =
         |one: &&CheckFinding| one.severity != CheckSeverity::Accepted && one.remedy == Remedy::Repair;
-    context.output.text(&format_findings("to repair", found.findings.iter().filter(is_planned).collect()))
+    context.output.text(&format_findings("to repair", report.findings.iter().filter(is_planned).collect()))
 }
 
 /// Lists the damage that the repair leaves.
-pub(crate) fn remaining_damage(found: &CheckReport, is_dry_run: bool) -> String {
-    let is_left = |one: &&CheckFinding| {
+pub(crate) fn remaining_damage(report: &CheckReport, is_dry_run: bool) -> String {
+    let remains = |one: &&CheckFinding| {
         one.severity == CheckSeverity::Damage && (!is_dry_run || one.remedy.needs_decision())
     };
-    format_findings("not repaired", found.findings.iter().filter(is_left).collect())
+    format_findings("not repaired", report.findings.iter().filter(remains).collect())
 }
 
 fn format_findings(heading: &str, findings: Vec<&CheckFinding>) -> String {
@@ -52,11 +52,11 @@ pub(crate) fn print_result(
     is_dry_run: bool,
 ) -> CommandResult {
     if report.decisions_dropped > 0 {
-        let (one, many) = ("decision about snapshots", "decisions about snapshots");
+        let (singular, plural) = ("decision about snapshots", "decisions about snapshots");
         context.output.warn(&format!(
             "{} had no intact copy: check `lifeboat snapshots`, and repeat any `forget` or `protect` \
              that was lost",
-            format::counted(report.decisions_dropped, one, many),
+            format::pluralize(report.decisions_dropped, singular, plural),
         ));
     }
     for (name, why) in &report.packs_unusable {
@@ -68,24 +68,24 @@ pub(crate) fn print_result(
     let mut lines: Vec<String> = Vec::new();
     lines.extend(copies.replaced.iter().map(|name| format!("bad copies of {name} replaced")));
     if !copies.added.is_empty() {
-        let count = format::counted(copies.added.len() as u64, "object", "objects");
+        let count = format::pluralize(copies.added.len() as u64, "object", "objects");
         lines.push(format!("{count} copied to the replicas that lacked them"));
     }
     lines.extend(report.objects_mended.iter().map(|name| format!("{name} rewritten")));
     lines.extend(report.leftovers_deleted.iter().map(|name| format!("remains of {name} removed")));
     lines.extend(repair_objects::sidecars_added_line(report.sides_added));
     if report.chunks_rescued > 0 {
-        let chunks = format::counted(report.chunks_rescued, "intact chunk", "intact chunks");
+        let chunks = format::pluralize(report.chunks_rescued, "intact chunk", "intact chunks");
         lines.push(format!("{chunks} copied out of damaged packs"));
     }
     lines.push(format!(
         "{} added back to the index, {} replaced",
-        format::counted(report.packs_indexed, "pack", "packs"),
-        format::counted(report.segments_replaced, "damaged segment", "damaged segments"),
+        format::pluralize(report.packs_indexed, "pack", "packs"),
+        format::pluralize(report.segments_replaced, "damaged segment", "damaged segments"),
     ));
     lines.extend(report.kept_aside.iter().map(|place| format!("the previous contents are kept as {place}")));
-    let would = if is_dry_run { "would be done: " } else { "" };
-    context
-        .output
-        .text(&lines.iter().map(|line| format!("{would}{}\n", escape::text(line))).collect::<String>())
+    let dry_run_prefix = if is_dry_run { "would be done: " } else { "" };
+    context.output.text(
+        &lines.iter().map(|line| format!("{dry_run_prefix}{}\n", escape::text(line))).collect::<String>(),
+    )
 }

@@ -34,7 +34,7 @@ pub(crate) fn repair(
             ..SidecarRepairReport::default()
         });
     }
-    let reach = if args.quick {
+    let scope = if args.quick {
         RepairScope::Damaged
     } else if context.repository(None)?.stores().are_buckets() {
         RepairScope::Unprotected
@@ -46,7 +46,7 @@ pub(crate) fn repair(
         context,
         repository,
         &plan.findings.iter().flat_map(|one| ObjectKey::new(&one.object)).collect(),
-        reach,
+        scope,
     )
 }
 
@@ -55,14 +55,14 @@ pub(crate) fn run(
     context: &Context,
     repository: &Repository,
     damaged: &BTreeSet<ObjectKey>,
-    reach: RepairScope,
+    scope: RepairScope,
 ) -> Result<SidecarRepairReport, Failure> {
     let indexed = repository.clone().load_index()?;
-    let done = repair_objects::run(context, &indexed, damaged, (reach, None))?;
-    let mut known = indexed.damage().clone();
-    done.update(&mut known, context.clock.now());
-    if known != *indexed.damage() {
-        save_damage(context, &indexed, &known);
+    let report = repair_objects::run(context, &indexed, damaged, (scope, None))?;
+    let mut known_damage = indexed.damage().clone();
+    report.update_known_damage(&mut known_damage, context.clock.now());
+    if known_damage != *indexed.damage() {
+        save_damage(context, &indexed, &known_damage);
     }
-    if context.interrupt()?.is_set() { Err(CollectError::Interrupted.into()) } else { Ok(done) }
+    if context.interrupt()?.is_set() { Err(CollectError::Interrupted.into()) } else { Ok(report) }
 }

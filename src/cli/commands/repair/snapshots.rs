@@ -41,12 +41,12 @@ pub(crate) struct DamagedSnapshot {
     pub backup_of: Option<String>,
 }
 
-/// Adds the damaged snapshots to `found`. After an error, it still lists the snapshots replaced so far.
+/// Adds the damaged snapshots to `damaged`. After an error, it still lists the snapshots replaced so far.
 pub(crate) fn repair(
     context: &Context,
     repository: &Repository,
     is_dry_run: bool,
-    found: &mut Vec<DamagedSnapshot>,
+    damaged: &mut Vec<DamagedSnapshot>,
 ) -> Result<(), Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let protected = protections::read(repository, context.clock.now())?;
@@ -55,7 +55,7 @@ pub(crate) fn repair(
     };
     // The index is read after the snapshots were listed, so it contains everything that they need.
     let SnapshotList { snapshots, unreadable, .. } = SnapshotList::read(client, keyring)?;
-    found.extend(unreadable.into_iter().filter(|one| !one.is_withheld).map(|one| DamagedSnapshot {
+    damaged.extend(unreadable.into_iter().filter(|one| !one.is_withheld).map(|one| DamagedSnapshot {
         snapshot: one.id,
         new: None,
         lost: LostEntries::default(),
@@ -66,13 +66,13 @@ pub(crate) fn repair(
     }));
     let indexed = repository.clone().load_index()?;
     let progress = context.output.progress();
-    let (monitor, interrupt, threads) = (&*progress, context.interrupt()?, parallel::workers(0));
-    let reading = BrowseContext { repository: &indexed, monitor, interrupt, threads };
-    let remaking = remake::RemakeContext::of(&reading, context.clock);
-    let mut salvager = Salvager::new(&reading, &snapshots, &remaking);
+    let (monitor, interrupt, threads) = (&*progress, context.interrupt()?, parallel::worker_count(0));
+    let browse_context = BrowseContext { repository: &indexed, monitor, interrupt, threads };
+    let remake_context = remake::RemakeContext::of(&browse_context, context.clock);
+    let mut salvager = Salvager::new(&browse_context, &snapshots, &remake_context);
     progress.event(MonitorEvent::Stage("looking for lost data"));
     for old in &snapshots {
-        let (mut lost, fault, remedy) = match salvager.losses(old) {
+        let (mut lost, fault, remedy) = match salvager.find_losses(old) {
             Ok(lost) if lost.count == 0 => continue,
             Ok(lost) if protected.contains_key(&old.id) => {
                 (lost, Some("it is protected"), Remedy::GiveUpData)
@@ -82,9 +82,9 @@ pub(crate) fn repair(
             }
             lost => (lost?, None, Remedy::GiveUpData),
         };
-        let away = client.unreachable_replicas();
-        if !away.is_empty() {
-            return Err(RemakeError::ReplicaUnreachable { away: away.join(", ") }.into());
+        let unreachable = client.unreachable_replicas();
+        if !unreachable.is_empty() {
+            return Err(RemakeError::ReplicaUnreachable { away: unreachable.join(", ") }.into());
         }
         let mut new = None;
         if fault.is_none() && !is_dry_run {
@@ -96,16 +96,16 @@ pub(crate) fn repair(
         let backup_of = (new.is_none() && !snapshots.iter().any(is_later)).then(|| old.host.clone());
         let remedy = if new.is_some() { Remedy::None } else { unless_protected(old.id, remedy) };
         let (fault, name) = (fault.map(str::to_owned), describe(old));
-        found.push(DamagedSnapshot { snapshot: old.id, new, lost, fault, name, remedy, backup_of });
+        damaged.push(DamagedSnapshot { snapshot: old.id, new, lost, fault, name, remedy, backup_of });
     }
     progress.finish();
     Ok(())
 }
 
 /// Lists what each snapshot has lost.
-pub(crate) fn text(found: &[DamagedSnapshot]) -> String {
+pub(crate) fn text(damaged: &[DamagedSnapshot]) -> String {
     let mut lines = Vec::new();
-    for DamagedSnapshot { new, lost, fault, name, .. } in found {
+    for DamagedSnapshot { new, lost, fault, name, .. } in damaged {
         lines.push(match (fault, new) {
             (Some(why), _) => format!("{name} is not replaced: {why}"),
             (None, Some(new)) => format!("{name} is replaced by {}", new.short()),
@@ -118,7 +118,7 @@ pub(crate) fn text(found: &[DamagedSnapshot]) -> String {
             lines.push(format!("    and {} more", format::count(lost.count - LOST_PATHS_SHOWN as u64)));
         }
     }
-    if !found.is_empty() && found.iter().all(|one| one.new.is_some()) {
+    if !damaged.is_empty() && damaged.iter().all(|one| one.new.is_some()) {
         lines.push(
             "`lifeboat prune --max-unused 0%` deletes the damaged snapshots and packs; until then, \
              `lifeboat undelete` recovers the snapshots"

@@ -6,7 +6,7 @@ use context::opening;
 use context::{Context, RepositoryChoice};
 use engine::base::error_kind::ErrorKind;
 use engine::store::replicas::compare::CompareDepth;
-use engine::store::replicas::spec::{self, PRIMARY, ReplicaRole, ReplicaSpec};
+use engine::store::replicas::spec::{self, PRIMARY_NAME, ReplicaRole, ReplicaSpec};
 use engine::text::escape;
 use monitoring::health::record::RunMetrics;
 
@@ -42,8 +42,8 @@ pub(crate) fn add(args: &ReplicaAddArgs, context: &Context) -> CommandResult {
     // Create nothing unless there is a repository to copy.
     opening::store_and_config(context, &choice)?.1.map_err(|error| Failure::from(&error))?;
     choice.replicas = extended.replicas;
-    let only = ReplicaSyncArgs { names: vec![args.name.clone()], deep: false, from: None };
-    let outcome = sync::run_with(&only, &choice, context, &mut RunMetrics::default(), |synced, _| {
+    let sync_args = ReplicaSyncArgs { names: vec![args.name.clone()], deep: false, from: None };
+    let outcome = sync::run_with(&sync_args, &choice, context, &mut RunMetrics::default(), |synced, _| {
         context.output.document(&object! {
             schema: "lifeboat.replica-add/1",
             #[serde(flatten)] synced: synced.first(),
@@ -72,7 +72,7 @@ fn extend(args: &ReplicaAddArgs, choice: &mut RepositoryChoice) -> Result<Option
         (Some(_), _) => return Ok(None),
     };
     if choice.replicas.is_empty() {
-        choice.replicas.push(ReplicaSpec::new(PRIMARY, choice.url.clone()));
+        choice.replicas.push(ReplicaSpec::new(PRIMARY_NAME, choice.url.clone()));
     }
     let weight = args.weight.unwrap_or(1);
     // It does not count towards the quorum before the configuration says so.
@@ -95,8 +95,8 @@ fn extend(args: &ReplicaAddArgs, choice: &mut RepositoryChoice) -> Result<Option
 }
 
 pub(crate) fn heal(context: &Context, metrics: &mut RunMetrics) -> CommandResult {
-    let all = ReplicaSyncArgs { names: Vec::new(), deep: true, from: None };
-    sync::run_with(&all, &context.repository(None)?, context, metrics, |synced, healed| {
+    let sync_args = ReplicaSyncArgs { names: Vec::new(), deep: true, from: None };
+    sync::run_with(&sync_args, &context.repository(None)?, context, metrics, |synced, healed| {
         let (repaired, unrepaired) = (&healed.repaired, &healed.unrepaired);
         context.output.document(&object! { schema: "lifeboat.replica-heal/1", synced, repaired, unrepaired })
     })
@@ -108,9 +108,9 @@ pub(crate) fn verify(context: &Context, is_deep: bool) -> CommandResult {
     if comparison.objects == 0 {
         config.map_err(|error| Failure::from(&error))?;
     }
-    let lacks = comparison.replicas.iter().any(|one| one.is_reachable && !one.missing.is_empty());
+    let has_missing = comparison.replicas.iter().any(|one| one.is_reachable && !one.missing.is_empty());
     let outcome =
-        if lacks { CommandOutcome::Reported(ErrorKind::Damage) } else { status::outcome(&comparison) };
+        if has_missing { CommandOutcome::Reported(ErrorKind::Damage) } else { status::outcome(&comparison) };
     if context.output.json {
         context.output.document(&object! {
             schema: "lifeboat.replica-verify/1",

@@ -21,22 +21,22 @@ use crate::cli::commands::replica::{ReplicaRemoveArgs, status};
 pub(crate) fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let (client, _) = opening::store_and_config(context, &choice)?;
-    let members = replicas::set_of(&client)?.members();
-    let at = members
+    let members = replicas::replica_set(&client)?.members();
+    let index = members
         .iter()
         .position(|member| member.spec.name == args.name)
         .ok_or_else(|| Failure::usage(format!("there is no replica `{}`", args.name)))?;
-    let left: Vec<_> =
+    let remaining: Vec<_> =
         members.iter().map(|one| one.spec.clone()).filter(|one| one.name != args.name).collect();
-    if let Some(why) = spec::validation_error(&left, None) {
+    if let Some(why) = spec::validation_error(&remaining, None) {
         return Err(Failure::usage(format!("without `{}`, {why}", args.name)));
     }
-    let (comparison, clearance) =
-        status::compare_with_clearance(context, &client, CompareDepth::deep_if(args.delete_objects))?;
-    if !comparison.replicas[at].is_reachable {
-        return Err(unreadable(&args.name));
+    let (comparison, permit) =
+        status::compare_with_permit(context, &client, CompareDepth::deep_if(args.delete_objects))?;
+    if !comparison.replicas[index].is_reachable {
+        return Err(unreadable_error(&args.name));
     }
-    let redundant = check_redundant(&comparison, clearance.as_ref(), at, &client)?;
+    let redundant = check_redundant(&comparison, permit.as_ref(), index, &client)?;
     let only_here = redundant.as_ref().err().cloned().unwrap_or_default();
     let mut deleted = 0;
     if args.delete_objects {
@@ -47,11 +47,11 @@ pub(crate) fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult 
         let Ok(redundant) = redundant else {
             return Err(Failure::new(
                 ErrorKind::Damage,
-                format!("{} only in `{}`: nothing was deleted", counted(&only_here), args.name),
+                format!("{} only in `{}`: nothing was deleted", count_phrase(&only_here), args.name),
             )
             .hint(format!("`lifeboat replica sync --from {}` copies them", args.name)));
         };
-        deleted = delete_all(&client, at, redundant)?;
+        deleted = delete_all(&client, index, redundant)?;
     }
     if context.output.json {
         context.output.document(&object! {
@@ -67,11 +67,11 @@ pub(crate) fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult 
         } else {
             format!(
                 "{} only in {name}; `lifeboat replica sync --from {name}` copies them\n",
-                counted(&only_here)
+                count_phrase(&only_here)
             )
         };
         if args.delete_objects {
-            text.push_str(&format!("{} deleted\n", format::counted(deleted, "object", "objects")));
+            text.push_str(&format!("{} deleted\n", format::pluralize(deleted, "object", "objects")));
         } else {
             text.push_str("Contents were not compared; `lifeboat replica sync --deep` does that.\n");
         }
@@ -84,7 +84,7 @@ pub(crate) fn run(args: &ReplicaRemoveArgs, context: &Context) -> CommandResult 
 }
 
 /// The error for an unreadable replica, which may hold the last copy of an object.
-fn unreadable(name: &str) -> Failure {
+fn unreadable_error(name: &str) -> Failure {
     let message = format!("{name} cannot be read, and may have the only copy of an object: connect it first");
     Failure::new(ErrorKind::Failed, message).hint(
         "if it is permanently lost, remove it from the configuration; `lifeboat check` then shows whether the \
@@ -92,67 +92,67 @@ fn unreadable(name: &str) -> Failure {
     )
 }
 
-fn counted(keys: &[String]) -> String {
-    format::counted(keys.len() as u64, "object is", "objects are")
+fn count_phrase(keys: &[String]) -> String {
+    format::pluralize(keys.len() as u64, "object is", "objects are")
 }
 
-/// Returns proof that the replica at index `at` may be emptied, or else the objects that only it has, excluding
+/// Returns proof that the replica at index `index` may be emptied, or else the objects that only it has, excluding
 /// garbage.
 fn check_redundant(
     comparison: &ReplicaComparison,
-    clearance: Option<&PrunePermit>,
-    at: usize,
+    permit: Option<&PrunePermit>,
+    index: usize,
     client: &Client,
 ) -> Result<Result<ReplicaPurgePermit, Vec<String>>, Failure> {
-    let set = replicas::set_of(client)?;
-    let garbage: BTreeSet<String> = comparison.replicas[at].garbage.iter().cloned().collect();
-    let mut elsewhere: BTreeSet<ObjectKey> = BTreeSet::new();
-    for (other, one) in comparison.replicas.iter().enumerate() {
-        if other != at && one.is_reachable {
+    let set = replicas::replica_set(client)?;
+    let garbage: BTreeSet<String> = comparison.replicas[index].garbage.iter().cloned().collect();
+    let mut keys_elsewhere: BTreeSet<ObjectKey> = BTreeSet::new();
+    for (other_index, replica) in comparison.replicas.iter().enumerate() {
+        if other_index != index && replica.is_reachable {
             let listed = client
-                .with_replicas(|set| set.members()[other].list(""))
-                .ok_or_else(replicas::no_replicas)?;
-            let is_good = |key: &ObjectKey| !one.different.iter().any(|other| other == key.as_str());
-            elsewhere.extend(listed?.into_iter().map(|meta| meta.key).filter(is_good));
+                .with_replicas(|set| set.members()[other_index].list(""))
+                .ok_or_else(replicas::no_replicas_error)?;
+            let is_good = |key: &ObjectKey| !replica.different.iter().any(|other| other == key.as_str());
+            keys_elsewhere.extend(listed?.into_iter().map(|meta| meta.key).filter(is_good));
         }
     }
-    let member = &set.members()[at];
-    let store = member.store().ok_or_else(|| unreadable(&member.spec.name))?;
-    let held = Client::new(store)?.list("")?.into_iter().map(|meta| meta.key).collect();
+    let member = &set.members()[index];
+    let store = member.store().ok_or_else(|| unreadable_error(&member.spec.name))?;
+    let stored_keys = Client::new(store)?.list("")?.into_iter().map(|meta| meta.key).collect();
     // Ignore objects that are queued for deletion on this replica.
-    let is_elsewhere = |key: &ObjectKey| elsewhere.contains(key) || member.queue.has_pending_delete(key);
-    Ok(ReplicaPurgePermit::of(held, is_elsewhere, &garbage, clearance))
+    let is_elsewhere = |key: &ObjectKey| keys_elsewhere.contains(key) || member.queue.has_pending_delete(key);
+    Ok(ReplicaPurgePermit::of(stored_keys, is_elsewhere, &garbage, permit))
 }
 
-/// Fails if an object written to `single`, the replica `at`, appears on another replica: a link, a mount or
+/// Fails if an object written to `replica_client`, the replica `index`, appears on another replica: a link, a mount or
 /// a second host name can give one store two addresses.
-fn refuse_alias(client: &Client, at: usize, single: &Client) -> Result<(), Failure> {
+fn refuse_alias(client: &Client, index: usize, replica_client: &Client) -> Result<(), Failure> {
     let probe =
         ObjectKey::new(format!("{}{}", ObjectKind::Probe.prefix(), hex::encode(&random_bytes::<16>())))?;
-    single.create(&probe, "lifeboat replica remove".into())?;
-    let members = replicas::set_of(client)?.members();
-    let mut others = (0..members.len()).filter(|other| *other != at && members[*other].store().is_some());
+    replica_client.create(&probe, "lifeboat replica remove".into())?;
+    let members = replicas::replica_set(client)?.members();
+    let mut others = (0..members.len()).filter(|other| *other != index && members[*other].store().is_some());
     let find_probe = |other| match client.with_replicas(|set| set.read_copy(other, &probe, 64))? {
         Err(error) if error.is_not_found() => None,
         // A replica that does not answer may be the same store too.
         copy => Some(copy.map(|_| other)),
     };
     let alias = others.find_map(find_probe);
-    engine::store::probe::remove(single, &probe)?;
+    engine::store::probe::remove(replica_client, &probe)?;
     let alias = alias.transpose()?;
     alias.map_or(Ok(()), |other| {
-        let (name, other) = (&members[at].spec.name, &members[other].spec.name);
+        let (name, other) = (&members[index].spec.name, &members[other].spec.name);
         Err(Failure::usage(format!("{name} and {other} are the same store: nothing was deleted"))
             .hint(format!("remove {name} from the configuration")))
     })
 }
 
-fn delete_all(client: &Client, at: usize, redundant: ReplicaPurgePermit) -> Result<u64, Failure> {
-    let members = replicas::set_of(client)?.members();
-    let Some(store) = members[at].store() else {
+fn delete_all(client: &Client, index: usize, permit: ReplicaPurgePermit) -> Result<u64, Failure> {
+    let members = replicas::replica_set(client)?.members();
+    let Some(store) = members[index].store() else {
         return Err(Failure::new(ErrorKind::Failed, "the replica cannot be reached: nothing was deleted"));
     };
-    let single = Client::new(store)?;
-    refuse_alias(client, at, &single)?;
-    Ok(redundant.delete(&single)?)
+    let replica_client = Client::new(store)?;
+    refuse_alias(client, index, &replica_client)?;
+    Ok(permit.delete(&replica_client)?)
 }

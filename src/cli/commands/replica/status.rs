@@ -25,21 +25,21 @@ const OBJECTS_SHOWN: usize = 5;
 pub(crate) fn list(context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     if choice.replicas.is_empty() {
-        return Err(replicas::no_replicas());
+        return Err(replicas::no_replicas_error());
     }
-    let required = choice.replicas.iter().filter(|spec| spec.role.as_str() == "required").count();
-    let quorum = choice.replica_options.write_quorum.unwrap_or(required / 2 + 1);
+    let required_count = choice.replicas.iter().filter(|spec| spec.role.as_str() == "required").count();
+    let quorum = choice.replica_options.write_quorum.unwrap_or(required_count / 2 + 1);
     if context.output.json {
         return context.output.document(&object! {
             schema: "lifeboat.replica-list/1",
             write_quorum: quorum,
             read_policy: choice.replica_options.read_policy.as_str(),
-            replicas: choice.replicas.iter().map(configured).collect::<Vec<_>>(),
+            replicas: choice.replicas.iter().map(replica_row).collect::<Vec<_>>(),
         });
     }
     let mut table = TextTable::from_header("NAME  ROLE  ZONE…  #WEIGHT  …URL");
     for spec in &choice.replicas {
-        table.row([
+        table.add_row([
             spec.name.clone(),
             spec.role.as_str().into(),
             spec.zone.clone().unwrap_or_default(),
@@ -48,12 +48,14 @@ pub(crate) fn list(context: &Context) -> CommandResult {
         ]);
     }
     context.output.table(&table)?;
-    context.output.note(&format!("a write succeeds when {quorum} of {required} required replicas have it"));
+    context
+        .output
+        .note(&format!("a write succeeds when {quorum} of {required_count} required replicas have it"));
     context.output.note(&format!("read policy: {}", choice.replica_options.read_policy.as_str()));
     Ok(CommandOutcome::Done)
 }
 
-fn configured(spec: &ReplicaSpec) -> impl Serialize {
+fn replica_row(spec: &ReplicaSpec) -> impl Serialize {
     let ReplicaSpec { name, url, zone, role, weight } = spec;
     object! { name, url, zone: zone.as_deref(), role: role.as_str(), weight: *weight }
 }
@@ -61,44 +63,44 @@ fn configured(spec: &ReplicaSpec) -> impl Serialize {
 pub(crate) fn status(context: &Context, is_deep: bool, metrics: &mut RunMetrics) -> CommandResult {
     let choice = context.repository(None)?;
     let (client, config) = opening::store_and_config(context, &choice)?;
-    let set = replicas::set_of(&client)?;
-    let compared = compare(context, &client, CompareDepth::deep_if(is_deep))?;
-    if compared.objects == 0 {
+    let set = replicas::replica_set(&client)?;
+    let comparison = compare(context, &client, CompareDepth::deep_if(is_deep))?;
+    if comparison.objects == 0 {
         config.map_err(|error| Failure::from(&error))?;
     }
     let mut state = set.state();
-    for (state, one) in state.replicas.iter_mut().zip(&compared.replicas) {
-        state.state = state_label(state.state, one);
+    for (state, diff) in state.replicas.iter_mut().zip(&comparison.replicas) {
+        state.state = state_label(state.state, diff);
     }
-    let replica = |(state, one): (&ReplicaState, &ReplicaDiff)| ReplicaHealth {
+    let replica = |(state, diff): (&ReplicaState, &ReplicaDiff)| ReplicaHealth {
         name: state.name.clone(),
-        is_up: one.is_reachable,
-        missing_objects: one.missing.len() as u64,
+        is_up: diff.is_reachable,
+        missing_objects: diff.missing.len() as u64,
     };
-    metrics.replicas = Some(state.replicas.iter().zip(&compared.replicas).map(replica).collect());
-    metrics.repository_bytes = Some(compared.bytes);
-    let outcome = match outcome(&compared) {
+    metrics.replicas = Some(state.replicas.iter().zip(&comparison.replicas).map(replica).collect());
+    metrics.repository_bytes = Some(comparison.bytes);
+    let outcome = match outcome(&comparison) {
         CommandOutcome::Done if state.is_degraded() => CommandOutcome::Reported(ErrorKind::Degraded),
         outcome => outcome,
     };
     if context.output.json {
-        let pairs = state.replicas.iter().zip(&compared.replicas);
-        let standing = pairs.map(|(state, one)| {
+        let pairs = state.replicas.iter().zip(&comparison.replicas);
+        let rows = pairs.map(|(state, diff)| {
             object! {
                 #[serde(flatten)] state,
-                reachable: one.is_reachable,
-                objects: one.is_reachable.then_some(one.objects),
-                bytes: one.is_reachable.then_some(one.bytes),
-                missing: one.is_reachable.then_some(one.missing.as_slice()),
-                extra: &one.extra,
-                garbage: &one.garbage,
-                unjudged: &one.unjudged,
-                different: &one.different,
-                unreadable: &one.unreadable,
-                cold: one.cold,
-                missing_objects: one.missing.len(),
-                extra_objects: one.extra.len() + one.garbage.len() + one.unjudged.len(),
-                different_objects: one.different.len(),
+                reachable: diff.is_reachable,
+                objects: diff.is_reachable.then_some(diff.objects),
+                bytes: diff.is_reachable.then_some(diff.bytes),
+                missing: diff.is_reachable.then_some(diff.missing.as_slice()),
+                extra: &diff.extra,
+                garbage: &diff.garbage,
+                unjudged: &diff.unjudged,
+                different: &diff.different,
+                unreadable: &diff.unreadable,
+                cold: diff.cold,
+                missing_objects: diff.missing.len(),
+                extra_objects: diff.extra.len() + diff.garbage.len() + diff.unjudged.len(),
+                different_objects: diff.different.len(),
             }
         });
         context.output.document(&object! {
@@ -109,14 +111,14 @@ pub(crate) fn status(context: &Context, is_deep: bool, metrics: &mut RunMetrics)
                 _ => "degraded",
             },
             write_quorum: state.write_quorum,
-            objects: compared.objects,
-            bytes: compared.bytes,
+            objects: comparison.objects,
+            bytes: comparison.bytes,
             is_deep,
-            replicas: standing.collect::<Vec<_>>(),
+            replicas: rows.collect::<Vec<_>>(),
         })?;
     } else {
-        show(context, &state.replicas, &compared.replicas)?;
-        context.output.text(&summary(&compared))?;
+        show(context, &state.replicas, &comparison.replicas)?;
+        context.output.text(&summary(&comparison))?;
     }
     Ok(outcome)
 }
@@ -126,37 +128,37 @@ pub(crate) fn compare(
     client: &Client,
     depth: CompareDepth,
 ) -> Result<ReplicaComparison, Failure> {
-    Ok(compare_with_clearance(context, client, depth)?.0)
+    Ok(compare_with_permit(context, client, depth)?.0)
 }
 
 /// Like [`compare`], but also returns the permission to delete the objects that it classifies as garbage.
-pub(crate) fn compare_with_clearance(
+pub(crate) fn compare_with_permit(
     context: &Context,
     client: &Client,
     depth: CompareDepth,
 ) -> Result<(ReplicaComparison, Option<PrunePermit>), Failure> {
-    replicas::set_of(client)?;
+    replicas::replica_set(client)?;
     let interrupt = context.interrupt()?;
-    let mut compared = heal::compare(client, depth, &*context.output.progress(), interrupt)?;
-    let extra = compared.extra();
+    let mut comparison = heal::compare(client, depth, &*context.output.progress(), interrupt)?;
+    let extra = comparison.extra_keys();
     let mut needs = ObjectNeeds::without_key(&extra);
-    if !needs.with(ObjectNeed::Unknown).is_empty() {
+    if !needs.keys_with(ObjectNeed::Unknown).is_empty() {
         let opened = opening::repository(context, None, Role::Maintainer);
         match opened.and_then(|repository| Ok(needs::classify_now(&repository, &extra, interrupt)?)) {
             Ok(judged) => needs = judged,
             Err(failure) => context.output.warning(&format!(
                 "too few replicas have {}; a maintainer's key is needed to tell loss from deletion: {}",
-                format::counted(extra.len() as u64, "object", "objects"),
+                format::pluralize(extra.len() as u64, "object", "objects"),
                 failure.message()
             )),
         }
     }
-    compared.classify_extra(
-        &needs.with(ObjectNeed::Needed),
-        &needs.with(ObjectNeed::Garbage),
-        &needs.with(ObjectNeed::Optional),
+    comparison.classify_extra(
+        &needs.keys_with(ObjectNeed::Needed),
+        &needs.keys_with(ObjectNeed::Garbage),
+        &needs.keys_with(ObjectNeed::Optional),
     );
-    Ok((compared, needs.permit))
+    Ok((comparison, needs.permit))
 }
 
 /// Maps a comparison to the command's outcome.
@@ -170,28 +172,28 @@ pub(crate) fn outcome(comparison: &ReplicaComparison) -> CommandOutcome {
     }
 }
 
-/// A replica's state in one word: the set's `state`, corrected by the comparison result `one`.
-fn state_label(state: &'static str, one: &ReplicaDiff) -> &'static str {
+/// A replica's state in one word: the set's `state`, corrected by the comparison result `diff`.
+fn state_label(state: &'static str, diff: &ReplicaDiff) -> &'static str {
     match state {
-        _ if !one.is_reachable => "down",
-        "ok" if one.is_damaged() => "damaged",
-        "ok" if !one.missing.is_empty() => "behind",
+        _ if !diff.is_reachable => "down",
+        "ok" if diff.is_damaged() => "damaged",
+        "ok" if !diff.missing.is_empty() => "behind",
         state => state,
     }
 }
 
-fn show(context: &Context, states: &[ReplicaState], compared: &[ReplicaDiff]) -> CommandResult {
+fn show(context: &Context, states: &[ReplicaState], diffs: &[ReplicaDiff]) -> CommandResult {
     let mut table = TextTable::from_header("NAME  ROLE  STATE  #OBJECTS  #SIZE  #MISSING  #QUEUED  LAG");
-    for (state, one) in states.iter().zip(compared) {
+    for (state, diff) in states.iter().zip(diffs) {
         let lag = std::time::Duration::from_secs(state.lag_seconds);
-        let known = |text: String| if one.is_reachable { text } else { "?".into() };
-        table.row([
+        let if_reachable = |text: String| if diff.is_reachable { text } else { "?".into() };
+        table.add_row([
             state.name.clone(),
             state.role.into(),
             state.state.into(),
-            known(format::count(one.objects)),
-            known(format::size(one.bytes)),
-            known(format::count(one.missing.len() as u64)),
+            if_reachable(format::count(diff.objects)),
+            if_reachable(format::size(diff.bytes)),
+            if_reachable(format::count(diff.missing.len() as u64)),
             format::count(state.queued_objects),
             if state.queued_objects > 0 { format::duration(lag) } else { String::new() },
         ]);
@@ -202,46 +204,50 @@ fn show(context: &Context, states: &[ReplicaState], compared: &[ReplicaDiff]) ->
 /// A human-readable summary of the differences, with advice.
 pub(crate) fn summary(comparison: &ReplicaComparison) -> String {
     let mut text = String::new();
-    let away: Vec<&str> =
+    let unreachable: Vec<&str> =
         comparison.replicas.iter().filter(|one| !one.is_reachable).map(|one| one.name.as_str()).collect();
-    let unjudged = format!("cannot be evaluated while {} cannot be reached", away.join(" and "));
-    for one in &comparison.replicas {
+    let unevaluated_note =
+        format!("cannot be evaluated while {} cannot be reached", unreachable.join(" and "));
+    for replica in &comparison.replicas {
         let mut line = |what: String| {
-            text.push_str(&escape::text(&format!("{}: {what}", one.name)));
+            text.push_str(&escape::text(&format!("{}: {what}", replica.name)));
             text.push('\n');
         };
-        if let Some(error) = &one.error {
+        if let Some(error) = &replica.error {
             line(format!("not reachable: {error}"));
             continue;
         }
         for (keys, what) in [
-            (&one.missing, "missing"),
-            (&one.different, "different from most copies"),
-            (&one.unreadable, "unreadable"),
-            (&one.extra, "deleted, or lost, on the others"),
-            (&one.unjudged, unjudged.as_str()),
+            (&replica.missing, "missing"),
+            (&replica.different, "different from most copies"),
+            (&replica.unreadable, "unreadable"),
+            (&replica.extra, "deleted, or lost, on the others"),
+            (&replica.unjudged, unevaluated_note.as_str()),
         ] {
             if !keys.is_empty() {
-                let named: Vec<&str> = keys.iter().take(OBJECTS_SHOWN).map(String::as_str).collect();
+                let shown_keys: Vec<&str> = keys.iter().take(OBJECTS_SHOWN).map(String::as_str).collect();
                 let more = if keys.len() > OBJECTS_SHOWN { ", …" } else { "" };
-                let count = format::counted(keys.len() as u64, "object", "objects");
-                line(format!("{count} {what} ({}{more})", named.join(", ")));
+                let count = format::pluralize(keys.len() as u64, "object", "objects");
+                line(format!("{count} {what} ({}{more})", shown_keys.join(", ")));
             }
         }
-        if !one.garbage.is_empty() {
-            let count = format::counted(one.garbage.len() as u64, "object", "objects");
+        if !replica.garbage.is_empty() {
+            let count = format::pluralize(replica.garbage.len() as u64, "object", "objects");
             line(format!("{count} that no snapshot needs, left for `lifeboat prune` to delete"));
         }
-        if one.cold > 0 {
-            line(format!("{} in cold storage not compared", format::counted(one.cold, "object", "objects")));
+        if replica.cold > 0 {
+            line(format!(
+                "{} in cold storage not compared",
+                format::pluralize(replica.cold, "object", "objects")
+            ));
         }
     }
-    let how = if comparison.is_deep { "contents compared" } else { "listings and sizes compared" };
+    let method = if comparison.is_deep { "contents compared" } else { "listings and sizes compared" };
     let has_extra = comparison.replicas.iter().any(|one| !one.extra.is_empty());
     if comparison.is_in_sync() {
         let has_garbage = comparison.replicas.iter().any(|one| !one.garbage.is_empty());
-        let rest = if has_extra || has_garbage { "apart from that, " } else { "" };
-        text.push_str(&format!("{rest}all replicas are the same ({how})\n"));
+        let prefix = if has_extra || has_garbage { "apart from that, " } else { "" };
+        text.push_str(&format!("{prefix}all replicas are the same ({method})\n"));
     } else if comparison.replicas.iter().any(ReplicaDiff::is_damaged) {
         text.push_str("`lifeboat replica sync --deep` replaces bad copies with good ones\n");
     } else if comparison.replicas.iter().any(|one| !one.missing.is_empty()) {

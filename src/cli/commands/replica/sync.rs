@@ -55,17 +55,17 @@ pub(crate) fn run(args: &ReplicaSyncArgs, context: &Context, metrics: &mut RunMe
     })
 }
 
-/// Syncs the replicas of `choice`. With `--json`, `document` prints the result.
+/// Syncs the replicas of `choice`. With `--json`, `print_document` prints the result.
 pub(super) fn run_with(
     args: &ReplicaSyncArgs,
     choice: &RepositoryChoice,
     context: &Context,
     metrics: &mut RunMetrics,
-    document: impl FnOnce(&[ReplicaSyncResult], &HealReport) -> CommandResult,
+    print_document: impl FnOnce(&[ReplicaSyncResult], &HealReport) -> CommandResult,
 ) -> CommandResult {
     let names: Vec<&str> = choice.replicas.iter().map(|spec| spec.name.as_str()).collect();
     if names.is_empty() {
-        return Err(replicas::no_replicas());
+        return Err(replicas::no_replicas_error());
     }
     if let Some(unknown) = args.names.iter().chain(&args.from).find(|name| !names.contains(&name.as_str())) {
         return Err(Failure::usage(format!("there is no replica `{unknown}`"))
@@ -102,16 +102,16 @@ pub(super) fn run_with(
         |one: &ReplicaSyncResult| !healed.repaired.is_empty() || args.deep && !one.failures.is_empty();
     if synced.iter().any(|one| !one.is_complete && may_be_repaired(one)) {
         // Sync again, now that differing copies have been repaired.
-        let before = std::mem::replace(&mut synced, sync(args, context, &client)?);
-        for (one, before) in synced.iter_mut().zip(before) {
-            one.copied_objects += before.copied_objects;
-            one.copied_bytes += before.copied_bytes;
-            one.uncompared_objects += before.uncompared_objects;
-            one.deleted_objects += before.deleted_objects;
+        let first_pass = std::mem::replace(&mut synced, sync(args, context, &client)?);
+        for (one, earlier) in synced.iter_mut().zip(first_pass) {
+            one.copied_objects += earlier.copied_objects;
+            one.copied_bytes += earlier.copied_bytes;
+            one.uncompared_objects += earlier.uncompared_objects;
+            one.deleted_objects += earlier.deleted_objects;
         }
     }
     if let Ok(config) = load_config(&client) {
-        disks::remember(context, choice);
+        disks::record_mounts(context, choice);
         rotation::record_replicas(context, (&client, &config), |name| {
             synced.iter().any(|one| one.name == name && one.is_complete)
         });
@@ -126,7 +126,7 @@ pub(super) fn run_with(
     };
     // Nothing new is known about replicas that were not named, except a required one with a write quorum of 1, which
     // counts as complete.
-    let state = replicas::set_of(&client)?.state();
+    let state = replicas::replica_set(&client)?.state();
     let is_known = |one: &ReplicaState| {
         args.names.contains(&one.name) || state.write_quorum == 1 && one.role == "required"
     };
@@ -134,13 +134,13 @@ pub(super) fn run_with(
         metrics.replicas = Some(state.replicas.iter().map(replica).collect());
     }
     if context.output.json {
-        document(&synced, &healed)?;
+        print_document(&synced, &healed)?;
     } else {
         // Unreachable replicas are reported in a warning instead.
-        let away = replicas::unreachable(&client);
-        let reached: Vec<&ReplicaSyncResult> =
-            synced.iter().filter(|one| away.iter().all(|other| other.name != one.name)).collect();
-        context.output.text(&summary(args, &reached, &healed))?;
+        let unreachable = replicas::unreachable(&client);
+        let reachable: Vec<&ReplicaSyncResult> =
+            synced.iter().filter(|one| unreachable.iter().all(|other| other.name != one.name)).collect();
+        context.output.text(&summary(args, &reachable, &healed))?;
     }
     replicas::warn(context, &client, None);
     Ok(if !healed.unrepaired.is_empty() {
@@ -157,18 +157,18 @@ fn sync(
     context: &Context,
     client: &Client,
 ) -> Result<Vec<ReplicaSyncResult>, Failure> {
-    let members = replicas::set_of(client)?.members();
-    let which: Vec<usize> = (0..members.len())
+    let members = replicas::replica_set(client)?.members();
+    let indices: Vec<usize> = (0..members.len())
         .filter(|at| args.names.is_empty() || args.names.contains(&members[*at].spec.name))
         .collect();
-    let (compared, clearance) = status::compare_with_clearance(context, client, CompareDepth::Listings)?;
-    let from = compared.replicas.iter().filter(|one| Some(&one.name) == args.from.as_ref());
-    let asked = from.flat_map(|one| one.extra.iter().chain(&one.unjudged));
-    let also: BTreeSet<String> =
-        compared.replicas.iter().flat_map(|one| &one.missing).chain(asked).cloned().collect();
+    let (comparison, permit) = status::compare_with_permit(context, client, CompareDepth::Listings)?;
+    let source_replicas = comparison.replicas.iter().filter(|one| Some(&one.name) == args.from.as_ref());
+    let requested_keys = source_replicas.flat_map(|one| one.extra.iter().chain(&one.unjudged));
+    let keys_to_copy: BTreeSet<String> =
+        comparison.replicas.iter().flat_map(|one| &one.missing).chain(requested_keys).cloned().collect();
     // Extra objects that are not copied may be the last copies of data that the other replicas lost.
-    let is_sure = compared.unclassified().is_subset(&also);
-    if !is_sure {
+    let copies_all_unclassified = comparison.unclassified_keys().is_subset(&keys_to_copy);
+    if !copies_all_unclassified {
         context
             .output
             .warning("data that may have been deleted is not copied; see `lifeboat replica status`");
@@ -176,39 +176,40 @@ fn sync(
     // On a reconnected disk, copy new data before deleting old data, as far as space allows.
     let is_mirror = |at: &&usize| members[**at].is_disk_mirror();
     let garbage: BTreeSet<String> =
-        which.iter().filter(is_mirror).flat_map(|at| compared.replicas[*at].garbage.clone()).collect();
-    let mut early = Vec::new();
+        indices.iter().filter(is_mirror).flat_map(|at| comparison.replicas[*at].garbage.clone()).collect();
+    let mut early_stats = Vec::new();
     let interrupt = context.interrupt()?;
     let progress = context.output.progress();
     progress.event(MonitorEvent::Stage("copying"));
-    let filling =
-        SyncContext { spare_rules: spare::SPARE_RULES, monitor: &*progress, interrupt, until: None };
-    if let Some(clearance) = clearance.as_ref().filter(|_| !garbage.is_empty()) {
-        early = client.with_replicas(|set| set.sync(&which, &also, &filling)).unwrap_or_default();
+    let sync_context =
+        SyncContext { spare_rules: spare::SPARE_RULES, monitor: &*progress, interrupt, deadline: None };
+    if let Some(permit) = permit.as_ref().filter(|_| !garbage.is_empty()) {
+        early_stats =
+            client.with_replicas(|set| set.sync(&indices, &keys_to_copy, &sync_context)).unwrap_or_default();
         if interrupt.is_set() {
             return Err(Failure::new(ErrorKind::Interrupted, "interrupted; run this again"));
         }
         catch_up::clear_mirrors(
             client,
-            (clearance, &garbage),
+            (permit, &garbage),
             &|one| args.names.is_empty() || args.names.contains(&one.spec.name),
             interrupt,
         )?;
     }
     let delete =
-        |at: &usize| Some(delete_records(context, client, clearance.as_ref()?, &compared.replicas[*at]));
-    let deleted: Vec<u64> = which.iter().map(|at| delete(at).unwrap_or(0)).collect();
-    let mut filled = client.with_replicas(|set| set.sync(&which, &also, &filling));
-    for (one, early) in filled.iter_mut().flatten().zip(early) {
+        |at: &usize| Some(delete_records(context, client, permit.as_ref()?, &comparison.replicas[*at]));
+    let deleted: Vec<u64> = indices.iter().map(|at| delete(at).unwrap_or(0)).collect();
+    let mut sync_stats = client.with_replicas(|set| set.sync(&indices, &keys_to_copy, &sync_context));
+    for (one, early) in sync_stats.iter_mut().flatten().zip(early_stats) {
         one.copied_objects += early.copied_objects;
         one.copied_bytes += early.copied_bytes;
         one.uncompared_objects += early.uncompared_objects;
         one.deleted_objects += early.deleted_objects;
     }
     progress.finish();
-    let synced = |((at, deleted), filled): ((usize, u64), SyncStats)| ReplicaSyncResult {
+    let to_result = |((at, deleted), filled): ((usize, u64), SyncStats)| ReplicaSyncResult {
         name: members[at].spec.name.clone(),
-        is_complete: is_sure
+        is_complete: copies_all_unclassified
             && filled.remaining_objects == 0
             && filled.failures.is_empty()
             && !interrupt.is_set(),
@@ -219,17 +220,17 @@ fn sync(
         left_objects: filled.remaining_objects,
         failures: filled.failures,
     };
-    Ok(which.into_iter().zip(deleted).zip(filled.unwrap_or_default()).map(synced).collect())
+    Ok(indices.into_iter().zip(deleted).zip(sync_stats.unwrap_or_default()).map(to_result).collect())
 }
 
 /// Deletes the records that `prune` deleted while this replica was offline; returns their number. Other hosts cannot
 /// tell them from records that most replicas have lost, and would raise an alarm after every backup.
-fn delete_records(context: &Context, client: &Client, clearance: &PrunePermit, replica: &ReplicaDiff) -> u64 {
+fn delete_records(context: &Context, client: &Client, permit: &PrunePermit, replica: &ReplicaDiff) -> u64 {
     let records = replica.garbage.iter().filter(|key| needs::is_directly_deletable(key));
     let mut count = 0;
     // Reverse order deletes a snapshot before the decision that hides it, and a redundant copy before its original.
     for name in records.rev() {
-        if let Err(error) = ObjectKey::new(name).and_then(|key| clearance.delete(client, &[key])) {
+        if let Err(error) = ObjectKey::new(name).and_then(|key| permit.delete(client, &[key])) {
             context.output.warning(&format!("{name} is left for `lifeboat prune`: {}", chain(&error)));
             break;
         }
@@ -240,25 +241,25 @@ fn delete_records(context: &Context, client: &Client, clearance: &PrunePermit, r
 
 fn summary(args: &ReplicaSyncArgs, synced: &[&ReplicaSyncResult], healed: &HealReport) -> String {
     let mut text = String::new();
-    for one in synced {
-        let name = escape::text(&one.name);
-        let left = match one.left_objects {
+    for result in synced {
+        let name = escape::text(&result.name);
+        let remaining_note = match result.left_objects {
             0 => String::new(),
             count => format!("; {} still missing", format::count(count)),
         };
         text.push_str(&format!(
-            "{name}: {} copied ({}), {} deleted{left}\n",
-            format::counted(one.copied_objects, "object", "objects"),
-            format::size(one.copied_bytes),
-            format::count(one.deleted_objects),
+            "{name}: {} copied ({}), {} deleted{remaining_note}\n",
+            format::pluralize(result.copied_objects, "object", "objects"),
+            format::size(result.copied_bytes),
+            format::count(result.deleted_objects),
         ));
-        if one.uncompared_objects > 0 {
+        if result.uncompared_objects > 0 {
             text.push_str(&format!(
                 "    {} from the only reachable copy, unconfirmed; see `lifeboat check --read-data`\n",
-                format::counted(one.uncompared_objects, "object", "objects"),
+                format::pluralize(result.uncompared_objects, "object", "objects"),
             ));
         }
-        for failure in &one.failures {
+        for failure in &result.failures {
             // The advice would be to repeat this command.
             let advice = if args.deep { DEEP_SYNC_HINT } else { "" };
             let failure = failure.strip_suffix(advice).unwrap_or(failure);
@@ -267,7 +268,7 @@ fn summary(args: &ReplicaSyncArgs, synced: &[&ReplicaSyncResult], healed: &HealR
     }
     if args.deep {
         let count = healed.repaired.len() as u64;
-        text.push_str(&format!("{} repaired\n", format::counted(count, "damaged copy", "damaged copies")));
+        text.push_str(&format!("{} repaired\n", format::pluralize(count, "damaged copy", "damaged copies")));
         for one in &healed.unrepaired {
             text.push_str(&format!("NOT repaired: {} ({})\n", escape::text(&one.key), one.why));
         }

@@ -13,7 +13,7 @@ use context::safeguards;
 use engine::base::error_kind::ErrorKind;
 use engine::browse::browse_context::BrowseContext;
 use engine::browse::error::BrowseError;
-use engine::browse::row::kind_word;
+use engine::browse::row::kind_name;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::tree::{EntryKind, TreeEntry};
 use engine::restore::cold::warming::warm;
@@ -33,8 +33,8 @@ use crate::cli::commands::restore::Args;
 /// Maximum number of lost ranges listed in text output.
 const RANGES_SHOWN: usize = 5;
 
-fn failure(error: DeviceError) -> Failure {
-    let failure = Failure::of(error.kind(), &error);
+fn device_failure(error: DeviceError) -> Failure {
+    let failure = Failure::from_error(error.kind(), &error);
     match error {
         DeviceError::NoDevice(_) => {
             failure.hint("`lsblk` lists the devices; for an image file, use --target")
@@ -48,21 +48,21 @@ fn failure(error: DeviceError) -> Failure {
 pub(crate) fn run(
     args: &Args,
     context: &Context,
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     snapshot: &Snapshot,
     to: &Path,
 ) -> CommandResult {
-    let (path, entry) = image(args, reading, snapshot)?;
+    let (path, entry) = find_image(args, browse_context, snapshot)?;
     let guards = RestoreGuards {
-        protected: &safeguards::protected(Some(&context.repository(None)?), context)?,
+        protected: &safeguards::protected_paths(Some(&context.repository(None)?), context)?,
         trust: AuthorTrust::of(
-            reading.repository.repository(),
+            browse_context.repository.repository(),
             snapshot,
-            TrustOverrides::to_all(args.trust.is_trusted()),
+            TrustOverrides::uniform(args.trust.is_trusted()),
         ),
-        typed_excludes: &[],
+        user_excludes: &[],
     };
-    let target = DeviceTarget::open(reading.repository, &entry, to, guards).map_err(failure)?;
+    let target = DeviceTarget::open(browse_context.repository, &entry, to, guards).map_err(device_failure)?;
     if target.is_incomplete() {
         let why = entry.fault.as_deref().unwrap_or("the repository has lost parts of it");
         context.output.warning(&format!("{path} is incomplete in the snapshot: {why}"));
@@ -71,17 +71,22 @@ pub(crate) fn run(
         confirm(args, context, &target, to)?;
     }
     let progress = context.output.progress();
-    let watch = DeviceProgress { monitor: &*progress, interrupt: reading.interrupt };
-    let differences = target.compare(watch).map_err(failure)?;
+    let device_progress = DeviceProgress { monitor: &*progress, interrupt: browse_context.interrupt };
+    let differences = target.compare(device_progress).map_err(device_failure)?;
     let mut lost = LostRanges::default();
     if !args.dry_run {
-        warm_packs(args, context, reading, (&target, &differences), watch)?;
-        let written = target.write(&differences, watch);
-        save_new_damage(context, reading.repository);
-        lost = written.map_err(failure)?;
-        let wrong = if args.verify { target.compare(watch).map_err(failure)?.bytes() } else { 0 };
-        if wrong > lost.bytes() {
-            let text = format!("{} of {} do not read back as written", format::size(wrong), escape::path(to));
+        warm_packs(args, context, browse_context, (&target, &differences), device_progress)?;
+        let written = target.write(&differences, device_progress);
+        save_new_damage(context, browse_context.repository);
+        lost = written.map_err(device_failure)?;
+        let mismatched_bytes =
+            if args.verify { target.compare(device_progress).map_err(device_failure)?.bytes() } else { 0 };
+        if mismatched_bytes > lost.bytes() {
+            let text = format!(
+                "{} of {} do not read back as written",
+                format::size(mismatched_bytes),
+                escape::path(to)
+            );
             return Err(Failure::new(ErrorKind::Failed, text).hint("the device may be failing; use another"));
         }
     }
@@ -118,25 +123,25 @@ pub(crate) fn run(
 }
 
 fn report_outcome(args: &Args, context: &Context, entry: &TreeEntry, lost: &LostRanges) -> CommandOutcome {
-    let Some(why) = &lost.why else {
+    let Some(why) = &lost.reason else {
         let is_partial = entry.fault.is_some() && !args.dry_run;
         return if is_partial { CommandOutcome::Reported(ErrorKind::Partial) } else { CommandOutcome::Done };
     };
-    let named =
+    let shown_ranges =
         lost.ranges.iter().take(RANGES_SHOWN).map(|range| format!("{}-{}", range.start, range.end - 1));
     let more = if lost.ranges.len() > RANGES_SHOWN { " and more (--json lists all)" } else { "" };
     context.output.warning(&format!(
         "{} are lost, and the device keeps its old contents at the bytes {}{more}: {why}; {DAMAGE_HINT}",
         format::size(lost.bytes()),
-        named.collect::<Vec<_>>().join(", "),
+        shown_ranges.collect::<Vec<_>>().join(", "),
     ));
     CommandOutcome::Reported(ErrorKind::Damage)
 }
 
 /// The file to write, and its path: the one that is named, or else the snapshot's only source.
-fn image(
+fn find_image(
     args: &Args,
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     snapshot: &Snapshot,
 ) -> Result<(String, TreeEntry), Failure> {
     let path = match (&args.snapshot.path, &snapshot.source_paths()[..]) {
@@ -147,18 +152,18 @@ fn image(
                 .hint(format!("the sources of {} are: {sources}", snapshot.id.short())));
         }
     };
-    let shown = show_path(path.as_os_str().as_bytes());
-    match resolve_entry(reading, snapshot, &path)? {
-        Some(entry) if entry.kind == EntryKind::File => Ok((shown, entry)),
+    let display_path = show_path(path.as_os_str().as_bytes());
+    match resolve_entry(browse_context, snapshot, &path)? {
+        Some(entry) if entry.kind == EntryKind::File => Ok((display_path, entry)),
         other => {
-            let kind = kind_word(other.map_or(EntryKind::Dir, |entry| entry.kind));
-            Err(Failure::from(BrowseError::NotFile { path: shown, kind })
+            let kind = kind_name(other.map_or(EntryKind::Dir, |entry| entry.kind));
+            Err(Failure::from(BrowseError::NotFile { path: display_path, kind })
                 .hint("--to-device takes an image file, or a disk that was a source of the backup"))
         }
     }
 }
 
-fn confirm(args: &Args, context: &Context, target: &DeviceTarget<'_>, to: &Path) -> Result<(), Failure> {
+fn confirm(args: &Args, context: &Context, target: &DeviceTarget<'_>, device: &Path) -> Result<(), Failure> {
     let disk = target.disk();
     let candidate = |holds| DiskToOverwrite {
         name: disk.name.clone(),
@@ -168,34 +173,38 @@ fn confirm(args: &Args, context: &Context, target: &DeviceTarget<'_>, to: &Path)
         contents: holds,
         is_image: false,
     };
-    if args.confirm.as_ref().is_some_and(|name| Path::new(name) == to || candidate(Vec::new()).is_named(name))
+    if args
+        .confirm
+        .as_ref()
+        .is_some_and(|name| Path::new(name) == device || candidate(Vec::new()).is_named(name))
     {
         return Ok(());
     }
     // A wrong `--confirm` value is an error, so do not prompt in that case.
-    let holds = || signatures(disk).unwrap_or_else(|_| vec!["something unknown".into()]);
+    let contents = || signatures(disk).unwrap_or_else(|_| vec!["something unknown".into()]);
     if args.confirm.is_none()
-        && ConsoleOperator::new(context.output, Vec::new()).confirm_disk(&candidate(holds()))
+        && ConsoleOperator::new(context.output, Vec::new()).confirm_disk(&candidate(contents()))
     {
         return Ok(());
     }
-    let to = escape::path(to);
-    Err(Failure::new(ErrorKind::Waiting, format!("nobody has confirmed that {to} may be overwritten")).hint(
-        format!("check it with lsblk; if it is the right device, add --confirm {to}, or use a terminal"),
-    ))
+    let device = escape::path(device);
+    Err(Failure::new(ErrorKind::Waiting, format!("nobody has confirmed that {device} may be overwritten"))
+        .hint(format!(
+            "check it with lsblk; if it is the right device, add --confirm {device}, or use a terminal"
+        )))
 }
 
 /// Fails unless the packs with the `differences` can be read, after warming them up if that was asked for.
 fn warm_packs(
     args: &Args,
     context: &Context,
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     (target, differences): (&DeviceTarget<'_>, &DeviceDiff),
-    watch: DeviceProgress<'_>,
+    progress: DeviceProgress<'_>,
 ) -> Result<(), Failure> {
-    let (source, packs) = (RepositorySource::new(reading.repository)?, target.packs(differences));
+    let (source, packs) = (RepositorySource::new(browse_context.repository)?, target.packs(differences));
     let mut cold = cold::find(&source, &packs)?;
-    args.cold.with_warm_up(&context.repository(None)?, watch.monitor, watch.interrupt, |warming| {
+    args.cold.with_warm_up(&context.repository(None)?, progress.monitor, progress.interrupt, |warming| {
         warming.map_or(Ok(()), |warming| warm(&source, &packs, &mut cold, warming))
     })?;
     if cold.is_empty() {

@@ -20,17 +20,21 @@ pub(crate) fn confirm(args: &Args, context: &Context, plan: &RestorePlan) -> Res
         return Ok(());
     }
     let mut newer = plan.overwritten_newer();
-    let named: Vec<String> =
+    let shown_paths: Vec<String> =
         newer.by_ref().take(PATHS_SHOWN).map(|path| format!("\n  {}", escape::path(&path))).collect();
-    if named.is_empty() {
+    if shown_paths.is_empty() {
         return Ok(());
     }
-    let rest = newer.count() as u64;
-    let count = format::counted(named.len() as u64 + rest, "file is", "files are");
-    let more = if rest == 0 { String::new() } else { format!("\n  and {} more", format::count(rest)) };
+    let unlisted_count = newer.count() as u64;
+    let count = format::pluralize(shown_paths.len() as u64 + unlisted_count, "file is", "files are");
+    let more = if unlisted_count == 0 {
+        String::new()
+    } else {
+        format!("\n  and {} more", format::count(unlisted_count))
+    };
     let question = format!(
         "{count} newer than in the snapshot:{}{more}\nOverwrite, and lose the changes? [y/N] ",
-        named.concat()
+        shown_paths.concat()
     );
     let kind = match terminal::read_answer(&question) {
         Ok(answer) if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) => return Ok(()),

@@ -48,13 +48,13 @@ pub(crate) fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
     for warning in plan.warnings() {
         context.output.note(&format!("warning: {}", escape::text(warning)));
     }
-    for used in in_use::databases(plan) {
-        context.output.warn(&format!("{}: {} before the restore", used.what, used.hint));
+    for database in in_use::find_databases_in_use(plan) {
+        context.output.warn(&format!("{}: {} before the restore", database.description, database.hint));
     }
     list(context, "incomplete:", &plan.incomplete().named, plan.incomplete().count, &|one| {
         plan.full_path_of(one)
     });
-    for pattern in plan.unmatched() {
+    for pattern in plan.unmatched_includes() {
         context.output.note(&format!("nothing in the snapshot matches --include {}", escape::text(pattern)));
     }
     let counts = plan.counts();
@@ -67,8 +67,8 @@ pub(crate) fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
         format::count(counts.refuse),
         format::count(counts.unchanged),
         format::size(counts.fetch_bytes),
-        format::counted(counts.requests, "request", "requests"),
-        format::counted(counts.packs, "pack", "packs"),
+        format::pluralize(counts.requests, "request", "requests"),
+        format::pluralize(counts.packs, "pack", "packs"),
     ));
     Ok(CommandOutcome::Done)
 }
@@ -76,19 +76,19 @@ pub(crate) fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
 /// Lists the first few of the `count` entries that were not restored exactly.
 fn list(
     context: &Context,
-    word: &str,
+    label: &str,
     failures: &[EntryFailure],
     count: u64,
-    place: &dyn Fn(&EntryFailure) -> String,
+    path_of: &dyn Fn(&EntryFailure) -> String,
 ) {
     for failure in failures.iter().take(FAILURES_LISTED_MAX) {
-        let path = place(failure);
+        let path = path_of(failure);
         let (path, why) = (escape::text(&path), escape::text(&failure.why));
-        context.output.warn(&format!("{word} {path}: {why}"));
+        context.output.warn(&format!("{label} {path}: {why}"));
     }
     let more = count.saturating_sub(FAILURES_LISTED_MAX as u64);
     if more > 0 {
-        context.output.warn(&format!("{word} {} more; --json lists them", format::count(more)));
+        context.output.warn(&format!("{label} {} more; --json lists them", format::count(more)));
     }
 }
 
@@ -100,10 +100,10 @@ pub(crate) fn print_result(
     if context.output.json {
         return context.output.document(&WithReplicas { report: summary, replicas });
     }
-    let place = |one: &EntryFailure| one.full_path(&summary.target);
-    list(context, "not restored:", &summary.failed, summary.failed.len() as u64, &place);
-    list(context, "refused:", &summary.refusals, summary.refused, &place);
-    list(context, "incomplete:", &summary.incomplete, summary.incomplete_count, &place);
+    let path_of = |one: &EntryFailure| one.full_path(&summary.target);
+    list(context, "not restored:", &summary.failed, summary.failed.len() as u64, &path_of);
+    list(context, "refused:", &summary.refusals, summary.refused, &path_of);
+    list(context, "incomplete:", &summary.incomplete, summary.incomplete_count, &path_of);
     if summary.failed.iter().any(|failure| failure.damage) {
         context.output.warn(&format!("the repository is damaged: {DAMAGE_HINT}"));
     }
@@ -117,7 +117,7 @@ pub(crate) fn print_result(
     let id = summary.snapshot.short();
     let restored = match summary.target.as_str() {
         "/" => {
-            let files = format::counted(summary.files, "file", "files");
+            let files = format::pluralize(summary.files, "file", "files");
             format!("restored {files} in place from snapshot {id}")
         }
         target => format!("restored snapshot {id} to {}", escape::text(target)),
@@ -130,27 +130,27 @@ pub(crate) fn print_result(
         format::count(summary.files),
         format::size(summary.written_bytes),
         format::count(summary.unchanged),
-        format::counted(summary.dirs, "directory", "directories"),
-        format::counted(summary.others, "other", "others"),
+        format::pluralize(summary.dirs, "directory", "directories"),
+        format::pluralize(summary.others, "other", "others"),
         format::size(summary.fetched_bytes),
-        format::counted(summary.requests, "request", "requests"),
+        format::pluralize(summary.requests, "request", "requests"),
     );
     // Writing to a string cannot fail.
     if let Some(verified) = summary.verified {
-        let _ = writeln!(text, "verified {}", format::counted(verified, "file", "files"));
+        let _ = writeln!(text, "verified {}", format::pluralize(verified, "file", "files"));
     }
     if summary.deleted > 0 {
-        let _ = writeln!(text, "deleted  {}", format::counted(summary.deleted, "entry", "entries"));
+        let _ = writeln!(text, "deleted  {}", format::pluralize(summary.deleted, "entry", "entries"));
     }
     if summary.warning_count > 0 {
         let _ = writeln!(text, "warnings {}", format::count(summary.warning_count));
     }
     if !summary.failed.is_empty() || summary.refused > 0 {
-        let failed = format::counted(summary.failed.len() as u64, "entry", "entries");
+        let failed = format::pluralize(summary.failed.len() as u64, "entry", "entries");
         let _ = writeln!(text, "FAILED   {failed} not restored, {} refused", format::count(summary.refused));
     }
     if summary.incomplete_count > 0 {
-        let incomplete = format::counted(summary.incomplete_count, "entry", "entries");
+        let incomplete = format::pluralize(summary.incomplete_count, "entry", "entries");
         let _ = writeln!(text, "PARTIAL  {incomplete} not identical to the source");
     }
     context.output.text(&text)

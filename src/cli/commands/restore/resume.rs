@@ -24,25 +24,25 @@ use crate::cli::commands::restore::{Args, options};
 /// Journals of interrupted restores, each with its snapshot.
 pub(crate) type InterruptedRestores = Vec<(SnapshotId, PathBuf)>;
 
-/// The snapshot to restore: `chosen`, or an earlier snapshot of the same job whose restore was interrupted.
+/// The snapshot to restore: `selected`, or an earlier snapshot of the same job whose restore was interrupted.
 /// Also returns any other interrupted restores.
-pub(crate) fn resumed_or_chosen(
+pub(crate) fn snapshot_to_restore(
     args: &Args,
     context: &Context,
-    reading: &BrowseContext<'_>,
-    chosen: Snapshot,
+    browse_context: &BrowseContext<'_>,
+    selected: Snapshot,
 ) -> Result<(Snapshot, InterruptedRestores), Failure> {
-    let repository = reading.repository.repository();
-    let id = RepositorySource::new(reading.repository)?.repository_id();
-    let mut interrupted = journal::interrupted(&options(args, repository.state_dir(), &chosen), &id);
-    let mut snapshot = chosen;
-    let is_named = matches!(args.snapshot.snapshot.base, SnapshotSelector::Id(_));
+    let repository = browse_context.repository.repository();
+    let id = RepositorySource::new(browse_context.repository)?.repository_id();
+    let mut interrupted = journal::find_interrupted(&options(args, repository.state_dir(), &selected), &id);
+    let mut snapshot = selected;
+    let is_pinned = matches!(args.snapshot.snapshot.base, SnapshotSelector::Id(_));
     if let Some((id, _)) = interrupted.first().filter(|(id, _)| *id != snapshot.id)
-        && !(is_named || args.in_place || args.no_resume)
+        && !(is_pinned || args.in_place || args.no_resume)
     {
         let snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
-        let is_it = |one: &Snapshot| one.id == *id && series(one) == series(&snapshot);
-        if let Some(earlier) = snapshot_list.snapshots.into_iter().find(is_it) {
+        let is_interrupted_snapshot = |one: &Snapshot| one.id == *id && series(one) == series(&snapshot);
+        if let Some(earlier) = snapshot_list.snapshots.into_iter().find(is_interrupted_snapshot) {
             context.output.note(&format!(
                 "continuing the restore of {}, which was interrupted; --no-resume --delete restores {} instead",
                 describe(&earlier),

@@ -22,7 +22,7 @@ use recovery::runbook::error::RunbookError;
 use recovery::runbook::record::{FileEvidence, OperatorAction, OperatorAnswer, RunEnd, RunbookRecord};
 use recovery::runbook::runs::{LoadedRun, RunStore};
 
-use crate::cli::commands::runbook::archive::archive;
+use crate::cli::commands::runbook::archive::open_archive;
 use crate::cli::commands::runbook::status::find_in_repository;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -102,8 +102,8 @@ pub(crate) fn ack(args: &RunbookAckArgs, context: &Context) -> CommandResult {
     let mut answer = new_answer(&step, action, args.name.as_ref());
     (answer.note, answer.value) = (args.note.clone(), args.choose.clone());
     if let Some(file) = &args.file {
-        let bytes =
-            read_bounded(file, FILE_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
+        let bytes = read_bounded(file, FILE_MAX_BYTES)
+            .map_err(|error| Failure::from_error(ErrorKind::Usage, &error))?;
         answer.file = Some(FileEvidence {
             name: file.to_string_lossy().into_owned(),
             bytes: bytes.len() as u64,
@@ -119,10 +119,10 @@ pub(crate) fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
     let runs = RunStore::of(&context.state_dir()?);
     let found = runs.find(&args.run);
     let Ok(run) = found else { return submit(&args.run, answer, context) };
-    let read = runs.read(&run)?;
-    validate_answer(&read.state, &answer).map_err(Failure::usage)?;
+    let loaded = runs.read(&run)?;
+    validate_answer(&loaded.state, &answer).map_err(Failure::usage)?;
     // If no other process is executing the run, end it directly.
-    match Journal::open(&runs.journal(&run)) {
+    match Journal::open(&runs.journal_path(&run)) {
         Ok((mut journal, _)) => {
             let now = context.clock.now();
             let (why, by) = (answer.note.clone(), Some(answer.by.clone()));
@@ -134,7 +134,7 @@ pub(crate) fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
                 journal.append(now, &record)?;
             }
             drop(journal);
-            upload_and_release(context, &runs, &run, &read);
+            upload_and_release(context, &runs, &run, &loaded);
             if let Ok(LoadedRun { state, .. }) = runs.read(&run) {
                 runbook_events::report_unsuccessful_end(
                     context,
@@ -153,21 +153,22 @@ pub(crate) fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
 }
 
 /// Copies the journal to the repository, and releases the claim on the runbook there.
-fn upload_and_release(context: &Context, runs: &RunStore, run: &str, read: &LoadedRun) {
-    let Ok(Some(archive)) = archive(context, Role::Maintainer) else { return };
+fn upload_and_release(context: &Context, runs: &RunStore, run: &str, loaded: &LoadedRun) {
+    let Ok(Some(archive)) = open_archive(context, Role::Maintainer) else { return };
     let now = context.clock.now();
     let mut journal_sync = recovery::runbook::evidence::JournalSync::new(
         archive.clone(),
         run,
-        &runs.journal(run),
-        &runs.inbox(run),
+        &runs.journal_path(run),
+        &runs.inbox_dir(run),
     );
-    let done = journal_sync.upload(now).and_then(|_| archive.release(&read.state.header.runbook, run, now));
-    if let Err(error) = done {
-        let why = Failure::from(&error);
+    let result =
+        journal_sync.upload(now).and_then(|_| archive.release(&loaded.state.header.runbook, run, now));
+    if let Err(error) = result {
+        let failure = Failure::from(&error);
         context
             .output
-            .warn(&format!("warning: cannot update the repository: {}", escape::lines(why.message())));
+            .warn(&format!("warning: cannot update the repository: {}", escape::lines(failure.message())));
     }
 }
 
@@ -179,26 +180,29 @@ fn new_answer(step: &str, action: OperatorAction, name: Option<&String>) -> Oper
 /// step stays empty and is resolved when the run is read.
 fn resolve(run: Option<&str>, step: Option<&str>, context: &Context) -> Result<(String, String), Failure> {
     let runs = RunStore::of(&context.state_dir()?);
-    let waits = |run: &String, step: &str| {
-        runs.read(run).is_ok_and(|read| read.state.waiting().any(|(path, _)| step.is_empty() || path == step))
+    let is_waiting = |run: &String, step: &str| {
+        runs.read(run)
+            .is_ok_and(|read| read.state.waiting_steps().any(|(path, _)| step.is_empty() || path == step))
     };
-    let waiting = |step: &str| -> Vec<String> {
-        runs.open_runs(None).into_iter().filter(|run| waits(run, step)).collect()
+    let waiting_runs = |step: &str| -> Vec<String> {
+        runs.open_runs(None).into_iter().filter(|run| is_waiting(run, step)).collect()
     };
     let step = step.unwrap_or_default().to_owned();
-    let Some(named) = run else {
-        return match waiting("").as_slice() {
+    let Some(run_spec) = run else {
+        return match waiting_runs("").as_slice() {
             [only] => Ok((only.clone(), step)),
             [] => Err(Failure::usage("no run on this machine is waiting for an answer")
                 .hint("if the run is on another machine, specify it; the notification contains the command")),
-            several => Err(Failure::usage(format!("{} runs are waiting for an answer: specify one", several.len()))
-                .hint(several.join(", "))),
+            several => {
+                Err(Failure::usage(format!("{} runs are waiting for an answer: specify one", several.len()))
+                    .hint(several.join(", ")))
+            }
         };
     };
     // A lone argument may name the step instead of the run.
-    match waiting(named).as_slice() {
-        [only] if step.is_empty() && runs.find(named).is_err() => Ok((only.clone(), named.to_owned())),
-        _ => Ok((named.to_owned(), step)),
+    match waiting_runs(run_spec).as_slice() {
+        [only] if step.is_empty() && runs.find(run_spec).is_err() => Ok((only.clone(), run_spec.to_owned())),
+        _ => Ok((run_spec.to_owned(), step)),
     }
 }
 
@@ -207,35 +211,35 @@ fn submit(spec: &str, mut answer: OperatorAnswer, context: &Context) -> CommandR
     let runs = RunStore::of(&context.state_dir()?);
     match runs.find(spec) {
         Ok(run) => {
-            let read = runs.read(&run)?;
-            resolve_step(&mut answer, &read)?;
-            validate_answer(&read.state, &answer).map_err(Failure::usage)?;
-            write_answer(&runs.inbox(&run), &answer)?;
+            let loaded = runs.read(&run)?;
+            resolve_step(&mut answer, &loaded)?;
+            validate_answer(&loaded.state, &answer).map_err(Failure::usage)?;
+            write_answer(&runs.inbox_dir(&run), &answer)?;
             let is_active = runs.is_active(&run);
-            let then = if is_active {
+            let next_step = if is_active {
                 "the run continues with this answer".to_owned()
             } else {
                 format!("the run uses this answer once resumed: lifeboat runbook resume {run}")
             };
-            report_answer(context, &run, &answer, is_active, &then)
+            report_answer(context, &run, &answer, is_active, &next_step)
         }
         Err(error @ RunbookError::NoRun { .. }) => submit_via_repository(spec, answer, context, &error),
         Err(error) => Err(Failure::from(&error)),
     }
 }
 
-fn resolve_step(answer: &mut OperatorAnswer, read: &LoadedRun) -> Result<(), Failure> {
+fn resolve_step(answer: &mut OperatorAnswer, loaded: &LoadedRun) -> Result<(), Failure> {
     if answer.deed == OperatorAction::Abort {
         return Ok(());
     }
-    let mut waiting = read.state.waiting().map(|(path, _)| path.to_owned());
+    let mut waiting = loaded.state.waiting_steps().map(|(path, _)| path.to_owned());
     let found = match (answer.step.is_empty(), waiting.next(), waiting.next()) {
         (true, Some(only), None) => Some(only),
         (true, Some(_), Some(_)) => None,
-        _ => find_step(&read.state, &answer.step),
+        _ => find_step(&loaded.state, &answer.step),
     };
     answer.step = found.ok_or_else(|| {
-        let waiting: Vec<&str> = read.state.waiting().map(|(path, _)| path).collect();
+        let waiting: Vec<&str> = loaded.state.waiting_steps().map(|(path, _)| path).collect();
         let failure = Failure::usage(match answer.step.as_str() {
             "" => "specify a step".to_owned(),
             step => format!("step {step} has not begun, or does not exist"),
@@ -253,9 +257,11 @@ fn submit_via_repository(
     spec: &str,
     mut answer: OperatorAnswer,
     context: &Context,
-    missing: &RunbookError,
+    not_found_error: &RunbookError,
 ) -> CommandResult {
-    let Some(archive) = archive(context, Role::Maintainer)? else { return Err(Failure::from(missing)) };
+    let Some(archive) = open_archive(context, Role::Maintainer)? else {
+        return Err(Failure::from(not_found_error));
+    };
     let run = match find_in_repository(spec, context) {
         Ok(Some((run, read))) => {
             resolve_step(&mut answer, &read)?;
@@ -270,10 +276,10 @@ fn submit_via_repository(
             .map_err(Failure::usage)?;
             run
         }
-        Ok(None) => return Err(Failure::from(missing)),
+        Ok(None) => return Err(Failure::from(not_found_error)),
         Err(error) => return Err(error),
     };
-    archive.answer(&run, &answer)?;
+    archive.put_answer(&run, &answer)?;
     report_answer(context, &run, &answer, false, "the run fetches the answer from the repository")
 }
 
@@ -282,7 +288,7 @@ fn report_answer(
     run: &str,
     answer: &OperatorAnswer,
     is_active: bool,
-    then: &str,
+    next_step: &str,
 ) -> CommandResult {
     if context.output.json {
         return context
@@ -291,7 +297,7 @@ fn report_answer(
     }
     let step = if answer.step.is_empty() { String::new() } else { format!(" step {} of", answer.step) };
     context.output.note(&format!(
-        "{} {}:{step} run {run}; {then}",
+        "{} {}:{step} run {run}; {next_step}",
         escape::text(&answer.by),
         answer.deed.past_tense()
     ));

@@ -29,40 +29,40 @@ pub struct ExecutionArgs {
 
 /// The repository of `--repo` or `LIFEBOAT_REPO`, in a form that is valid in any working directory.
 fn named_repository(context: &Context) -> Result<Option<String>, Failure> {
-    let Some(named) = context.named_repository()? else { return Ok(None) };
-    let is_path = !is_url(&named) && !context.settings()?.repository.contains_key(&named);
+    let Some(repository) = context.named_repository()? else { return Ok(None) };
+    let is_path = !is_url(&repository) && !context.settings()?.repository.contains_key(&repository);
     Ok(Some(if is_path {
-        absolute(named).components().as_path().to_string_lossy().into_owned()
+        absolute(repository).components().as_path().to_string_lossy().into_owned()
     } else {
-        named
+        repository
     }))
 }
 
 /// Records the repository that the steps of `run` are about to use, for [`expect_same_repository`].
 pub(crate) fn remember_repository(context: &Context, runs: &RunStore, run: &str) -> Result<(), Failure> {
-    let Some(named) = named_repository(context)? else { return Ok(()) };
-    Ok(runs.set_repository(run, &named)?)
+    let Some(repository) = named_repository(context)? else { return Ok(()) };
+    Ok(runs.set_repository(run, &repository)?)
 }
 
 /// Refuses to resume `run` with another repository, unless `--repo` asks for that.
 pub(crate) fn expect_same_repository(context: &Context, runs: &RunStore, run: &str) -> Result<(), Failure> {
-    let Some(before) = runs.repository(run)? else { return Ok(()) };
-    let used = format!("run {run} has used the repository {before} so far");
+    let Some(previous_repository) = runs.repository(run)? else { return Ok(()) };
+    let message = format!("run {run} has used the repository {previous_repository} so far");
     match named_repository(context)? {
-        Some(now) if now == before => Ok(()),
+        Some(now) if now == previous_repository => Ok(()),
         Some(now) if context.global.repo.is_some() => {
-            context.output.warn(&escape::text(&format!("warning: {used}; the remaining steps use {now}")));
+            context.output.warn(&escape::text(&format!("warning: {message}; the remaining steps use {now}")));
             Ok(())
         }
-        _ => Err(Failure::usage(used).hint(format!(
+        _ => Err(Failure::usage(message).hint(format!(
             "add --repo {}, or specify another repository to switch to it",
-            escape::shell(&before)
+            escape::shell(&previous_repository)
         ))),
     }
 }
 
 /// Opens the repository, if there is one that opens without asking for a passphrase.
-pub(crate) fn archive(context: &Context, role: Role) -> Result<Option<RunArchive>, Failure> {
+pub(crate) fn open_archive(context: &Context, role: Role) -> Result<Option<RunArchive>, Failure> {
     let Ok(choice) = context.repository(None) else { return Ok(None) };
     if choice.identity_files.is_empty() && choice.passphrase.is_none() {
         return Ok(None);
@@ -75,7 +75,7 @@ pub(crate) fn archive(context: &Context, role: Role) -> Result<Option<RunArchive
 
 /// Opens the repository for a command that requires it.
 pub(crate) fn require_archive(context: &Context) -> Result<RunArchive, Failure> {
-    archive(context, Role::Maintainer)?.ok_or_else(|| {
+    open_archive(context, Role::Maintainer)?.ok_or_else(|| {
         Failure::usage("no repository can be opened without a prompt")
             .hint("specify the repository with --repo and --identity")
     })
@@ -86,7 +86,7 @@ pub(crate) fn archive_of_run(context: &Context, execution: &ExecutionArgs) -> Op
     if execution.no_repository {
         return None;
     }
-    match archive(context, Role::Maintainer) {
+    match open_archive(context, Role::Maintainer) {
         Ok(archive) => archive,
         Err(failure) => {
             context.output.warn(&format!(
@@ -102,14 +102,14 @@ pub(crate) fn archive_of_run(context: &Context, execution: &ExecutionArgs) -> Op
 pub(crate) fn local_override_record(
     runs: &RunStore,
     run: &str,
-    why: Option<&String>,
+    reason: Option<&String>,
 ) -> Option<RunbookRecord> {
     let state = runs.read(run).ok()?.state;
     Some(RunbookRecord::PassedOver {
         run: run.to_owned(),
         operator: state.operator,
         host: state.host,
-        why: why.cloned(),
+        why: reason.cloned(),
     })
 }
 
@@ -119,8 +119,8 @@ pub(crate) fn claim(
     context: &Context,
     archive: Option<&RunArchive>,
     header: &RunHeader,
-    pass_over: bool,
-    why: Option<&String>,
+    should_override: bool,
+    reason: Option<&String>,
 ) -> Result<Option<RunbookRecord>, Failure> {
     let Some(archive) = archive else { return Ok(None) };
     let claim = RunClaim {
@@ -129,7 +129,7 @@ pub(crate) fn claim(
         host: header.host.clone(),
         released: false,
     };
-    match archive.claim(&header.runbook, &claim, pass_over, context.clock.now()) {
+    match archive.claim(&header.runbook, &claim, should_override, context.clock.now()) {
         Ok(claimed) => {
             for what in &claimed.ignored {
                 context.output.warn(&format!("warning: {}", escape::text(what)));
@@ -138,16 +138,16 @@ pub(crate) fn claim(
                 run: other.run,
                 operator: other.operator,
                 host: other.host,
-                why: why.cloned(),
+                why: reason.cloned(),
             }))
         }
         Err(error @ RunbookError::Busy { .. }) => Err(Failure::from(&error)),
         Err(error) => {
-            let why = Failure::from(&error);
+            let failure = Failure::from(&error);
             context.output.warn(&format!(
                 "warning: cannot prevent other hosts from running {} at the same time: {}",
                 header.runbook,
-                escape::lines(why.message())
+                escape::lines(failure.message())
             ));
             Ok(None)
         }

@@ -30,8 +30,8 @@ use recovery::runbook::{library, lint, read};
 use crate::cli::commands::runbook::archive::{
     ExecutionArgs, archive_of_run, claim, local_override_record, remember_repository,
 };
-use crate::cli::commands::runbook::library::{RunbookDirArgs, dir};
-use crate::cli::commands::runbook::prepare::{dry_run, inputs};
+use crate::cli::commands::runbook::library::{RunbookDirArgs, runbook_dir};
+use crate::cli::commands::runbook::prepare::{collect_inputs, dry_run};
 use crate::cli::commands::runbook::view::{RunView, listen, waiting_lines};
 use crate::cli::values::{Choices, one_of};
 
@@ -70,17 +70,17 @@ const MODES: &Choices<RunMode> = &[
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: &RunbookRunArgs, context: &Context) -> CommandResult {
-    let dir = dir(&args.place, context)?;
+    let dir = runbook_dir(&args.place, context)?;
     let texts = library::load_with_nested(&args.runbook, &dir)?;
-    let known = lint::LintContext { runbooks: texts.clone(), ..lint::LintContext::default() };
+    let lint_context = lint::LintContext { runbooks: texts.clone(), ..lint::LintContext::default() };
     for (name, text) in &texts {
-        if lint::has_errors(&lint::lint(name, text, &known).1) {
+        if lint::has_errors(&lint::lint(name, text, &lint_context).1) {
             return Err(Failure::from(RunbookError::Invalid { name: name.clone() }));
         }
     }
     let runbook = read::read(&args.runbook, &texts[&args.runbook]).0;
     let may_ask = std::io::stdin().is_terminal() && !context.output.json;
-    let inputs = inputs(&runbook, &args.inputs, may_ask, context)?;
+    let inputs = collect_inputs(&runbook, &args.inputs, may_ask, context)?;
     let now = context.clock.now();
     let header = RunHeader {
         schema: SCHEMA.into(),
@@ -98,20 +98,21 @@ pub(crate) fn run(args: &RunbookRunArgs, context: &Context) -> CommandResult {
     }
     let runs = RunStore::of(&context.state_dir()?);
     let lock = runs.lock(&args.runbook)?;
-    let open = runs.open_runs(Some(&args.runbook)).first().cloned();
-    if let Some(open) = open.as_ref().filter(|_| !args.another) {
-        let failure = Failure::new(ErrorKind::Busy, format!("run {open} of {} has not ended", args.runbook));
+    let open_run = runs.open_runs(Some(&args.runbook)).first().cloned();
+    if let Some(open_run) = open_run.as_ref().filter(|_| !args.another) {
+        let failure =
+            Failure::new(ErrorKind::Busy, format!("run {open_run} of {} has not ended", args.runbook));
         return Err(failure.hint(format!(
-            "`lifeboat runbook status {open}` shows it, `lifeboat runbook resume {open}` continues it; \
+            "`lifeboat runbook status {open_run}` shows it, `lifeboat runbook resume {open_run}` continues it; \
              --another --reason … starts another one"
         )));
     }
     let archive = archive_of_run(context, &args.execution);
-    let passed_over = claim(context, archive.as_ref(), &header, args.another, args.reason.as_ref())?;
-    let passed_over =
-        passed_over.or_else(|| local_override_record(&runs, open.as_ref()?, args.reason.as_ref()));
+    let override_record = claim(context, archive.as_ref(), &header, args.another, args.reason.as_ref())?;
+    let override_record =
+        override_record.or_else(|| local_override_record(&runs, open_run.as_ref()?, args.reason.as_ref()));
     let (mut journal, mut state) = runs.begin(header, now)?;
-    if let Some(record) = passed_over {
+    if let Some(record) = override_record {
         RunStore::append_record(&mut journal, &mut state, now, record)?;
     }
     drop(lock);
@@ -134,51 +135,53 @@ pub(crate) fn execute_run(
     let activity = runbook_events::activity(context, &state);
     notify::report_start(context, &activity);
     runbook_events::raise_again(context, &activity, &state);
-    let mut announcer = StepNotifier::begin(context, &activity, &state)?;
+    let mut step_notifier = StepNotifier::begin(context, &activity, &state)?;
     let view = RunView::begin(&context.output, &state);
     let journal_sync = archive
         .clone()
-        .map(|archive| JournalSync::new(archive, &run, &runs.journal(&run), &runs.inbox(&run)));
+        .map(|archive| JournalSync::new(archive, &run, &runs.journal_path(&run), &runs.inbox_dir(&run)));
     let run_context = RunContext {
         services: &services,
-        watcher: &view,
+        observer: &view,
         clock: &SystemClock,
         interrupt,
-        inbox: runs.inbox(&run),
+        inbox: runs.inbox_dir(&run),
         waits_for_answers: !execution.no_wait,
     };
     let done = AtomicBool::new(false);
     let result = thread::scope(|threads| {
-        threads.spawn(|| exchange_messages(&services, &view, &done, &runs.inbox(&run), announcer.as_mut()));
+        threads.spawn(|| {
+            exchange_messages(&services, &view, &done, &runs.inbox_dir(&run), step_notifier.as_mut())
+        });
         threads.spawn(|| view.tick(&done));
-        let copying = journal_sync
+        let sync_thread = journal_sync
             .map(|journal_sync| threads.spawn(|| sync_journal(journal_sync, &view, interrupt, &done)));
-        let _listening =
+        let _listener_thread =
             view.accepts_input().then(|| listen(runs, &run, operator_name(execution.name.as_ref())));
         let result = execute(journal, state, &run_context);
         done.store(true, Ordering::Release);
-        if let Some(copying) = copying {
+        if let Some(sync_thread) = sync_thread {
             // The panic hook already reports a panic in that thread, and it must not stop the run.
-            let _ = copying.join();
+            let _ = sync_thread.join();
         }
         result
     });
     view.finish();
-    let (reached, state) = result?;
-    if matches!(reached, StopReason::End(_)) {
+    let (stop_reason, state) = result?;
+    if matches!(stop_reason, StopReason::End(_)) {
         services.close(&run);
     }
-    if let (StopReason::End(_), Some(archive)) = (reached, &archive)
+    if let (StopReason::End(_), Some(archive)) = (stop_reason, &archive)
         && let Err(error) = archive.release(&runbook, &run, SystemClock.now())
     {
-        let why = Failure::from(&error);
+        let failure = Failure::from(&error);
         context.output.warn(&format!(
             "warning: cannot release the claim on {runbook}: {}",
-            escape::lines(why.message())
+            escape::lines(failure.message())
         ));
     }
-    let result = report_outcome(context, &state, reached);
-    runbook_events::report_stop(context, &activity, &state, reached, &result);
+    let result = report_outcome(context, &state, stop_reason);
+    runbook_events::report_stop(context, &activity, &state, stop_reason, &result);
     result
 }
 
@@ -188,20 +191,20 @@ fn exchange_messages(
     view: &RunView,
     done: &AtomicBool,
     inbox: &std::path::Path,
-    mut announcer: Option<&mut StepNotifier>,
+    mut step_notifier: Option<&mut StepNotifier>,
 ) {
     use recovery::runbook::services::RunObserver as _;
     if !services.has_channels() {
         return;
     }
-    let mut known = std::collections::BTreeSet::new();
+    let mut reported_problems = std::collections::BTreeSet::new();
     loop {
         let is_over = done.load(Ordering::Acquire);
         let state = view.state();
-        let notified = announcer.as_mut().map_or(Ok(()), |announcer| announcer.report_changes(&state));
+        let notified = step_notifier.as_mut().map_or(Ok(()), |announcer| announcer.report_changes(&state));
         let undelivered = notified.err().map(|failure| failure.message().to_owned());
         for problem in undelivered.into_iter().chain(services.exchange_messages(inbox, &state)) {
-            if known.insert(problem.clone()) {
+            if reported_problems.insert(problem.clone()) {
                 view.note(&format!("not notified: {problem}"));
             }
         }
@@ -218,19 +221,19 @@ fn sync_journal(mut journal_sync: JournalSync, view: &RunView, interrupt: &Inter
     let mut has_problems = false;
     loop {
         let is_over = done.load(Ordering::Acquire);
-        let copied = journal_sync.upload(SystemClock.now());
-        let collected = journal_sync.fetch_answers().map(drop);
-        match copied.map(drop).map_err(RunbookError::Evidence).and(collected) {
+        let upload_result = journal_sync.upload(SystemClock.now());
+        let fetch_result = journal_sync.fetch_answers().map(drop);
+        match upload_result.map(drop).map_err(RunbookError::Evidence).and(fetch_result) {
             Ok(()) => has_problems = false,
-            Err(RunbookError::Evidence(EvidenceError::Taken { .. })) => {
+            Err(RunbookError::Evidence(EvidenceError::AlreadyExists { .. })) => {
                 view.note("another host has taken over this run, so it stops on this host");
                 interrupt.set();
                 return;
             }
             Err(error) if !has_problems => {
                 has_problems = true;
-                let why = Failure::from(&error);
-                view.note(&format!("cannot update the repository: {}", why.message()));
+                let failure = Failure::from(&error);
+                view.note(&format!("cannot update the repository: {}", failure.message()));
             }
             Err(_) => {}
         }
@@ -251,12 +254,12 @@ fn pause(done: &AtomicBool) {
     }
 }
 
-fn report_outcome(context: &Context, state: &RunState, reached: StopReason) -> CommandResult {
+fn report_outcome(context: &Context, state: &RunState, stop_reason: StopReason) -> CommandResult {
     let run = &state.header.run;
     let failed: Vec<&str> = state
-        .order
+        .step_order
         .iter()
-        .filter(|path| state.ended(path) == Some(recovery::runbook::record::StepEnd::Failed))
+        .filter(|path| state.step_end(path) == Some(recovery::runbook::record::StepEnd::Failed))
         .map(String::as_str)
         .collect();
     if context.output.json {
@@ -267,12 +270,12 @@ fn report_outcome(context: &Context, state: &RunState, reached: StopReason) -> C
             state: state.status_label(),
             steps: state.steps.len(),
             failed: failed.clone(),
-            waiting: state.waiting().map(|(path, _)| path).collect::<Vec<_>>(),
-            halted: state.halted.as_ref().map(|(step, _)| step.as_str()),
+            waiting: state.waiting_steps().map(|(path, _)| path).collect::<Vec<_>>(),
+            halted: state.halted_at_step.as_ref().map(|(step, _)| step.as_str()),
         })?;
     }
-    let say = |text: &str| context.output.note(&escape::lines(text));
-    let outcome = match reached {
+    let note = |text: &str| context.output.note(&escape::lines(text));
+    let outcome = match stop_reason {
         StopReason::End(RunEnd::Done) => CommandOutcome::Done,
         StopReason::End(RunEnd::DoneWithFailures) if failed.is_empty() => {
             CommandOutcome::Reported(ErrorKind::Partial)
@@ -282,15 +285,15 @@ fn report_outcome(context: &Context, state: &RunState, reached: StopReason) -> C
         StopReason::AwaitingAnswer => CommandOutcome::Reported(ErrorKind::Waiting),
         StopReason::Interrupt => CommandOutcome::Reported(ErrorKind::Interrupted),
     };
-    match reached {
+    match stop_reason {
         StopReason::End(end) => {
             state.incomplete_steps().iter().for_each(|missing| context.output.warn(&escape::lines(missing)));
-            say(&format!("run {run} has ended: {}; see `lifeboat runbook report {run}`", end.as_str()))
+            note(&format!("run {run} has ended: {}; see `lifeboat runbook report {run}`", end.as_str()))
         }
         StopReason::Halt => {
-            let (step, why) = state.halted.clone().unwrap_or_default();
+            let (step, why) = state.halted_at_step.clone().unwrap_or_default();
             let is_approval = state.steps.get(&step).is_some_and(|known| known.kind == "approval");
-            let then = if is_approval {
+            let next_step = if is_approval {
                 format!("`lifeboat runbook resume {run}` asks again")
             } else {
                 format!(
@@ -298,15 +301,15 @@ fn report_outcome(context: &Context, state: &RunState, reached: StopReason) -> C
                      it by hand)"
                 )
             };
-            say(&format!("run {run} has halted at {step}: {why}\nhint: {then}"));
+            note(&format!("run {run} has halted at {step}: {why}\nhint: {next_step}"));
         }
-        StopReason::AwaitingAnswer => waiting_lines(state).iter().for_each(|line| say(line)),
+        StopReason::AwaitingAnswer => waiting_lines(state).iter().for_each(|line| note(line)),
         StopReason::Interrupt => {
-            say(&format!("run {run} was interrupted; `lifeboat runbook resume {run}` continues it"))
+            note(&format!("run {run} was interrupted; `lifeboat runbook resume {run}` continues it"))
         }
     }
     if let Some(repo) = context.global.repo.as_ref().filter(|_| state.end.is_none()) {
-        say(&format!(
+        note(&format!(
             "hint: resume with --repo {}, so that the remaining steps use it too",
             escape::shell(repo)
         ));

@@ -15,7 +15,7 @@ use engine::sys::file::{atomic_write, create_private_dir};
 use engine::text::{escape, format};
 use recovery::runbook::{library, lint};
 
-use crate::cli::commands::runbook::library::{RunbookDirArgs, RunbookNamesArgs, dir};
+use crate::cli::commands::runbook::library::{RunbookDirArgs, RunbookNamesArgs, runbook_dir};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct FetchArgs {
@@ -33,14 +33,14 @@ pub struct FetchArgs {
 }
 
 pub(crate) fn publish(args: &RunbookNamesArgs, context: &Context) -> CommandResult {
-    let dir = dir(&args.place, context)?;
+    let dir = runbook_dir(&args.place, context)?;
     let texts = library::load_all(&dir);
     let names: Vec<String> =
         if args.names.is_empty() { texts.keys().cloned().collect() } else { args.names.clone() };
     if names.is_empty() {
         return Err(Failure::usage(format!("there are no runbooks in {}", escape::path(&dir))));
     }
-    let known = lint::LintContext { runbooks: texts.clone(), ..lint::LintContext::default() };
+    let lint_context = lint::LintContext { runbooks: texts.clone(), ..lint::LintContext::default() };
     for name in &names {
         let path = dir.join(format!("{name}.toml"));
         if !texts.contains_key(name) {
@@ -48,7 +48,7 @@ pub(crate) fn publish(args: &RunbookNamesArgs, context: &Context) -> CommandResu
             library::load(&path)?;
         }
         if let Some(text) = texts.get(name)
-            && lint::has_errors(&lint::lint(name, text, &known).1)
+            && lint::has_errors(&lint::lint(name, text, &lint_context).1)
         {
             return Err(Failure::usage(format!("cannot publish the runbook {name}: it has errors"))
                 .hint(format!("`lifeboat runbook lint {name}` lists them")));
@@ -81,7 +81,7 @@ pub(crate) fn fetch(args: &FetchArgs, context: &Context) -> CommandResult {
         return Err(Failure::usage("the repository has no runbooks")
             .hint("`lifeboat runbook init` writes examples, and `lifeboat runbook publish` stores them in the repository"));
     }
-    let dir = dir(&args.place, context)?;
+    let dir = runbook_dir(&args.place, context)?;
     let mut rows = Vec::new();
     let mut failures = Vec::new();
     for name in names {
@@ -121,11 +121,13 @@ fn fetch_one(
         return Err(Failure::usage(format!("{name:?} is not a valid runbook name")));
     }
     let (client, keyring) = (repository.client(), repository.keyring());
-    let found = library::fetch(client, keyring, name, args.version).map_err(|error| match error {
+    let fetched = library::fetch(client, keyring, name, args.version).map_err(|error| match error {
         EvidenceError::NotFound { .. } => {
-            let there = library::published_names(client).unwrap_or_default().join(", ");
-            Failure::usage(format!("the repository has no runbook {name} of that version"))
-                .hint(format!("it has {}", if there.is_empty() { "none" } else { &there }))
+            let published_names = library::published_names(client).unwrap_or_default().join(", ");
+            Failure::usage(format!("the repository has no runbook {name} of that version")).hint(format!(
+                "it has {}",
+                if published_names.is_empty() { "none" } else { &published_names }
+            ))
         }
         error => Failure::from(&error),
     })?;
@@ -133,22 +135,23 @@ fn fetch_one(
         create_private_dir(dir)?;
     }
     let path = dir.join(format!("{name}.toml"));
-    let present = std::fs::read(&path).ok();
-    let is_new =
-        !present.as_ref().is_some_and(|own| text_decode::is_same_text(own, found.published.text.as_bytes()));
-    if present.is_some() && is_new && !args.force {
+    let existing = std::fs::read(&path).ok();
+    let is_new = !existing
+        .as_ref()
+        .is_some_and(|own| text_decode::is_same_text(own, fetched.published.text.as_bytes()));
+    if existing.is_some() && is_new && !args.force {
         return Err(Failure::new(ErrorKind::Usage, format!("{} exists and differs", escape::path(&path)))
             .hint("--force replaces it"));
     }
     if is_new {
-        atomic_write(&path, found.published.text.as_bytes())?;
+        atomic_write(&path, fetched.published.text.as_bytes())?;
     }
     let message = format!(
         "{}: version {}, published {} with the key slot {}",
         escape::path(&path),
-        found.published.version,
-        format::timestamp(found.time),
-        escape::text(&found.signer)
+        fetched.published.version,
+        format::timestamp(fetched.time),
+        escape::text(&fetched.signer)
     );
-    Ok((PublishedRow { name: name.to_owned(), version: found.published.version, is_new }, message))
+    Ok((PublishedRow { name: name.to_owned(), version: fetched.published.version, is_new }, message))
 }

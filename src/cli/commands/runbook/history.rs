@@ -35,18 +35,18 @@ struct RunHistoryRow {
     place: &'static str,
 }
 
-fn row(run: &str, read: Result<LoadedRun, String>, place: &'static str) -> RunHistoryRow {
-    match read {
+fn row(run: &str, loaded: Result<LoadedRun, String>, place: &'static str) -> RunHistoryRow {
+    match loaded {
         Ok(read) => {
             let state = &read.state;
-            let end = state.end.as_ref().map_or(state.latest, |(_, time, _)| *time);
+            let end = state.end.as_ref().map_or(state.last_event_at, |(_, time, _)| *time);
             RunHistoryRow {
                 run: run.to_owned(),
                 runbook: state.header.runbook.clone(),
                 mode: state.header.mode.as_str(),
                 state: state.status_label().to_owned(),
-                began: Some(state.began),
-                seconds: Some(duration_between(state.began, end).as_secs_f64()),
+                began: Some(state.started_at),
+                seconds: Some(duration_between(state.started_at, end).as_secs_f64()),
                 operator: state.header.operator.clone(),
                 host: state.header.host.clone(),
                 place,
@@ -63,14 +63,14 @@ pub(crate) fn run(args: &HistoryArgs, context: &Context) -> CommandResult {
     let mut rows: Vec<RunHistoryRow> = ids.iter().map(|run| row(run, read(run), "here")).collect();
     if args.repository {
         let archive = require_archive(context)?;
-        let known = archive.runs()?;
-        for run in known.iter().filter(|run| !ids.contains(run)) {
-            let read = match find_in_repository(run, context) {
+        let archived_runs = archive.runs()?;
+        for run in archived_runs.iter().filter(|run| !ids.contains(run)) {
+            let loaded = match find_in_repository(run, context) {
                 Ok(Some((_, read))) => Ok(read),
                 Ok(None) => continue,
                 Err(failure) => Err(failure.message().to_owned()),
             };
-            rows.push(row(run, read, "repository"));
+            rows.push(row(run, loaded, "repository"));
         }
     }
     rows.retain(|row| args.runbook.as_ref().is_none_or(|name| row.runbook == *name));
@@ -85,7 +85,7 @@ pub(crate) fn run(args: &HistoryArgs, context: &Context) -> CommandResult {
     let mut table = TextTable::from_header("RUN  MODE  STATE…  BEGAN  TOOK  BY…  WHERE");
     for one in &rows {
         let took = one.seconds.map(|seconds| format::duration(std::time::Duration::from_secs_f64(seconds)));
-        table.row([
+        table.add_row([
             one.run.as_str(),
             one.mode,
             &one.state,

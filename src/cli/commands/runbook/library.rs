@@ -72,33 +72,34 @@ const FORMATS: &Choices<RunbookFormat> = &[
     ("mermaid", RunbookFormat::Mermaid, "A Mermaid diagram"),
 ];
 
-pub(crate) fn dir(args: &RunbookDirArgs, context: &Context) -> Result<PathBuf, Failure> {
+pub(crate) fn runbook_dir(args: &RunbookDirArgs, context: &Context) -> Result<PathBuf, Failure> {
     if let Some(dir) = &args.dir {
         return Ok(dir.clone());
     }
-    let beside = config::locate(context.global.config.as_deref(), &context.environment);
-    let base = beside.as_deref().and_then(Path::parent).map(Path::to_owned);
-    let own = context.environment.default_dir(BaseDirectory::Configuration);
-    let base = base.or(own).ok_or_else(|| {
-        Failure::usage("there is no configuration directory for runbooks").hint("specify a directory with --dir")
+    let config_path = config::locate(context.global.config.as_deref(), &context.environment);
+    let base = config_path.as_deref().and_then(Path::parent).map(Path::to_owned);
+    let default_dir = context.environment.default_dir(BaseDirectory::Configuration);
+    let base = base.or(default_dir).ok_or_else(|| {
+        Failure::usage("there is no configuration directory for runbooks")
+            .hint("specify a directory with --dir")
     })?;
     Ok(base.join("runbooks"))
 }
 
 /// The named runbooks (all by default), each with its path.
 fn select_runbooks(names: &[String], dir: &Path) -> Result<Vec<(String, PathBuf)>, Failure> {
-    let there = library::files(dir);
+    let available = library::files(dir);
     if names.is_empty() {
-        return if there.is_empty() {
+        return if available.is_empty() {
             Err(Failure::usage(format!("there are no runbooks in {}", escape::path(dir)))
                 .hint("`lifeboat runbook init` writes examples"))
         } else {
-            Ok(there)
+            Ok(available)
         };
     }
     let find = |name: &String| {
         let missing = || Failure::from(RunbookError::NoRunbook { name: name.clone(), dir: dir.to_owned() });
-        there.iter().find(|(known, _)| known == name).cloned().ok_or_else(missing)
+        available.iter().find(|(known, _)| known == name).cloned().ok_or_else(missing)
     };
     names.iter().map(find).collect()
 }
@@ -111,24 +112,24 @@ fn lint_context(dir: &Path, context: &Context) -> lint::LintContext {
 }
 
 pub(crate) fn init(args: &RunbookInitArgs, context: &Context) -> CommandResult {
-    let dir = dir(&args.place, context)?;
-    let mut wanted = Vec::new();
+    let dir = runbook_dir(&args.place, context)?;
+    let mut starters = Vec::new();
     for name in &args.names {
         let names: Vec<&str> = STARTERS.iter().map(|starter| starter.name).collect();
         let unknown = || {
             Failure::usage(format!("there is no example runbook named {name}"))
                 .hint(format!("available examples: {}", names.join(", ")))
         };
-        wanted.push(starter(name).ok_or_else(unknown)?);
+        starters.push(starter(name).ok_or_else(unknown)?);
     }
-    if wanted.is_empty() {
-        wanted.extend(STARTERS.iter());
+    if starters.is_empty() {
+        starters.extend(STARTERS.iter());
     }
     if !dir.exists() {
         create_private_dir(&dir)?;
     }
     let (mut written, mut kept) = (Vec::new(), Vec::new());
-    for starter in wanted {
+    for starter in starters {
         let path = dir.join(format!("{}.toml", starter.name));
         match engine::sys::file::create_private(&path, starter.text.as_bytes()) {
             Ok(()) => written.push(path),
@@ -151,23 +152,23 @@ pub(crate) fn init(args: &RunbookInitArgs, context: &Context) -> CommandResult {
 }
 
 pub(crate) fn list(args: &RunbookDirArgs, context: &Context) -> CommandResult {
-    let dir = dir(args, context)?;
-    let known = lint_context(&dir, context);
+    let dir = runbook_dir(args, context)?;
+    let known_names = lint_context(&dir, context);
     let runs = RunStore::of(&context.state_dir()?);
-    let mut last: BTreeMap<String, (String, &'static str)> = BTreeMap::new();
+    let mut last_runs: BTreeMap<String, (String, &'static str)> = BTreeMap::new();
     for run in runs.ids() {
-        if let Ok(read) = runs.read(&run) {
-            last.insert(read.state.header.runbook.clone(), (run, read.state.status_label()));
+        if let Ok(loaded) = runs.read(&run) {
+            last_runs.insert(loaded.state.header.runbook.clone(), (run, loaded.state.status_label()));
         }
     }
     let mut runbooks = Vec::new();
     for (name, path) in library::files(&dir) {
         let (runbook, findings) = match library::load(&path) {
-            Ok(text) => lint::lint(&name, &text, &known),
+            Ok(text) => lint::lint(&name, &text, &known_names),
             Err(error) => (Runbook::default(), vec![Diagnostic::at(0..0, error.to_string())]),
         };
         let errors = findings.iter().filter(|finding| !finding.is_warning).count();
-        let (last_run, last_state) = last.get(&name).cloned().unzip();
+        let (last_run, last_state) = last_runs.get(&name).cloned().unzip();
         runbooks.push(object! {
             title: runbook.title.clone(),
             steps: runbook.all_steps().len(),
@@ -191,14 +192,14 @@ pub(crate) fn list(args: &RunbookDirArgs, context: &Context) -> CommandResult {
     for listed in &runbooks {
         let lint = match (listed.errors, listed.warnings) {
             (0, 0) => "ok".to_owned(),
-            (0, warnings) => format::counted(warnings as u64, "warning", "warnings"),
-            (errors, _) => format::counted(errors as u64, "error", "errors"),
+            (0, warnings) => format::pluralize(warnings as u64, "warning", "warnings"),
+            (errors, _) => format::pluralize(errors as u64, "error", "errors"),
         };
         let last = match (&listed.last_run, listed.last_state) {
             (Some(run), Some(state)) => format!("{run}: {state}"),
             _ => "never run".into(),
         };
-        table.row([&listed.name, &listed.title, &listed.steps.to_string(), &lint, &last]);
+        table.add_row([&listed.name, &listed.title, &listed.steps.to_string(), &lint, &last]);
     }
     context.output.table(&table)
 }
@@ -212,8 +213,8 @@ struct LintResult {
 }
 
 pub(crate) fn lint(args: &RunbookNamesArgs, context: &Context) -> CommandResult {
-    let dir = dir(&args.place, context)?;
-    let known = lint_context(&dir, context);
+    let dir = runbook_dir(&args.place, context)?;
+    let known_names = lint_context(&dir, context);
     let mut linted = Vec::new();
     for (name, file) in select_runbooks(&args.names, &dir)? {
         // A file that is refused, e.g. because others can write to it, is reported as a lint error.
@@ -229,7 +230,7 @@ pub(crate) fn lint(args: &RunbookNamesArgs, context: &Context) -> CommandResult 
             }
             Err(error) => return Err(error.into()),
         };
-        let (_, findings) = lint::lint(&name, &source, &known);
+        let (_, findings) = lint::lint(&name, &source, &known_names);
         let (warnings, mistakes) = findings.into_iter().partition(|finding| finding.is_warning);
         linted.push(LintResult { name, file, mistakes, warnings });
     }
@@ -241,16 +242,16 @@ pub(crate) fn lint(args: &RunbookNamesArgs, context: &Context) -> CommandResult 
         return Ok(outcome);
     }
     let mut text = String::new();
-    for one in &linted {
-        for mistake in one.mistakes.iter().chain(&one.warnings) {
-            text.push_str(&mistake.render(&one.file, context.output.style));
+    for result in &linted {
+        for diagnostic in result.mistakes.iter().chain(&result.warnings) {
+            text.push_str(&diagnostic.render(&result.file, context.output.style));
         }
-        if one.mistakes.is_empty() && !context.output.quiet {
-            let warnings = match one.warnings.len() as u64 {
+        if result.mistakes.is_empty() && !context.output.quiet {
+            let warnings = match result.warnings.len() as u64 {
                 0 => String::new(),
-                count => format!(", {}", format::counted(count, "warning", "warnings")),
+                count => format!(", {}", format::pluralize(count, "warning", "warnings")),
             };
-            text.push_str(&format!("{}: no errors{warnings}\n", one.name));
+            text.push_str(&format!("{}: no errors{warnings}\n", result.name));
         }
     }
     context.output.text(&text)?;
@@ -258,7 +259,7 @@ pub(crate) fn lint(args: &RunbookNamesArgs, context: &Context) -> CommandResult 
 }
 
 pub(crate) fn show(args: &RunbookShowArgs, context: &Context) -> CommandResult {
-    let dir = dir(&args.place, context)?;
+    let dir = runbook_dir(&args.place, context)?;
     let texts = library::load_with_nested(&args.name, &dir)?;
     let runbooks = read::read_all(&texts);
     let (runbook, findings) = lint::lint(&args.name, &texts[&args.name], &lint_context(&dir, context));
@@ -276,8 +277,8 @@ pub(crate) fn show(args: &RunbookShowArgs, context: &Context) -> CommandResult {
             steps: &planned,
         });
     }
-    let people = contact_list(context);
-    write_output(&render(&runbook, &planned, &people, args.format), args.output.as_deref(), context)
+    let contacts = contact_list(context);
+    write_output(&render(&runbook, &planned, &contacts, args.format), args.output.as_deref(), context)
 }
 
 /// Writes text to a file, or to standard output.

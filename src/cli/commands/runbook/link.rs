@@ -7,7 +7,7 @@ use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::sys::clock::SystemClock;
 use engine::sys::file::create_private_dir;
 use engine::text::escape;
-use operations::runbook::grants;
+use operations::runbook::answer_grants;
 use recovery::runbook::answer::find_step;
 use recovery::runbook::link::LinkSigner;
 use recovery::runbook::runs::RunStore;
@@ -63,15 +63,15 @@ fn is_loopback(authority: &str) -> bool {
 /// Parses the base URL for answer links.
 fn parse_base_url(text: &str) -> Result<String, String> {
     let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
-    let is_fit = |rest: &str| {
+    let is_valid = |rest: &str| {
         let host = rest.split('/').next().unwrap_or_default();
         !host.is_empty() && !rest.chars().any(|c| c.is_whitespace() || c.is_control() || "?#\"<>".contains(c))
     };
-    let is_clear =
+    let is_unencrypted =
         |rest: &str| text.starts_with("http://") && !is_loopback(rest.split('/').next().unwrap_or_default());
-    match rest.filter(|rest| is_fit(rest)) {
+    match rest.filter(|rest| is_valid(rest)) {
         // Anyone who intercepts a link could use it to answer.
-        Some(rest) if is_clear(rest) => Err(format!("{UNENCRYPTED_WARNING}; use https://")),
+        Some(rest) if is_unencrypted(rest) => Err(format!("{UNENCRYPTED_WARNING}; use https://")),
         Some(_) => Ok(text.trim_end_matches('/').to_owned()),
         None => Err("expected a base URL such as https://ops.example.com/lifeboat".into()),
     }
@@ -83,7 +83,7 @@ pub(crate) fn run(args: &LinkArgs, context: &Context) -> CommandResult {
     let run = runs.find(&args.run)?;
     let state = runs.read(&run)?.state;
     let path = find_step(&state, &args.step);
-    let asked = path.as_ref().and_then(|path| state.steps.get(path)?.asked.as_ref());
+    let asked = path.as_ref().and_then(|path| state.steps.get(path)?.question_state.as_ref());
     let (Some(path), Some(asked)) = (&path, asked) else {
         return Err(Failure::usage(format!("step {} of run {run} is not waiting for an answer", args.step)));
     };
@@ -93,8 +93,9 @@ pub(crate) fn run(args: &LinkArgs, context: &Context) -> CommandResult {
     })?;
     let links = LinkSigner::open(&state_dir)?;
     let expires = context.clock.now().seconds.saturating_add_unsigned(args.within.as_secs());
-    let made = grants(&run, path, asked.ask.kind, &asked.ask.options, &args.whose, expires);
-    let rows: Vec<_> = made
+    let link_grants =
+        answer_grants(&run, path, asked.question.kind, &asked.question.options, &args.whose, expires);
+    let rows: Vec<_> = link_grants
         .into_iter()
         .map(|(answer, grant)| {
             object! {
@@ -126,7 +127,7 @@ pub(crate) fn serve(args: &RunbookServeArgs, context: &Context) -> CommandResult
     let interrupt = context.interrupt()?;
     create_private_dir(&runs.root())?;
     let links = LinkSigner::open(&state_dir)?;
-    let server = LinkServerContext { runs: runs.clone(), links, clock: Box::new(SystemClock) };
+    let server = LinkServerContext { runs: runs.clone(), signer: links, clock: Box::new(SystemClock) };
     let served = serve_links(args.listen, server, interrupt, |address| {
         let url = args.public_url.clone().unwrap_or_else(|| format!("http://{address}"));
         let url = url.trim_end_matches('/').to_owned();

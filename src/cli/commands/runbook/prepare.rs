@@ -12,17 +12,17 @@ use recovery::runbook::record::RunHeader;
 use serde_json::Value;
 
 /// Collects the inputs from the command line, and prompts for missing ones if `may_ask`.
-pub(crate) fn inputs(
+pub(crate) fn collect_inputs(
     runbook: &Runbook,
-    typed: &[String],
+    assignments: &[String],
     may_ask: bool,
     context: &Context,
 ) -> Result<BTreeMap<String, Value>, Failure> {
-    let mut given = BTreeMap::new();
-    for word in typed {
-        let (name, value) = word
+    let mut values = BTreeMap::new();
+    for assignment in assignments {
+        let (name, value) = assignment
             .split_once('=')
-            .ok_or_else(|| Failure::usage(format!("--input {word}: expected NAME=VALUE")))?;
+            .ok_or_else(|| Failure::usage(format!("--input {assignment}: expected NAME=VALUE")))?;
         let input = runbook.inputs.iter().find(|input| input.name == name);
         let Some(input) = input else {
             let names: Vec<&str> = runbook.inputs.iter().map(|input| input.name.as_str()).collect();
@@ -30,16 +30,16 @@ pub(crate) fn inputs(
                 .hint(format!("it has {}", names.join(", "))));
         };
         let value = input.value.kind.parse(value);
-        given.insert(name.to_owned(), value.map_err(|why| Failure::usage(format!("input {name}: {why}")))?);
+        values.insert(name.to_owned(), value.map_err(|why| Failure::usage(format!("input {name}: {why}")))?);
     }
     let mut missing = Vec::new();
     for input in &runbook.inputs {
-        if given.contains_key(&input.name) {
+        if values.contains_key(&input.name) {
             continue;
         }
         match &input.value.default {
             Some(default) => {
-                given.insert(input.name.clone(), default.clone());
+                values.insert(input.name.clone(), default.clone());
             }
             None if may_ask => {
                 let help = if input.value.help.is_empty() {
@@ -51,13 +51,13 @@ pub(crate) fn inputs(
                     .output
                     .prompt(&format!("{} ({}): ", input.name, escape::text(&help)), "pass it with --input")?;
                 let value = input.value.kind.parse(&answer);
-                given.insert(input.name.clone(), value.map_err(Failure::usage)?);
+                values.insert(input.name.clone(), value.map_err(Failure::usage)?);
             }
             None => missing.push(format!("--input {}=… ({})", input.name, input.value.kind.expected())),
         }
     }
     if missing.is_empty() {
-        Ok(given)
+        Ok(values)
     } else {
         Err(Failure::usage(format!("runbook {} needs more inputs", runbook.name))
             .hint(missing.join("\n      ")))
@@ -94,15 +94,15 @@ pub(crate) fn dry_run(header: &RunHeader, context: &Context) -> CommandResult {
             step.kind,
             escape::text(&step.title)
         ));
-        let mut say = |line: String| text.push_str(&format!("       {}\n", escape::text(&line)));
-        step.when.iter().for_each(|when| say(format!("only when {when}")));
-        step.does.iter().for_each(|line| say(line.clone()));
-        step.drill.iter().for_each(|drill| say(format!("in this drill: {drill}")));
+        let mut push_line = |line: String| text.push_str(&format!("       {}\n", escape::text(&line)));
+        step.when.iter().for_each(|when| push_line(format!("only when {when}")));
+        step.does.iter().for_each(|line| push_line(line.clone()));
+        step.drill.iter().for_each(|drill| push_line(format!("in this drill: {drill}")));
         if step.retries > 0 {
-            say(format!("up to {} retries", step.retries));
+            push_line(format!("up to {} retries", step.retries));
         }
         if step.on_failure != "halt" {
-            say(format!("if it fails: {}", step.on_failure));
+            push_line(format!("if it fails: {}", step.on_failure));
         }
     }
     context.output.text(&text)

@@ -43,20 +43,20 @@ pub enum RunbookReportFormat {
 }
 
 /// Compares the journal with the repository's copy; returns the number of matching lines.
-fn compare(run: &str, runs: &RunStore, context: &Context) -> Result<usize, Failure> {
+fn compare_journals(run: &str, runs: &RunStore, context: &Context) -> Result<usize, Failure> {
     let archive = require_archive(context)?;
     let copy = archive.fetch_journal(run)?;
     warn_of_ignored(&copy.ignored, context);
     let copy = copy.lines;
     let contents = journal::verify(&copy, "in the repository")?;
     replay(run, &contents)?;
-    let own = std::fs::read(runs.journal(run)).unwrap_or_default();
-    if own.is_empty() || own.starts_with(&copy) {
+    let local = std::fs::read(runs.journal_path(run)).unwrap_or_default();
+    if local.is_empty() || local.starts_with(&copy) {
         return Ok(contents.records.len());
     }
-    let same = own.iter().zip(&copy).take_while(|(one, other)| one == other).count();
-    let line = own[..same].iter().filter(|byte| **byte == b'\n').count() + 1;
-    let message = if copy.starts_with(&own) {
+    let common_len = local.iter().zip(&copy).take_while(|(one, other)| one == other).count();
+    let line = local[..common_len].iter().filter(|byte| **byte == b'\n').count() + 1;
+    let message = if copy.starts_with(&local) {
         format!(
             "the journal of run {run} is truncated: it ends before line {line}, and the repository has {} \
              lines",
@@ -70,11 +70,11 @@ fn compare(run: &str, runs: &RunStore, context: &Context) -> Result<usize, Failu
 
 pub(crate) fn run(args: &ReportArgs, context: &Context) -> CommandResult {
     let runs = RunStore::of(&context.state_dir()?);
-    let (run, found) = find(&args.run, &runs, context)?;
-    let copied = if args.repository { Some(compare(&run, &runs, context)?) } else { None };
-    let header = &found.state.header;
+    let (run, loaded) = find(&args.run, &runs, context)?;
+    let matching_lines = if args.repository { Some(compare_journals(&run, &runs, context)?) } else { None };
+    let header = &loaded.state.header;
     let runbook = header.texts.get(&header.runbook).map(|text| read::read(&header.runbook, text).0);
-    let report = report(&found, runbook.as_ref(), copied);
+    let report = report(&loaded, runbook.as_ref(), matching_lines);
     let outcome = match report.rto_met {
         Some(false) => CommandOutcome::Reported(ErrorKind::Objective),
         _ => CommandOutcome::Done,

@@ -11,7 +11,7 @@ use engine::base::role::Role;
 use engine::repo::keys::certificate::Certificate;
 use engine::sys::journal;
 use engine::text::escape;
-use engine::text::format::counted;
+use engine::text::format::pluralize;
 use recovery::runbook::answer::{find_step, validate_answer, write_answer};
 use recovery::runbook::evidence::{FetchedJournal, RunArchive};
 use recovery::runbook::library;
@@ -19,10 +19,10 @@ use recovery::runbook::record::{OperatorAction, OperatorAnswer, RunHeader, Runbo
 use recovery::runbook::runs::{RunStore, replay};
 
 use crate::cli::commands::runbook::archive::{
-    ExecutionArgs, archive, archive_of_run, claim, expect_same_repository,
+    ExecutionArgs, archive_of_run, claim, expect_same_repository, open_archive,
 };
 use crate::cli::commands::runbook::execution::execute_run;
-use crate::cli::commands::runbook::library::{RunbookDirArgs, dir};
+use crate::cli::commands::runbook::library::{RunbookDirArgs, runbook_dir};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ResumeArgs {
@@ -47,9 +47,9 @@ pub struct ResumeArgs {
 
 pub(crate) fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
     let runs = RunStore::of(&context.state_dir()?);
-    let by = operator_name(args.execution.name.as_ref());
+    let operator = operator_name(args.execution.name.as_ref());
     let archive = if args.take_over {
-        archive(context, Role::Maintainer)?
+        open_archive(context, Role::Maintainer)?
     } else {
         archive_of_run(context, &args.execution)
     };
@@ -59,7 +59,7 @@ pub(crate) fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
             return Err(Failure::usage("taking over a run needs the repository")
                 .hint("specify it with --repo, and its key with --identity"));
         }
-        (false, _) if args.run.is_none() => only_open(&runs)?,
+        (false, _) if args.run.is_none() => only_open_run(&runs)?,
         (false, _) => runs.find(run_argument(args)).map_err(|error| {
             let failure = Failure::from(&error);
             failure.hint("this run belongs to another host; add --take-over to continue it here")
@@ -68,25 +68,25 @@ pub(crate) fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
     if let Some(archive) = archive.as_ref().filter(|_| !args.take_over) {
         catch_up(&run, &runs, archive)?;
     }
-    let read = runs.read(&run)?;
-    if read.state.end.is_none() {
+    let loaded = runs.read(&run)?;
+    if loaded.state.end.is_none() {
         expect_same_repository(context, &runs, &run)?;
     }
     let now = context.clock.now();
-    let opened = runs.resume(&run, &by, &selection::event_host(context), now)?;
+    let opened = runs.resume(&run, &operator, &selection::event_host(context), now)?;
     let header =
-        RunHeader { operator: by.clone(), host: selection::event_host(context), ..read.state.header };
-    let passed_over = claim(context, archive.as_ref(), &header, args.take_over, args.reason.as_ref())?;
+        RunHeader { operator: operator.clone(), host: selection::event_host(context), ..loaded.state.header };
+    let override_record = claim(context, archive.as_ref(), &header, args.take_over, args.reason.as_ref())?;
     // Always record a takeover, even if the other host held no claim or shares this machine's name.
-    let taken_over = || RunbookRecord::PassedOver {
+    let takeover_record = || RunbookRecord::PassedOver {
         run: run.clone(),
-        operator: read.state.operator.clone(),
-        host: read.state.host.clone(),
+        operator: loaded.state.operator.clone(),
+        host: loaded.state.host.clone(),
         why: args.reason.clone(),
     };
-    let passed_over = passed_over.or_else(|| args.take_over.then(taken_over));
+    let override_record = override_record.or_else(|| args.take_over.then(takeover_record));
     let (mut journal, mut state) = opened;
-    if let Some(record) = passed_over {
+    if let Some(record) = override_record {
         RunStore::append_record(&mut journal, &mut state, now, record)?;
     }
     for (names, action) in [(&args.done, OperatorAction::Done), (&args.repeat, OperatorAction::Repeat)] {
@@ -96,10 +96,10 @@ pub(crate) fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
             let step = find_step(&state, name).ok_or_else(|| {
                 Failure::usage(format!("run {run} has no step {name} that is in doubt or failed"))
             })?;
-            let mut answer = OperatorAnswer::new(&step, action, &by, "command", now);
+            let mut answer = OperatorAnswer::new(&step, action, &operator, "command", now);
             answer.value = output.map(str::to_owned);
             validate_answer(&state, &answer).map_err(Failure::usage)?;
-            write_answer(&runs.inbox(&run), &answer)?;
+            write_answer(&runs.inbox_dir(&run), &answer)?;
         }
     }
     execute_run(context, &args.execution, &runs, archive, journal, state)
@@ -110,17 +110,17 @@ pub(crate) fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
 fn catch_up(run: &str, runs: &RunStore, archive: &RunArchive) -> Result<(), Failure> {
     let Ok(FetchedJournal { lines, .. }) = archive.fetch_journal(run) else { return Ok(()) };
     let copy = journal::verify(&lines, run).ok().and_then(|contents| replay(run, &contents).ok());
-    let (Some(copy), own) = (copy, runs.read(run)?.entries) else { return Ok(()) };
-    let shared = copy.entries.iter().zip(&own).take_while(|(one, other)| one == other).count();
+    let (Some(copy), local_entries) = (copy, runs.read(run)?.entries) else { return Ok(()) };
+    let common_len = copy.entries.iter().zip(&local_entries).take_while(|(one, other)| one == other).count();
     let is_taken =
-        copy.entries[shared..].iter().any(|entry| matches!(entry.record, RunbookRecord::Resumed { .. }));
-    if shared == own.len() && (!is_taken || copy.state.end.is_some()) {
+        copy.entries[common_len..].iter().any(|entry| matches!(entry.record, RunbookRecord::Resumed { .. }));
+    if common_len == local_entries.len() && (!is_taken || copy.state.end.is_some()) {
         return Ok(runs.adopt(run, &lines)?);
     }
     if !is_taken {
         return Ok(());
     }
-    let hint = if shared == own.len() {
+    let hint = if common_len == local_entries.len() {
         "--take-over continues the run here, from the point that the other host has reached"
     } else {
         "the run has also progressed here; --no-repository continues it anyway, and may repeat the other host's steps"
@@ -135,7 +135,7 @@ fn run_argument(args: &ResumeArgs) -> &str {
 }
 
 /// The only unfinished run on this machine.
-fn only_open(runs: &RunStore) -> Result<String, Failure> {
+fn only_open_run(runs: &RunStore) -> Result<String, Failure> {
     let open = runs.open_runs(None);
     match open.as_slice() {
         [one] => Ok(one.clone()),
@@ -153,13 +153,14 @@ fn take_over(
     archive: &RunArchive,
     context: &Context,
 ) -> Result<String, Failure> {
-    let known = archive.runs()?;
-    let fits: Vec<&String> = known.iter().filter(|run| run.starts_with(run_argument(args))).collect();
-    let [run] = fits.as_slice() else {
+    let archived_runs = archive.runs()?;
+    let matching: Vec<&String> =
+        archived_runs.iter().filter(|run| run.starts_with(run_argument(args))).collect();
+    let [run] = matching.as_slice() else {
         return Err(Failure::usage(format!(
             "{:?} matches {} in the repository",
             run_argument(args),
-            counted(fits.len() as u64, "run", "runs")
+            pluralize(matching.len() as u64, "run", "runs")
         ))
         .hint("`lifeboat runbook history --repository` lists them"));
     };
@@ -194,9 +195,9 @@ fn require_trusted(
     if signer.role >= Role::Restorer {
         return Ok(());
     }
-    let dir = dir(&RunbookDirArgs { dir: None }, context).ok();
-    let unknown = library::first_untrusted(texts, dir.as_deref(), &archive.client, &archive.keyring);
-    let Some(name) = unknown? else { return Ok(()) };
+    let dir = runbook_dir(&RunbookDirArgs { dir: None }, context).ok();
+    let untrusted = library::first_untrusted(texts, dir.as_deref(), &archive.client, &archive.keyring);
+    let Some(name) = untrusted? else { return Ok(()) };
     let name = escape::text(name);
     let message = format!(
         "run {run} has its own version of the runbook {name}, signed by {}, a {}'s key slot; only a \
@@ -204,9 +205,9 @@ fn require_trusted(
         escape::text(&signer.label),
         signer.role
     );
-    let place = dir.as_deref().map_or_else(|| "the directory of runbooks".to_owned(), escape::path);
+    let dir_text = dir.as_deref().map_or_else(|| "the directory of runbooks".to_owned(), escape::path);
     Err(Failure::new(ErrorKind::Key, message).hint(format!(
-        "put an identical copy into {place}, or publish it with a restorer's key (`lifeboat runbook \
+        "put an identical copy into {dir_text}, or publish it with a restorer's key (`lifeboat runbook \
          publish {name}`)"
     )))
 }

@@ -16,10 +16,10 @@ use engine::sys::clock::SystemClock;
 use engine::sys::status_line::{self, StatusLine};
 use engine::sys::terminal;
 use engine::text::{escape, format};
-use operations::runbook::commands_for;
+use operations::runbook::answer_commands;
 use recovery::runbook::answer::{find_step, validate_answer, write_answer};
 use recovery::runbook::record::{OperatorAction, OperatorAnswer, RunbookEntry, RunbookRecord};
-use recovery::runbook::report::line;
+use recovery::runbook::report::format_entry;
 use recovery::runbook::runs::RunStore;
 use recovery::runbook::services::RunObserver;
 use recovery::runbook::state::{RunState, StepStatus, duration_between};
@@ -30,7 +30,7 @@ pub(crate) struct RunView {
     bar: Option<StatusLine>,
     state: Mutex<RunState>,
     /// True if this process executes the run.
-    is_own: bool,
+    is_executor: bool,
 }
 
 const REDRAW_INTERVAL: Duration = Duration::from_secs(1);
@@ -40,19 +40,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 impl RunView {
     /// Shows a run that this process executes.
     pub(crate) fn begin(output: &Output, state: &RunState) -> Self {
-        Self::show(output, state, true, output.shows_progress && !output.json)
+        Self::new(output, state, true, output.shows_progress && !output.json)
     }
 
     /// Shows a run that another process executes. The status area is drawn only if stdout is a terminal.
     pub(crate) fn watch(output: &Output, state: &RunState) -> Self {
         let is_live = output.shows_progress && !output.json && std::io::stdout().is_terminal();
-        Self::show(output, state, false, is_live)
+        Self::new(output, state, false, is_live)
     }
 
-    fn show(output: &Output, state: &RunState, is_own: bool, is_live: bool) -> Self {
+    fn new(output: &Output, state: &RunState, is_executor: bool, is_live: bool) -> Self {
         let bar = is_live.then(StatusLine::open);
-        let view = Self { output: *output, bar, state: Mutex::new(state.clone()), is_own };
-        if is_own || is_live {
+        let view = Self { output: *output, bar, state: Mutex::new(state.clone()), is_executor };
+        if is_executor || is_live {
             view.print(&format!("run {} of {}", state.header.run, state.header.runbook));
         }
         view.draw();
@@ -61,7 +61,7 @@ impl RunView {
 
     /// True if people can answer at this terminal.
     pub(crate) fn accepts_input(&self) -> bool {
-        self.is_own && self.bar.is_some() && std::io::stdin().is_terminal()
+        self.is_executor && self.bar.is_some() && std::io::stdin().is_terminal()
     }
 
     /// True if the status area is drawn.
@@ -69,16 +69,16 @@ impl RunView {
         self.bar.is_some()
     }
 
-    /// Redraws the status area every second until `over` is set.
-    pub(crate) fn tick(&self, over: &AtomicBool) {
+    /// Redraws the status area every second until `is_over` is set.
+    pub(crate) fn tick(&self, is_over: &AtomicBool) {
         if self.bar.is_none() {
             return;
         }
-        let mut drawn = Instant::now();
-        while !over.load(Ordering::Acquire) {
+        let mut last_drawn = Instant::now();
+        while !is_over.load(Ordering::Acquire) {
             thread::sleep(POLL_INTERVAL);
-            if drawn.elapsed() >= REDRAW_INTERVAL {
-                drawn = Instant::now();
+            if last_drawn.elapsed() >= REDRAW_INTERVAL {
+                last_drawn = Instant::now();
                 self.draw();
             }
         }
@@ -95,26 +95,30 @@ impl RunView {
         let Some(bar) = &self.bar else { return };
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let now = SystemClock.now();
-        let done = state.steps.values().filter(|step| matches!(step.progress, StepStatus::Ended(_))).count();
-        let mut lines =
-            vec![format!("{}: {done} steps ended, {}", state.header.run, elapsed(state.began, now))];
-        for (path, step) in state.order.iter().filter_map(|path| Some((path, state.steps.get(path)?))) {
+        let done_count =
+            state.steps.values().filter(|step| matches!(step.progress, StepStatus::Ended(_))).count();
+        let mut lines = vec![format!(
+            "{}: {done_count} steps ended, {}",
+            state.header.run,
+            elapsed(state.started_at, now)
+        )];
+        for (path, step) in state.step_order.iter().filter_map(|path| Some((path, state.steps.get(path)?))) {
             if matches!(step.progress, StepStatus::Ended(_)) {
                 continue;
             }
-            let since = elapsed(step.attempt_began, now);
-            let recipients = step.asked.as_ref().map(|asked| {
-                if asked.ask.who.is_empty() {
+            let since = elapsed(step.attempt_started_at, now);
+            let recipients = step.question_state.as_ref().map(|asked| {
+                if asked.question.who.is_empty() {
                     " for anybody".to_owned()
                 } else {
-                    format!(" for {}", asked.ask.who.join(", "))
+                    format!(" for {}", asked.question.who.join(", "))
                 }
             });
             let recipients = recipients.filter(|_| step.progress == StepStatus::Waiting).unwrap_or_default();
             lines.push(format!("  {path} {}{recipients}, {since}: {}", step.progress.as_str(), step.title));
         }
         match self.accepts_input() {
-            true if state.waiting().next().is_some() => {
+            true if state.waiting_steps().next().is_some() => {
                 lines.push("  answer: approve|refuse|ack|fail|choose STEP [TEXT]".into());
             }
             true => {}
@@ -141,7 +145,7 @@ impl RunView {
 pub(crate) fn waiting_lines(state: &RunState) -> Vec<String> {
     let run = &state.header.run;
     let mut lines = Vec::new();
-    for (path, step) in state.waiting() {
+    for (path, step) in state.waiting_steps() {
         if step.progress == StepStatus::InDoubt {
             let why = step.error.clone().unwrap_or_default();
             lines.push(format!("step {path} is in doubt: {why}"));
@@ -150,14 +154,20 @@ pub(crate) fn waiting_lines(state: &RunState) -> Vec<String> {
             ));
             continue;
         }
-        let Some(asked) = &step.asked else { continue };
-        let who = if asked.ask.who.is_empty() { "anybody".into() } else { asked.ask.who.join(", ") };
-        lines.push(format!("step {path} waits for {who}: {}", asked.ask.question.trim()));
-        let given: Vec<&str> = asked.answers.iter().map(|answer| answer.by.as_str()).collect();
-        if !given.is_empty() {
-            lines.push(format!("  {} of {} so far: {}", given.len(), asked.ask.quorum, given.join(", ")));
+        let Some(asked) = &step.question_state else { continue };
+        let who =
+            if asked.question.who.is_empty() { "anybody".into() } else { asked.question.who.join(", ") };
+        lines.push(format!("step {path} waits for {who}: {}", asked.question.question.trim()));
+        let answered_by: Vec<&str> = asked.answers.iter().map(|answer| answer.by.as_str()).collect();
+        if !answered_by.is_empty() {
+            lines.push(format!(
+                "  {} of {} so far: {}",
+                answered_by.len(),
+                asked.question.quorum,
+                answered_by.join(", ")
+            ));
         }
-        let commands = commands_for(run, path, &asked.ask);
+        let commands = answer_commands(run, path, &asked.question);
         lines.extend(commands.iter().map(|command| format!("  lifeboat runbook {command}")));
     }
     lines
@@ -179,7 +189,7 @@ impl RunObserver for RunView {
                 schema: "lifeboat.runbook-event/1",
                 time: entry.time,
                 run: &state.header.run,
-                what: line(entry),
+                what: format_entry(entry),
                 #[serde(flatten)] record: &entry.record,
             };
             // The recovery must continue even if standard output is closed.
@@ -187,15 +197,15 @@ impl RunObserver for RunView {
             return;
         }
         // On a terminal, a running step appears in the status area and gets its own line only when it ends.
-        let is_below = self.bar.is_some() && matches!(entry.record, RunbookRecord::Intent { .. });
-        if !is_below && !matches!(entry.record, RunbookRecord::Began(_)) {
+        let is_in_status_area = self.bar.is_some() && matches!(entry.record, RunbookRecord::Intent { .. });
+        if !is_in_status_area && !matches!(entry.record, RunbookRecord::Began(_)) {
             let clock = format::timestamp(entry.time);
-            self.print(&format!("{clock}  {}", line(entry)));
+            self.print(&format!("{clock}  {}", format_entry(entry)));
         }
         if let RunbookRecord::Asked { step, ask } = &entry.record
             && self.bar.is_none()
         {
-            for command in commands_for(&state.header.run, step, ask) {
+            for command in answer_commands(&state.header.run, step, ask) {
                 self.print(&format!("  answer from any terminal: lifeboat runbook {command}"));
             }
         }
@@ -211,12 +221,12 @@ impl RunObserver for RunView {
 pub(crate) fn listen(runs: &RunStore, run: &str, by: String) -> thread::JoinHandle<()> {
     let (runs, run) = (runs.clone(), run.to_owned());
     thread::spawn(move || {
-        for typed in std::io::stdin().lock().lines().map_while(Result::ok) {
-            status_line::erase_typed(typed.width().div_ceil(terminal::stderr_size().0).max(1));
-            if typed.trim().is_empty() {
+        for line in std::io::stdin().lock().lines().map_while(Result::ok) {
+            status_line::erase_with_user_input(line.width().div_ceil(terminal::stderr_size().0).max(1));
+            if line.trim().is_empty() {
                 continue;
             }
-            if let Err(why) = handle_input(&runs, &run, &by, &typed) {
+            if let Err(why) = handle_input(&runs, &run, &by, &line) {
                 status_line::print_line(&format!("lifeboat: {}", escape::text(&why)));
             }
         }
@@ -224,18 +234,18 @@ pub(crate) fn listen(runs: &RunStore, run: &str, by: String) -> thread::JoinHand
 }
 
 /// Handles one line of input: a verb, a step and optional text.
-fn handle_input(runs: &RunStore, run: &str, by: &str, typed: &str) -> Result<(), String> {
-    let mut words = typed.trim().splitn(3, ' ');
-    let (word, step) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+fn handle_input(runs: &RunStore, run: &str, by: &str, input: &str) -> Result<(), String> {
+    let mut words = input.trim().splitn(3, ' ');
+    let (verb, step) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
     let rest = words.next().map(str::trim).filter(|rest| !rest.is_empty()).map(str::to_owned);
-    let action = match word {
+    let action = match verb {
         "approve" => OperatorAction::Approve,
         "refuse" => OperatorAction::Refuse,
         "ack" | "done" => OperatorAction::Ack,
         "fail" => OperatorAction::Fail,
         "choose" => OperatorAction::Choose,
         "abort" => OperatorAction::Abort,
-        _ => return Err(format!("{word} is not one of approve, refuse, ack, fail, choose, abort")),
+        _ => return Err(format!("{verb} is not one of approve, refuse, ack, fail, choose, abort")),
     };
     let state = runs.read(run).map_err(|error| error.to_string())?.state;
     let path = match action {
@@ -248,5 +258,5 @@ fn handle_input(runs: &RunStore, run: &str, by: &str, typed: &str) -> Result<(),
         _ => answer.note = rest,
     }
     validate_answer(&state, &answer)?;
-    write_answer(&runs.inbox(run), &answer).map_err(|error| error.to_string())
+    write_answer(&runs.inbox_dir(run), &answer).map_err(|error| error.to_string())
 }

@@ -20,15 +20,15 @@ use serde_json::{Value, json};
 pub(crate) type LockLimits = (Option<LockMode>, u64);
 
 pub(crate) struct BucketPolicyBuilder<'a> {
-    pub maker: S3Vendor,
+    pub vendor: S3Vendor,
     pub arn: String,
     /// Empty, or ending in `/`.
     pub prefix: &'a str,
     pub locks: Option<LockLimits>,
 }
 
-fn actions(act: ObjectAction) -> &'static [&'static str] {
-    match act {
+fn s3_actions(action: ObjectAction) -> &'static [&'static str] {
+    match action {
         ObjectAction::ListVersions => &["s3:ListBucketVersions"],
         ObjectAction::Create => &["s3:PutObject"],
         ObjectAction::Read => &["s3:GetObject"],
@@ -39,116 +39,134 @@ fn actions(act: ObjectAction) -> &'static [&'static str] {
     }
 }
 
-/// The key patterns of the object kinds that `prune` must never delete and for which `grants` do not allow `act`.
-fn denied_patterns(grants: &[ObjectGrant], act: ObjectAction) -> Vec<String> {
-    let lasting = [ObjectKind::Config, ObjectKind::Slot, ObjectKind::Runbook, ObjectKind::Evidence];
-    let is_open = |kind: &ObjectKind| {
+/// The key patterns of the object kinds that `prune` must never delete and for which `grants` do not allow `action`.
+fn denied_patterns(grants: &[ObjectGrant], action: ObjectAction) -> Vec<String> {
+    let permanent_kinds = [ObjectKind::Config, ObjectKind::Slot, ObjectKind::Runbook, ObjectKind::Evidence];
+    let is_granted = |kind: &ObjectKind| {
         grants
             .iter()
-            .filter(|grant| grant.action == act)
-            .flat_map(|grant| &grant.keys)
+            .filter(|grant| grant.action == action)
+            .flat_map(|grant| &grant.key_patterns)
             .any(|key| key.starts_with(kind.prefix()))
     };
-    lasting.into_iter().filter(|kind| !is_open(kind)).map(ObjectKind::pattern).collect()
+    permanent_kinds.into_iter().filter(|kind| !is_granted(kind)).map(ObjectKind::pattern).collect()
 }
 
 impl BucketPolicyBuilder<'_> {
     pub(crate) fn statements(&self, role: Role, host: &str) -> Vec<Value> {
-        let (grants, all) = (permissions::grants(role, host), ["*".to_owned()]);
+        let (grants, all_keys) = (permissions::grants(role, host), ["*".to_owned()]);
         let mut statements = vec![self.list(role)];
         if role == Role::Writer {
             statements.extend(
-                grants.iter().map(|grant| self.allow(grant.name, actions(grant.action), &grant.keys)),
+                grants
+                    .iter()
+                    .map(|grant| self.allow(grant.name, s3_actions(grant.action), &grant.key_patterns)),
             );
         } else {
-            let others = grants
+            let other_grants = grants
                 .iter()
                 .filter(|grant| !matches!(grant.action, ObjectAction::Create | ObjectAction::ListVersions));
-            let mut others: Vec<&str> = others.flat_map(|grant| actions(grant.action)).copied().collect();
-            others.dedup();
+            let mut other_actions: Vec<&str> =
+                other_grants.flat_map(|grant| s3_actions(grant.action)).copied().collect();
+            other_actions.dedup();
             statements.extend([
-                self.allow("Add", actions(ObjectAction::Create), &all),
-                self.allow("Use", &others, &all),
+                self.allow("Add", s3_actions(ObjectAction::Create), &all_keys),
+                self.allow("Use", &other_actions, &all_keys),
             ]);
-            for (name, act) in [("NeverAdd", ObjectAction::Create), ("NeverDelete", ObjectAction::Delete)] {
+            for (name, action) in [("NeverAdd", ObjectAction::Create), ("NeverDelete", ObjectAction::Delete)]
+            {
                 // On MinIO, denying deletes would also stop `lock sweep` from deleting the versions of removed keys.
-                let keys = if (self.maker, act) == (S3Vendor::Minio, ObjectAction::Delete) {
+                let keys = if (self.vendor, action) == (S3Vendor::Minio, ObjectAction::Delete) {
                     Vec::new()
                 } else {
-                    denied_patterns(&grants, act)
+                    denied_patterns(&grants, action)
                 };
-                statements
-                    .extend((!keys.is_empty()).then(|| self.on_objects(name, "Deny", actions(act), &keys)));
+                statements.extend(
+                    (!keys.is_empty())
+                        .then(|| self.object_statement(name, "Deny", s3_actions(action), &keys)),
+                );
             }
         }
         // On MinIO, permission to delete objects implies permission to delete their versions.
-        if self.maker == S3Vendor::Minio
+        if self.vendor == S3Vendor::Minio
             && grants.iter().all(|grant| grant.action != ObjectAction::DeleteVersions)
         {
-            statements.push(self.on_objects(
+            statements.push(self.object_statement(
                 "NeverDestroy",
                 "Deny",
-                actions(ObjectAction::DeleteVersions),
-                &all,
+                s3_actions(ObjectAction::DeleteVersions),
+                &all_keys,
             ));
         }
-        let mut see = vec!["s3:GetBucketVersioning", "s3:GetBucketObjectLockConfiguration"];
+        let mut read_actions = vec!["s3:GetBucketVersioning", "s3:GetBucketObjectLockConfiguration"];
         if let Some(locks) = self.locks {
-            let unlock = [
+            let unlock_actions = [
                 "s3:BypassGovernanceRetention",
                 "s3:PutBucketVersioning",
                 "s3:PutBucketObjectLockConfiguration",
                 "s3:PutLifecycleConfiguration",
             ];
-            statements.extend([self.lock(locks), self.on_bucket("NeverUnlock", "Deny", &unlock)]);
-            see.push("s3:GetObjectRetention");
+            statements.extend([
+                self.lock_statement(locks),
+                self.bucket_statement("NeverUnlock", "Deny", &unlock_actions),
+            ]);
+            read_actions.push("s3:GetObjectRetention");
         }
         statements.extend(
-            (self.locks.is_some() || role > Role::Writer).then(|| self.on_bucket("See", "Allow", &see)),
+            (self.locks.is_some() || role > Role::Writer)
+                .then(|| self.bucket_statement("See", "Allow", &read_actions)),
         );
         statements
     }
 
     fn list(&self, role: Role) -> Value {
-        let versions = if role == Role::Writer { &[] } else { actions(ObjectAction::ListVersions) };
+        let versions = if role == Role::Writer { &[] } else { s3_actions(ObjectAction::ListVersions) };
         let actions = [&["s3:ListBucket"], versions].concat();
         let mut statement =
             json!({ "Sid": "List", "Effect": "Allow", "Action": actions, "Resource": [self.arn] });
         if !self.prefix.is_empty() {
             // Without `IfExists`, servers other than MinIO report a missing object as access denied.
-            let like = if self.maker == S3Vendor::Minio { "StringLike" } else { "StringLikeIfExists" };
-            statement["Condition"] = json!({ like: { "s3:prefix": [format!("{}*", self.prefix)] } });
+            let condition_operator =
+                if self.vendor == S3Vendor::Minio { "StringLike" } else { "StringLikeIfExists" };
+            statement["Condition"] =
+                json!({ condition_operator: { "s3:prefix": [format!("{}*", self.prefix)] } });
         }
         statement
     }
 
-    pub(crate) fn on_objects(&self, name: &str, effect: &str, actions: &[&str], keys: &[String]) -> Value {
+    pub(crate) fn object_statement(
+        &self,
+        name: &str,
+        effect: &str,
+        actions: &[&str],
+        keys: &[String],
+    ) -> Value {
         let resources: Vec<String> =
             keys.iter().map(|key| format!("{}/{}{key}", self.arn, self.prefix)).collect();
         json!({ "Sid": name, "Effect": effect, "Action": actions, "Resource": resources })
     }
 
-    fn on_bucket(&self, name: &str, effect: &str, actions: &[&str]) -> Value {
+    fn bucket_statement(&self, name: &str, effect: &str, actions: &[&str]) -> Value {
         json!({ "Sid": name, "Effect": effect, "Action": actions, "Resource": [self.arn, format!("{}/{}*", self.arn, self.prefix)] })
     }
 
     /// An Allow statement. Where the server supports it, writes must be conditional, so they cannot overwrite.
     fn allow(&self, name: &str, allowed: &[&str], keys: &[String]) -> Value {
-        let mut statement = self.on_objects(name, "Allow", allowed, keys);
-        if allowed == actions(ObjectAction::Create) && self.maker == S3Vendor::Amazon {
+        let mut statement = self.object_statement(name, "Allow", allowed, keys);
+        if allowed == s3_actions(ObjectAction::Create) && self.vendor == S3Vendor::Amazon {
             statement["Condition"] = json!({ "Null": { "s3:if-none-match": "false" } });
         }
         statement
     }
 
-    fn lock(&self, (mode, days): LockLimits) -> Value {
+    fn lock_statement(&self, (mode, days): LockLimits) -> Value {
         let mut statement = self.allow("Lock", &["s3:PutObjectRetention"], &["*".into()]);
-        if let Some(mode) = mode.filter(|_| self.maker != S3Vendor::Ceph) {
+        if let Some(mode) = mode.filter(|_| self.vendor != S3Vendor::Ceph) {
             statement["Condition"]["StringEquals"] =
                 json!({ "s3:object-lock-mode": mode.as_str().to_uppercase() });
         }
         // Ceph ignores this, and MinIO would refuse every upload. One day is for clock skew.
-        if self.maker == S3Vendor::Amazon {
+        if self.vendor == S3Vendor::Amazon {
             statement["Condition"]["NumericLessThanEquals"] =
                 json!({ "s3:object-lock-remaining-retention-days": (days + 1).to_string() });
         }
@@ -167,7 +185,7 @@ mod tests {
 
     fn locked(name: &str, prefix: &'static str) -> BucketPolicyBuilder<'static> {
         BucketPolicyBuilder {
-            maker: S3Vendor::Amazon,
+            vendor: S3Vendor::Amazon,
             arn: format!("arn:aws:s3:::{name}"),
             prefix,
             locks: Some((Some(LockMode::Governance), 30)),

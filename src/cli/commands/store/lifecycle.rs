@@ -10,7 +10,7 @@ use engine::store::kind::ObjectKind;
 use engine::store::location;
 use serde_json::{Value, json};
 
-const CLASSES: [&str; 6] =
+const STORAGE_CLASSES: [&str; 6] =
     ["STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE"];
 /// Minimum age at which S3 moves an object to an infrequent-access class.
 const INFREQUENT_MIN_DAYS: u16 = 30;
@@ -31,7 +31,7 @@ pub struct Args {
     pub url: Option<String>,
 
     /// The storage class to move to
-    #[arg(long, value_name = "CLASS", default_value = "GLACIER", value_parser = CLASSES)]
+    #[arg(long, value_name = "CLASS", default_value = "GLACIER", value_parser = STORAGE_CLASSES)]
     pub class: String,
 
     /// The age at which a pack is moved
@@ -65,10 +65,10 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
 /// `prefix` is empty, or ends in `/`.
 fn rules(prefix: &str, args: &Args) -> Value {
     // Rule ids must be unique in the bucket and are too short to hold a long prefix, so hash it.
-    let repository = &blake3::hash(prefix.as_bytes()).to_hex()[..8];
+    let prefix_hash = &blake3::hash(prefix.as_bytes()).to_hex()[..8];
     let rule = |digit: char| {
         json!({
-            "ID": format!("lifeboat-{repository}-contents-{digit}"),
+            "ID": format!("lifeboat-{prefix_hash}-contents-{digit}"),
             "Status": "Enabled",
             "Filter": { "Prefix": format!("{prefix}{}{digit}", ObjectKind::Pack.prefix()) },
             "Transitions": [{ "Days": args.after_days, "StorageClass": args.class }],

@@ -36,22 +36,22 @@ impl StoreProbeReport {
         self.findings.iter().all(|finding| finding.failure.is_none() || !finding.property.is_required())
             && !self.features.as_ref().is_some_and(is_broken)
             && if self.needs_locks {
-                self.locks() == Some(FeatureSupport::Yes)
+                self.lock_support() == Some(FeatureSupport::Yes)
             } else {
-                self.locks() != Some(FeatureSupport::No)
+                self.lock_support() != Some(FeatureSupport::No)
             }
     }
 
     /// Whether locks are enforced and can be renewed; `None` if the store has none.
-    fn locks(&self) -> Option<FeatureSupport> {
+    fn lock_support(&self) -> Option<FeatureSupport> {
         Some(self.features.as_ref()?.retention.as_ref()?.honoured)
     }
 
     /// Whether the store lets exactly one of several racing creates win.
-    fn is_exclusive(&self) -> bool {
-        let lacks =
+    fn has_exclusive_create(&self) -> bool {
+        let fails_exclusive_create =
             |one: &PropertyResult| one.property == StoreProperty::ExclusiveCreate && one.failure.is_some();
-        !self.findings.iter().any(lacks)
+        !self.findings.iter().any(fails_exclusive_create)
     }
 }
 
@@ -70,35 +70,39 @@ pub(crate) fn run(args: &ProbeArgs, context: &Context) -> CommandResult {
 }
 
 fn probe_store(url: &str, context: &Context) -> Result<StoreProbeReport, Failure> {
-    let failed = |error: StoreError| match (Failure::from(&error).context("testing the store"), error) {
+    let to_failure = |error: StoreError| {
+        match (Failure::from(&error).context("testing the store"), error) {
         (failure, StoreError::Denied { .. }) => {
             failure.hint("a writer's permissions are not enough for this test; `lifeboat setup` tests a writer's permissions")
         }
         (failure, _) => failure,
+    }
     };
-    let tuning = context.store_options(None);
-    let client = store::open(url, false, &tuning).and_then(Client::new).map_err(failed)?;
-    let findings = probe::probe(&client).map_err(failed)?;
+    let store_options = context.store_options(None);
+    let client = store::open(url, false, &store_options).and_then(Client::new).map_err(to_failure)?;
+    let findings = probe::probe(&client).map_err(to_failure)?;
     let mut report =
         StoreProbeReport { location: client.location(), findings, features: None, needs_locks: false };
     if let Some(Ok(options)) = location::bucket(url) {
         report.needs_locks = options.lock.is_some();
-        let test_key = probe::unused_key(&client).map_err(failed)?;
-        let features = client.block_on(S3Store::new(tuning.apply_to(options), false).features(&test_key));
+        let test_key = probe::unused_key(&client).map_err(to_failure)?;
+        let features =
+            client.block_on(S3Store::new(store_options.apply_to(options), false).probe_features(&test_key));
         let deleted = probe::remove(&client, &test_key);
-        report.features = Some(features.map_err(failed)?);
-        deleted.map_err(failed)?;
+        report.features = Some(features.map_err(to_failure)?);
+        deleted.map_err(to_failure)?;
     }
     Ok(report)
 }
 
 fn document(report: &StoreProbeReport) -> impl Serialize {
-    let truth = |extra: FeatureSupport| match extra {
+    let to_bool = |support: FeatureSupport| match support {
         FeatureSupport::Yes => Some(true),
         FeatureSupport::No => Some(false),
         FeatureSupport::Unknown => None,
     };
-    let known = |extra: fn(&S3Features) -> FeatureSupport| truth(report.features.as_ref().map(extra)?);
+    let feature_flag =
+        |feature: fn(&S3Features) -> FeatureSupport| to_bool(report.features.as_ref().map(feature)?);
     let trial = report.features.as_ref().and_then(|features| features.retention.as_ref());
     let default = report.features.as_ref().and_then(|features| features.default_retention);
     let properties = report.findings.iter().map(|finding| {
@@ -108,22 +112,22 @@ fn document(report: &StoreProbeReport) -> impl Serialize {
             fault: finding.failure,
         }
     });
-    let protocol = if report.is_exclusive() { "conditional-writes" } else { "single-writer" };
+    let protocol = if report.has_exclusive_create() { "conditional-writes" } else { "single-writer" };
     object! {
         schema: "lifeboat.store-probe/1",
         location: &report.location,
         sound: report.is_safe(),
-        exclusive_create: report.is_exclusive(),
+        exclusive_create: report.has_exclusive_create(),
         protocol: report.is_safe().then_some(protocol),
         properties: properties.collect::<Vec<_>>(),
-        checksums: known(|features| features.checksums),
-        versioning: known(|features| features.versioning),
-        batch_deletes: known(|features| features.batch_deletes),
-        undeletes: known(|features| features.undeletes),
-        object_lock: known(|features| features.object_lock),
+        checksums: feature_flag(|features| features.checksums),
+        versioning: feature_flag(|features| features.versioning),
+        batch_deletes: feature_flag(|features| features.batch_deletes),
+        undeletes: feature_flag(|features| features.undeletes),
+        object_lock: feature_flag(|features| features.object_lock),
         default_retention: default.map(|(mode, days)| object! { mode: mode.as_str(), days }),
         retention: trial.map(|trial| object! {
-            honoured: truth(trial.honoured),
+            honoured: to_bool(trial.honoured),
             fault: trial.failure.as_deref(),
             can_bypass: trial.can_bypass,
             left: trial.leftover.as_ref().map(ToString::to_string),
@@ -140,22 +144,22 @@ fn show(report: &StoreProbeReport, context: &Context) -> CommandResult {
             Some(_) => "no",
         };
         let what = finding.failure.unwrap_or_else(|| meaning(finding.property));
-        table.row([finding.property.as_str(), result, what]);
+        table.add_row([finding.property.as_str(), result, what]);
     }
     if let Some(features) = &report.features {
-        for (name, extra, what) in [
+        for (name, support, what) in [
             ("checksums", features.checksums, "uploads are checked against their checksums"),
             ("batch-deletes", features.batch_deletes, "many objects can be deleted with one request"),
             ("versioning", features.versioning, "deleted and replaced objects are kept as versions"),
             ("undeletes", features.undeletes, "versions can be listed, read, restored and destroyed"),
             ("object-lock", features.object_lock, "objects can be locked against deletion"),
         ] {
-            let result = match extra {
+            let result = match support {
                 FeatureSupport::Yes => "yes",
                 FeatureSupport::No => "no",
                 FeatureSupport::Unknown => "unknown",
             };
-            table.row([name, result, what]);
+            table.add_row([name, result, what]);
         }
         show_retention(features, &mut table);
     }
@@ -167,11 +171,11 @@ fn show(report: &StoreProbeReport, context: &Context) -> CommandResult {
             "lifeboat: a locked version of {key} (19 bytes) stays until its lock expires, in a minute"
         ));
     }
-    let verdict = if report.needs_locks && report.locks() != Some(FeatureSupport::Yes) {
+    let verdict = if report.needs_locks && report.lock_support() != Some(FeatureSupport::Yes) {
         "locks have NOT been shown to work there"
     } else if !report.is_safe() {
         "a repository is NOT safe there"
-    } else if report.is_exclusive() {
+    } else if report.has_exclusive_create() {
         "a repository is safe there"
     } else {
         "a repository is safe there, but concurrent writers can overwrite each other: only one host at a \
@@ -185,10 +189,10 @@ fn show_retention(features: &S3Features, table: &mut TextTable) {
     if let Some((mode, days)) = features.default_retention {
         let what = format!(
             "every new object is locked for {} in {} mode",
-            format::counted(days.into(), "day", "days"),
+            format::pluralize(days.into(), "day", "days"),
             mode.as_str()
         );
-        table.row(["default-retention", "yes", &what]);
+        table.add_row(["default-retention", "yes", &what]);
     }
     let Some(trial) = &features.retention else { return };
     let (result, what) = match (trial.honoured, &trial.failure) {
@@ -198,11 +202,11 @@ fn show_retention(features: &S3Features, table: &mut TextTable) {
         (FeatureSupport::No, fault) => ("BROKEN", fault.clone().unwrap_or_default()),
         (FeatureSupport::Unknown, fault) => ("unknown", fault.clone().unwrap_or_default()),
     };
-    table.row(["retention", result, &what]);
+    table.add_row(["retention", result, &what]);
     if trial.can_bypass && trial.honoured == FeatureSupport::Yes {
         let what = "these credentials can delete what is locked in governance mode, and so can anybody who \
                     steals them";
-        table.row(["bypass", "yes", what]);
+        table.add_row(["bypass", "yes", what]);
     }
 }
 

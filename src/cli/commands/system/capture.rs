@@ -47,7 +47,7 @@ pub struct CaptureArgs {
 }
 
 pub(crate) fn capture_state(args: &CaptureArgs, context: &Context) -> CommandResult {
-    let mut captured = system_state::live(&args.root, args.timeout, args.with_luks_headers, context)?;
+    let mut captured = system_state::capture_live(&args.root, args.timeout, args.with_luks_headers, context)?;
     if !args.with_secrets {
         captured.state.redact();
         captured.files.retain(|kept| !kept.file.is_secret);
@@ -124,29 +124,29 @@ pub struct SystemDiffArgs {
 pub(crate) fn compare(args: &SystemDiffArgs, context: &Context) -> CommandResult {
     let (old, old_name) = system_state::load(&args.old, &args.filter, context)?;
     let (new, new_name) = system_state::load(&args.new, &args.filter, context)?;
-    let mut found = diff(&old, &new, (&old_name, &new_name))?;
-    let least = ChangeSeverity::ALL[args.severity as usize];
+    let mut state_diff = diff(&old, &new, (&old_name, &new_name))?;
+    let min_severity = ChangeSeverity::ALL[args.severity as usize];
     let is_wanted = |change: &StateChange| {
         let section = args.section.is_empty() || args.section.iter().any(|one| one.has_name(&change.section));
-        section && change.severity >= least
+        section && change.severity >= min_severity
     };
-    found.changes.retain(is_wanted);
-    found.update_counts();
+    state_diff.changes.retain(is_wanted);
+    state_diff.update_counts();
     if context.output.json {
-        context.output.document(&json!(found))?;
+        context.output.document(&json!(state_diff))?;
     } else {
-        print_result(&diff_report(&found), args.format, context)?;
+        print_result(&diff_report(&state_diff), args.format, context)?;
     }
-    Ok(if args.exit_code && !found.changes.is_empty() {
+    Ok(if args.exit_code && !state_diff.changes.is_empty() {
         CommandOutcome::Reported(ErrorKind::Objective)
     } else {
         CommandOutcome::Done
     })
 }
 
-fn diff_report(found: &StateDiff) -> ReportDocument {
-    let mut report = ReportDocument::new(format!("from {} to {}", found.old, found.new));
-    if found.changes.is_empty() {
+fn diff_report(state_diff: &StateDiff) -> ReportDocument {
+    let mut report = ReportDocument::new(format!("from {} to {}", state_diff.old, state_diff.new));
+    if state_diff.changes.is_empty() {
         report.continue_section(SectionBody::Text("No difference.".to_owned()));
         return report;
     }
@@ -163,12 +163,12 @@ fn diff_report(found: &StateDiff) -> ReportDocument {
     };
     report.continue_section(SectionBody::Records {
         titles: vec!["SEVERITY", "CHANGE", "WHAT", "OLD", "NEW", "FOR A RESTORE"],
-        rows: found.changes.iter().map(row).collect(),
+        rows: state_diff.changes.iter().map(row).collect(),
     });
     let counts = ChangeSeverity::ALL.iter().rev().map(|severity| {
-        format!("{} {}", found.counts.get(severity.as_str()).copied().unwrap_or(0), severity.as_str())
+        format!("{} {}", state_diff.counts.get(severity.as_str()).copied().unwrap_or(0), severity.as_str())
     });
-    let all = format::counted(found.changes.len() as u64, "difference", "differences");
-    report.continue_section(SectionBody::Text(format!("{all}: {}", counts.collect::<Vec<_>>().join(", "))));
+    let total = format::pluralize(state_diff.changes.len() as u64, "difference", "differences");
+    report.continue_section(SectionBody::Text(format!("{total}: {}", counts.collect::<Vec<_>>().join(", "))));
     report
 }

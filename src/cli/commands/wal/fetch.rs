@@ -1,7 +1,7 @@
 //! `lifeboat wal fetch`: PostgreSQL's `restore_command`, with exit statuses of its own.
 //!
 //! The server treats any status from 1 to 125 as the end of the WAL, and accepts connections with rows missing. So
-//! every failure of this command, including a usage error or a panic, exits with [`FATAL`].
+//! every failure of this command, including a usage error or a panic, exits with [`FATAL_EXIT_STATUS`].
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -14,14 +14,14 @@ use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::repo::wal::authors::WalReader;
 use engine::repo::wal::fetch::{WalSpool, fetch};
-use engine::repo::wal::local::system_of;
+use engine::repo::wal::local::system_id_of;
 use engine::repo::wal::name::WalFile;
 use engine::repo::wal::push::ConfigOrigin;
 use engine::sys::file::absolute;
 use operations::setup::archiver;
 
 /// The exit status that makes the server abort recovery.
-pub(crate) const FATAL: u8 = 200;
+pub(crate) const FATAL_EXIT_STATUS: u8 = 200;
 
 /// Fetch a WAL file: PostgreSQL's restore_command
 ///
@@ -57,23 +57,23 @@ pub struct Args {
 }
 
 /// True if the raw arguments, which may be invalid, appear to invoke this command.
-pub(crate) fn is_invoked(typed: &[OsString]) -> bool {
-    typed.iter().skip_while(|word| *word != "wal").any(|word| word == "fetch")
+pub(crate) fn is_invoked(raw_args: &[OsString]) -> bool {
+    raw_args.iter().skip_while(|word| *word != "wal").any(|word| word == "fetch")
 }
 
 /// The exit status for the `result` of [`run`].
-pub(crate) fn status(result: &CommandResult) -> u8 {
-    result.as_ref().map_or(FATAL, |outcome| outcome.exit_status())
+pub(crate) fn exit_status(result: &CommandResult) -> u8 {
+    result.as_ref().map_or(FATAL_EXIT_STATUS, |outcome| outcome.exit_status())
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     if WalFile::parse(&args.name).is_none() {
         return Err(Failure::usage(format!("{:?} is not the name of a WAL file", args.name)));
     }
-    let here = |error| Failure::from(error).hint("run this in the data directory, or pass --system");
-    let system = args.system.map_or_else(|| system_of(Path::new("")), Ok).map_err(here)?;
-    let whose = format!("{system} {:?} {}", absolute("."), context.repository(None)?.url);
-    let spool = WalSpool::new(&context.cache_dir()?, &whose);
+    let with_hint = |error| Failure::from(error).hint("run this in the data directory, or pass --system");
+    let system = args.system.map_or_else(|| system_id_of(Path::new("")), Ok).map_err(with_hint)?;
+    let spool_key = format!("{system} {:?} {}", absolute("."), context.repository(None)?.url);
+    let spool = WalSpool::new(&context.cache_dir()?, &spool_key);
     if spool.as_ref().is_some_and(|spool| spool.take(&args.name, &args.path)) {
         return Ok(CommandOutcome::Done);
     }
@@ -85,6 +85,6 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         None => opening::repository(context, None, Role::Restorer)?,
     };
     let reader = WalReader::open(&repository, None, context.trusts_removed_keys.get())?;
-    let is_there = fetch(&reader, system, &args.name, &args.path, spool.as_ref())?;
-    Ok(if is_there { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Failed) })
+    let was_found = fetch(&reader, system, &args.name, &args.path, spool.as_ref())?;
+    Ok(if was_found { CommandOutcome::Done } else { CommandOutcome::Reported(ErrorKind::Failed) })
 }

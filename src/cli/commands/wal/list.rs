@@ -44,24 +44,25 @@ pub(crate) fn run(_: &Args, context: &Context) -> CommandResult {
     let repository = opening::with_role(context, None, Role::Maintainer, "finding base backups")?;
     let snapshots = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
     let (bases, now) = (BaseBackup::all(&snapshots), context.clock.now());
-    let row = |log: WalArchive| {
-        let own: Vec<&BaseBackup<'_>> = bases.iter().filter(|base| base.system == log.system).collect();
-        let reach = coverage(&log, &spans(&bases), now);
-        let young = reach.gaps.iter().filter(|(gap, _)| !gap.is_settled(now));
-        let pending: Vec<String> = young.map(|(gap, _)| gap.name.clone()).collect();
+    let row = |archive: WalArchive| {
+        let cluster_bases: Vec<&BaseBackup<'_>> =
+            bases.iter().filter(|base| base.system == archive.system_id).collect();
+        let wal_coverage = coverage(&archive, &spans(&bases), now);
+        let recent_gaps = wal_coverage.gaps.iter().filter(|(gap, _)| !gap.is_settled(now));
+        let pending: Vec<String> = recent_gaps.map(|(gap, _)| gap.name.clone()).collect();
         WalArchiveRow {
-            system: log.system.to_string(),
-            host: own.last().map(|base| base.snapshot.host.clone()),
-            name: own.last().map(|base| base.attachment.name.clone()),
-            timeline: reach.timeline,
-            from: reach.from,
-            until: reach.until,
-            rival_timeline: reach.rival,
+            system: archive.system_id.to_string(),
+            host: cluster_bases.last().map(|base| base.snapshot.host.clone()),
+            name: cluster_bases.last().map(|base| base.attachment.name.clone()),
+            timeline: wal_coverage.timeline,
+            from: wal_coverage.from,
+            until: wal_coverage.until,
+            rival_timeline: wal_coverage.rival,
             pending,
-            bases: own.len(),
-            files: log.files.len(),
-            stored_bytes: log.files.iter().map(|(_, meta)| meta.size).sum(),
-            gaps: reach
+            bases: cluster_bases.len(),
+            files: archive.files.len(),
+            stored_bytes: archive.files.iter().map(|(_, meta)| meta.size).sum(),
+            gaps: wal_coverage
                 .gaps
                 .into_iter()
                 .filter(|(gap, _)| gap.is_settled(now))
@@ -69,35 +70,37 @@ pub(crate) fn run(_: &Args, context: &Context) -> CommandResult {
                 .collect(),
         }
     };
-    let logs: Vec<WalArchiveRow> =
+    let archives: Vec<WalArchiveRow> =
         WalArchive::all_validated(&repository, &bases)?.into_iter().map(row).collect();
     if context.output.json {
-        context.output.document(&object! { schema: "lifeboat.wal-list/1", logs: &logs })?;
-    } else if logs.is_empty() {
+        context.output.document(&object! { schema: "lifeboat.wal-list/1", logs: &archives })?;
+    } else if archives.is_empty() {
         context.output.note("no server archives its WAL here; see `lifeboat man point-in-time`");
     } else {
-        context.output.table(&table(&logs))?;
+        context.output.table(&table(&archives))?;
     }
-    let has_gap = logs.iter().any(|log| !log.gaps.is_empty());
+    let has_gap = archives.iter().any(|log| !log.gaps.is_empty());
     Ok(if has_gap { CommandOutcome::Reported(ErrorKind::Damage) } else { CommandOutcome::Done })
 }
 
-fn table(logs: &[WalArchiveRow]) -> TextTable {
+fn table(archives: &[WalArchiveRow]) -> TextTable {
     let mut table = TextTable::from_header("DATABASE  SYSTEM  #TIMELINE  FROM  UNTIL  #BASES  #SIZE  GAPS");
     let time = |time: Option<Timestamp>| time.map_or_else(|| "-".to_owned(), format::timestamp);
-    for log in logs {
-        let name = log.host.as_ref().zip(log.name.as_ref()).map(|(host, name)| format!("{host}/{name}"));
-        let pending = log.pending.iter().map(|name| format!("{name} (may still be uploading)"));
-        let gaps: Vec<String> = log.gaps.iter().cloned().chain(pending).collect();
-        table.row([
+    for archive in archives {
+        let name =
+            archive.host.as_ref().zip(archive.name.as_ref()).map(|(host, name)| format!("{host}/{name}"));
+        let pending = archive.pending.iter().map(|name| format!("{name} (may still be uploading)"));
+        let gaps: Vec<String> = archive.gaps.iter().cloned().chain(pending).collect();
+        table.add_row([
             escape::text(name.as_deref().unwrap_or("(no base backup)")).into_owned(),
-            log.system.clone(),
-            log.rival_timeline
-                .map_or(log.timeline.to_string(), |rival| format!("{} or {rival}", log.timeline)),
-            time(log.from),
-            time(log.until),
-            log.bases.to_string(),
-            format::size(log.stored_bytes),
+            archive.system.clone(),
+            archive
+                .rival_timeline
+                .map_or(archive.timeline.to_string(), |rival| format!("{} or {rival}", archive.timeline)),
+            time(archive.from),
+            time(archive.until),
+            archive.bases.to_string(),
+            format::size(archive.stored_bytes),
             if gaps.is_empty() { "none".to_owned() } else { gaps.join(", ") },
         ]);
     }

@@ -59,21 +59,21 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let pushed = match &args.path {
         Some(path) if receipts.take(path) => PushStats::default(),
         Some(path) if args.waiting_limit.is_some_and(|limit| backlog::should_drop(path, limit)) => {
-            let what = "is NOT archived, because too much WAL is queued; nothing after it can be recovered until the next backup";
-            context.output.warning(&format!("{} {what}", escape::path(path)));
+            let message = "is NOT archived, because too much WAL is queued; nothing after it can be recovered until the next backup";
+            context.output.warning(&format!("{} {message}", escape::path(path)));
             PushStats::default()
         }
         path => {
             // With replicas, the config must be read from the store, to check that they agree.
             let may_defer = path.is_some() && args.key.is_some() && choice.replicas.is_empty();
-            let config = if may_defer { ConfigOrigin::KeySlot } else { ConfigOrigin::Store };
+            let config_origin = if may_defer { ConfigOrigin::KeySlot } else { ConfigOrigin::Store };
             let repository = match &args.key {
-                Some(file) => archiver::open_with_raw_key(file, config, &choice, context)?,
+                Some(file) => archiver::open_with_raw_key(file, config_origin, &choice, context)?,
                 None => opening::repository(context, None, Role::Writer)?,
             };
             let pushed = match path {
                 Some(path) => {
-                    push::push((&repository, config), path, Some(&receipts).filter(|_| !args.alone))?
+                    push::push((&repository, config_origin), path, Some(&receipts).filter(|_| !args.alone))?
                 }
                 None => check(&repository)?,
             };
@@ -83,7 +83,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         }
     };
     if context.output.json {
-        let PushStats { files, stored_bytes } = pushed;
+        let PushStats { file_count: files, stored_bytes } = pushed;
         context.output.document(&object! { schema: "lifeboat.wal-push/1", files, stored_bytes })?;
     }
     // Lost snapshots must not fail the command either.

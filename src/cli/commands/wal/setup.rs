@@ -16,14 +16,14 @@ use engine::base::error_kind::ErrorKind;
 use engine::base::role::Role;
 use engine::repo::open::Repository;
 use engine::repo::wal::archive::{end_of, is_stored};
-use engine::repo::wal::local::system_of;
+use engine::repo::wal::local::system_id_of;
 use engine::repo::wal::name::Lsn;
 use engine::text::escape;
 use operations::backup::databases;
 use operations::setup::archiver::{self, failed};
 use serde::Serialize;
 
-const RELOAD: &str = "SELECT pg_reload_conf();";
+const RELOAD_SQL: &str = "SELECT pg_reload_conf();";
 /// How often to check whether the segment has arrived.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -93,8 +93,8 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         }
     }
     if rows.is_empty() {
-        let which = if args.names.is_empty() { "no database" } else { "no database of that name or job" };
-        return Err(Failure::usage(format!("{which} has the setting `point_in_time`"))
+        let subject = if args.names.is_empty() { "no database" } else { "no database of that name or job" };
+        return Err(Failure::usage(format!("{subject} has the setting `point_in_time`"))
             .hint("add `point_in_time = \"14d\"` to a [[job.NAME.database]] of the engine postgres"));
     }
     if context.output.json {
@@ -111,31 +111,32 @@ fn set_up<'a>(
     context: &Context,
 ) -> Result<WalSetupRow<'a>, Failure> {
     let source = databases::source(database, context)?;
-    let archiving = source.archiving().map_err(failed)?;
+    let archiving = source.archive_settings().map_err(failed)?;
     let repository = opening::repository(context, Some(job), Role::Writer)?;
-    let statements: Vec<String> = archiving.changes().into_iter().map(statement).collect();
+    let statements: Vec<String> = archiving.required_changes().into_iter().map(statement).collect();
     if let Some(other) = archiving.other_archiver().filter(|_| args.apply && !args.replace) {
-        return Err(Failure::usage(format!("the server archives with {other:?} already"))
-            .hint("use --replace to replace that command, or see `lifeboat man point-in-time` to keep both"));
+        return Err(Failure::usage(format!("the server archives with {other:?} already")).hint(
+            "use --replace to replace that command, or see `lifeboat man point-in-time` to keep both",
+        ));
     }
     if !archiving.is_standby {
         expect_own_timeline(&source, &archiving, &repository)?;
     }
-    let home = args.apply.then(|| open_data_directory(&source, &archiving)).transpose()?;
-    if let Some(home) = &home {
-        archiver::install(home, &source, &repository, job, context)?;
-        source.sql(&(statements.concat() + RELOAD)).map_err(failed)?;
+    let installer = args.apply.then(|| open_data_directory(&source, &archiving)).transpose()?;
+    if let Some(installer) = &installer {
+        archiver::install(installer, &source, &repository, job, context)?;
+        source.run_sql(&(statements.concat() + RELOAD_SQL)).map_err(failed)?;
     }
     let (state, segment) = match () {
-        () if !args.apply && !archiving.is_on() => (WalSetupState::NeedsSettings, None),
+        () if !args.apply && !archiving.is_enabled() => (WalSetupState::NeedsSettings, None),
         () if archiving.mode == "off" => (WalSetupState::NeedsRestart, None),
         () if archiving.is_standby => (WalSetupState::Standby, None),
-        () => match (verify_archiving(&source, &archiving, &repository, args.wait, context), &home) {
+        () => match (verify_archiving(&source, &archiving, &repository, args.wait, context), &installer) {
             (Err(failure), Some(home)) => return Err(revert(home, &source, &archiving, failure)),
             (proved, _) => (WalSetupState::Proved, Some(proved?)),
         },
     };
-    home.iter().try_for_each(ArchiverInstaller::confirm).map_err(failed)?;
+    installer.iter().try_for_each(ArchiverInstaller::confirm).map_err(failed)?;
     Ok(WalSetupRow { job: name, name: &database.name, state, statements, segment })
 }
 
@@ -146,28 +147,28 @@ fn expect_own_timeline(
     repository: &Repository,
 ) -> Result<(), Failure> {
     let timeline =
-        source.sql("SELECT left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)").map_err(failed)?;
+        source.run_sql("SELECT left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)").map_err(failed)?;
     let timeline = u32::from_str_radix(&timeline, 16).unwrap_or_default();
     let end = end_of(repository, archiving.system.parse().unwrap_or_default(), timeline)?;
     let written: Lsn =
-        source.sql(POSITION_QUERY).map_err(failed)?.trim_matches('"').parse().map_err(Failure::usage)?;
+        source.run_sql(POSITION_QUERY).map_err(failed)?.trim_matches('"').parse().map_err(Failure::usage)?;
     if end > written { Err(Failure::new(ErrorKind::Failed, FOREIGN_WAL_MESSAGE)) } else { Ok(()) }
 }
 
 /// Restores the previous archive settings if they worked and the new ones fail.
 fn revert(
-    home: &ArchiverInstaller<'_>,
+    installer: &ArchiverInstaller<'_>,
     source: &DumpSource,
-    before: &ArchiveSettings,
+    previous: &ArchiveSettings,
     failure: Failure,
 ) -> Failure {
-    if before.failing.is_some() || source.archiving().is_ok_and(|now| now.failing.is_none()) {
+    if previous.failing.is_some() || source.archive_settings().is_ok_and(|now| now.failing.is_none()) {
         return failure;
     }
-    let settings = [("archive_command", &before.command), ("archive_library", &before.library)];
+    let settings = [("archive_command", &previous.command), ("archive_library", &previous.library)];
     let statements: String =
         settings.iter().filter_map(|(name, value)| Some(statement((name, value.as_deref()?)))).collect();
-    match home.revert().and_then(|()| source.sql(&(statements + RELOAD))) {
+    match installer.revert().and_then(|()| source.run_sql(&(statements + RELOAD_SQL))) {
         Ok(_) => failure.hint("see the server's log for the reason; the server archives as it did before"),
         Err(error) => failure.hint(format!("the previous archive settings could not be restored: {error}")),
     }
@@ -182,8 +183,8 @@ fn open_data_directory<'a>(
         return Err(Failure::usage("this user may not change the server's settings")
             .hint("set `user` or `run_as` of the database to a superuser, at least for this command"));
     };
-    let is_here = system_of(&directory).is_ok_and(|system| system.to_string() == archiving.system);
-    if !is_here && source.spec.server.container.is_none() {
+    let is_local = system_id_of(&directory).is_ok_and(|system| system.to_string() == archiving.system);
+    if !is_local && source.spec.server.container.is_none() {
         let directory = escape::path(&directory);
         return Err(Failure::usage(format!("the server's files in {directory} cannot be read here"))
             .hint("run this on the server's machine, as root or as the server's account"));
@@ -196,23 +197,28 @@ fn verify_archiving(
     source: &DumpSource,
     archiving: &ArchiveSettings,
     repository: &Repository,
-    wait: Duration,
+    timeout: Duration,
     context: &Context,
 ) -> Result<String, Failure> {
     let segment = source.finish_segment().map_err(failed)?;
     let system = archiving.system.parse().unwrap_or_default();
-    let (begun, interrupt) = (Instant::now(), context.interrupt()?);
+    let (started, interrupt) = (Instant::now(), context.interrupt()?);
     // Another server may have stored a segment of this name, so also check that this server has archived it.
-    let is_done = format!("SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name = '{segment}.ready'");
-    while begun.elapsed() < wait && !interrupt.is_set() {
-        if is_stored(repository, system, &segment)? && source.sql(&is_done).map_err(failed)? == "0" {
+    let ready_count_query =
+        format!("SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name = '{segment}.ready'");
+    while started.elapsed() < timeout && !interrupt.is_set() {
+        if is_stored(repository, system, &segment)?
+            && source.run_sql(&ready_count_query).map_err(failed)? == "0"
+        {
             return Ok(segment);
         }
         thread::sleep(POLL_INTERVAL);
     }
-    let hint = match source.archiving().map_err(failed)?.failing {
+    let hint = match source.archive_settings().map_err(failed)?.failing {
         Some(file) => {
-            format!("the server cannot archive {file}, see its log for the reason; `--apply` rewrites the archiving files")
+            format!(
+                "the server cannot archive {file}, see its log for the reason; `--apply` rewrites the archiving files"
+            )
         }
         None => "the server archives elsewhere, or is behind; try --apply, or a longer --wait".to_owned(),
     };
@@ -223,27 +229,28 @@ fn verify_archiving(
 fn summary(row: &WalSetupRow<'_>, args: &Args) -> String {
     let statements: String = row.statements.iter().map(|one| format!("  {one}\n")).collect();
     let name = row.name;
-    let set = if args.apply && !statements.is_empty() {
+    let applied_text = if args.apply && !statements.is_empty() {
         format!("{name}: set\n{statements}")
     } else {
         String::new()
     };
-    set + &match row.state {
-        WalSetupState::NeedsSettings => format!(
-            "{name}: the server does not archive its WAL with Lifeboat. It needs\n{statements}and the files \
+    applied_text
+        + &match row.state {
+            WalSetupState::NeedsSettings => format!(
+                "{name}: the server does not archive its WAL with Lifeboat. It needs\n{statements}and the files \
              that this command uses; `lifeboat wal setup --apply` does both\n"
-        ),
-        WalSetupState::NeedsRestart => {
-            format!("{name}: restart the server, and run `lifeboat wal setup` again\n")
+            ),
+            WalSetupState::NeedsRestart => {
+                format!("{name}: restart the server, and run `lifeboat wal setup` again\n")
+            }
+            WalSetupState::Standby => {
+                format!("{name}: the server is a standby; run this again once it is promoted\n")
+            }
+            WalSetupState::Proved => {
+                format!(
+                    "{name}: the server archives; the repository has {}\n",
+                    row.segment.as_deref().unwrap_or_default()
+                )
+            }
         }
-        WalSetupState::Standby => {
-            format!("{name}: the server is a standby; run this again once it is promoted\n")
-        }
-        WalSetupState::Proved => {
-            format!(
-                "{name}: the server archives; the repository has {}\n",
-                row.segment.as_deref().unwrap_or_default()
-            )
-        }
-    }
 }

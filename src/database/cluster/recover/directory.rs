@@ -57,19 +57,19 @@ pub(crate) fn entry_names(dir: &Path) -> Vec<OsString> {
 
 pub(crate) fn is_mount_point(dir: &Path) -> bool {
     let stat = |path: &Path| Stat::of_fd(fs::File::open(path)?);
-    let both = stat(dir).and_then(|own| Ok((own, stat(&dir.join(".."))?)));
-    !dir.is_symlink() && both.is_ok_and(|(own, above)| !own.is_same_mount(&above) || own.dev != above.dev)
+    let stats = stat(dir).and_then(|own| Ok((own, stat(&dir.join(".."))?)));
+    !dir.is_symlink() && stats.is_ok_and(|(own, above)| !own.is_same_mount(&above) || own.dev != above.dev)
 }
 
 /// Creates the private directory `path`, whose parent `owner` may not be allowed to write.
-pub(crate) fn make_private(path: &Path, owner: AccountIds) -> io::Result<()> {
+pub(crate) fn create_private_dir(path: &Path, owner: AccountIds) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)?;
     if process::is_root() { lchown(path, Some(owner.uid), Some(owner.gid)) } else { Ok(()) }
 }
 
 /// Creates the missing parents of `path`, traversable by everyone.
 pub(crate) fn create_parents(path: &Path) -> io::Result<()> {
-    let missing: Vec<&Path> = path.ancestors().skip(1).take_while(|above| !exists(above)).collect();
+    let missing: Vec<&Path> = path.ancestors().skip(1).take_while(|ancestor| !exists(ancestor)).collect();
     missing.into_iter().rev().try_for_each(|dir| {
         fs::create_dir(dir)?;
         fs::set_permissions(dir, fs::Permissions::from_mode(0o755))
@@ -90,21 +90,21 @@ pub(crate) fn relink(link: &Path, to: &Path) -> io::Result<()> {
 }
 
 impl ClusterDirectory {
-    pub(crate) fn new(dir: PathBuf, only: Option<String>) -> Self {
-        Self { staging: dir.clone(), dir, own_entry: only }
+    pub(crate) fn new(dir: PathBuf, own_entry: Option<String>) -> Self {
+        Self { staging: dir.clone(), dir, own_entry }
     }
 
-    fn beside(&self, name: &str) -> PathBuf {
+    fn sibling_path(&self, name: &str) -> PathBuf {
         with_suffix(&self.dir, name)
     }
 
-    fn inside(&self, name: &str) -> PathBuf {
+    fn child_path(&self, name: &str) -> PathBuf {
         self.dir.join(format!("{EXCLUDED_PREFIX}.{name}"))
     }
 
     /// The possible paths of a staging directory, including one left by a killed attempt.
     pub(crate) fn staging_paths(&self) -> [PathBuf; 2] {
-        [self.beside(STAGING_NAME), self.inside(STAGING_NAME)]
+        [self.sibling_path(STAGING_NAME), self.child_path(STAGING_NAME)]
     }
 
     /// The entries that belong to a cluster.
@@ -120,9 +120,9 @@ impl ClusterDirectory {
     }
 
     /// Creates the directory, and makes `owner` its owner unless it contains another cluster's files.
-    pub(crate) fn make(&self, owner: AccountIds) -> Result<(), LoadError> {
-        let make = || match self.dir.metadata() {
-            Err(_) => create_parents(&self.dir).and_then(|()| make_private(&self.dir, owner)),
+    pub(crate) fn create(&self, owner: AccountIds) -> Result<(), LoadError> {
+        let create_dir = || match self.dir.metadata() {
+            Err(_) => create_parents(&self.dir).and_then(|()| create_private_dir(&self.dir, owner)),
             Ok(stat) if stat.uid() == owner.uid || !process::is_root() => Ok(()),
             Ok(_)
                 if self.own_entry.is_some()
@@ -132,43 +132,44 @@ impl ClusterDirectory {
             }
             Ok(_) => lchown(&self.dir, Some(owner.uid), Some(owner.gid)),
         };
-        make().map_err(cannot("create", &self.dir))
+        create_dir().map_err(cannot("create", &self.dir))
     }
 
     /// Creates an empty staging directory.
-    pub(crate) fn make_staging(&mut self, owner: AccountIds) -> Result<(), LoadError> {
+    pub(crate) fn create_staging(&mut self, owner: AccountIds) -> Result<(), LoadError> {
         let [beside, inside] = self.staging_paths();
         let fits_beside = !self.contents().is_empty() && !is_mount_point(&self.dir);
-        if fits_beside && make_private(&beside, owner).is_ok() {
+        if fits_beside && create_private_dir(&beside, owner).is_ok() {
             self.staging = beside;
             return Ok(());
         }
-        make_private(&inside, owner).map_err(cannot("create", &inside))?;
+        create_private_dir(&inside, owner).map_err(cannot("create", &inside))?;
         self.staging = inside;
         Ok(())
     }
 
-    pub(crate) fn is_direct(&self) -> bool {
+    pub(crate) fn is_unstaged(&self) -> bool {
         self.staging == self.dir
     }
 
     /// Creates the directory in which the old contents are kept.
-    pub(crate) fn make_replaced_dir(&self, owner: AccountIds) -> Result<PathBuf, LoadError> {
-        let first = |place: fn(&Self, &str) -> PathBuf| {
-            let mut numbered = (1..).map(|number: u64| place(self, &format!("{REPLACED_PREFIX}{number}")));
+    pub(crate) fn create_replaced_dir(&self, owner: AccountIds) -> Result<PathBuf, LoadError> {
+        let first_unused = |make_path: fn(&Self, &str) -> PathBuf| {
+            let mut numbered =
+                (1..).map(|number: u64| make_path(self, &format!("{REPLACED_PREFIX}{number}")));
             // An attempt that was killed may have left an empty directory.
             numbered.find(|path| !exists(path) || fs::remove_dir(path).is_ok()).unwrap_or_default()
         };
-        let (beside, inside) = (first(Self::beside), first(Self::inside));
-        if !is_mount_point(&self.dir) && make_private(&beside, owner).is_ok() {
+        let (beside, inside) = (first_unused(Self::sibling_path), first_unused(Self::child_path));
+        if !is_mount_point(&self.dir) && create_private_dir(&beside, owner).is_ok() {
             return Ok(beside);
         }
-        make_private(&inside, owner).map_err(cannot("create", &inside))?;
+        create_private_dir(&inside, owner).map_err(cannot("create", &inside))?;
         Ok(inside)
     }
 
     /// Removes all staging directories. The account may fill one with links, which this does not follow.
-    pub(crate) fn clear(&self) -> Result<(), LoadError> {
+    pub(crate) fn remove_staging(&self) -> Result<(), LoadError> {
         self.staging_paths().iter().try_for_each(|stage| remove(stage).map_err(cannot("remove", stage)))
     }
 }

@@ -32,7 +32,7 @@ use crate::cluster::recover::target::{
 use crate::cluster::recover::{RecoveryContext, replaced};
 use crate::cluster::{CONFIG_ROLE, TAR_ROLE, archiver, configuration};
 use crate::error::{LoadError, cannot};
-use crate::manifest::layout::{ClusterLayout, DATA, EXCLUDED_PREFIX, TABLESPACES};
+use crate::manifest::layout::{ClusterLayout, DATA_DIR, EXCLUDED_PREFIX, TABLESPACES_DIR};
 use crate::manifest::{self, DumpManifest};
 
 /// The first version whose tar has a manifest.
@@ -53,49 +53,52 @@ pub(crate) struct StagedBackup {
 fn read(context: &RecoveryContext<'_>, path: &str) -> Result<Vec<u8>, LoadError> {
     let (path, mut bytes) =
         (SnapPath::parse(format!("{}/{path}", context.dump.path).as_bytes())?, Vec::new());
-    cat(&context.reading, context.snapshot, &path, &mut bytes)?;
+    cat(&context.browse, context.snapshot, &path, &mut bytes)?;
     Ok(bytes)
 }
 
-fn tar<'a>(context: &RecoveryContext<'a>) -> Option<&'a str> {
+fn tar_path<'a>(context: &RecoveryContext<'a>) -> Option<&'a str> {
     context.dump.files.iter().find(|file| file.role == TAR_ROLE).map(|file| file.path.as_str())
 }
 
-pub(crate) fn layout(context: &RecoveryContext<'_>) -> Result<ClusterLayout, LoadError> {
-    let described =
+pub(crate) fn read_layout(context: &RecoveryContext<'_>) -> Result<ClusterLayout, LoadError> {
+    let manifest_layout =
         read(context, manifest::FILE).map(|text| serde_json::from_slice::<DumpManifest>(&text).ok()?.cluster);
-    match described {
+    match manifest_layout {
         Ok(Some(layout)) => Ok(layout),
         // A tar has only a data directory, so it needs no layout.
-        Ok(None) | Err(LoadError { kind: ErrorKind::Damage, .. }) if tar(context).is_some() => {
-            let data = context.dump.details.get(base::DIRECTORY).map(PathBuf::from).unwrap_or_default();
+        Ok(None) | Err(LoadError { kind: ErrorKind::Damage, .. }) if tar_path(context).is_some() => {
+            let data =
+                context.dump.details.get(base::DATA_DIRECTORY_KEY).map(PathBuf::from).unwrap_or_default();
             Ok(ClusterLayout { data, ..ClusterLayout::default() })
         }
-        Ok(None) => Err(LoadError::new(ErrorKind::Damage, "the base backup does not record its directory layout")),
+        Ok(None) => {
+            Err(LoadError::new(ErrorKind::Damage, "the base backup does not record its directory layout"))
+        }
         Err(error) => Err(error),
     }
 }
 
 /// Replaces the private file `path`, as `owner`.
-pub(crate) fn write(owner: AccountIds, path: &Path, contents: &[u8]) -> Result<(), LoadError> {
-    let draft = path.with_file_name(format!("{EXCLUDED_PREFIX}.lifeboat-file"));
+pub(crate) fn write_private(owner: AccountIds, path: &Path, contents: &[u8]) -> Result<(), LoadError> {
+    let temp_path = path.with_file_name(format!("{EXCLUDED_PREFIX}.lifeboat-file"));
     let write = || {
-        remove(&draft)?;
-        fs::File::options().write(true).create_new(true).mode(0o600).open(&draft)?.write_all(contents)?;
-        fs::rename(&draft, path)
+        remove(&temp_path)?;
+        fs::File::options().write(true).create_new(true).mode(0o600).open(&temp_path)?.write_all(contents)?;
+        fs::rename(&temp_path, path)
     };
     owner.run_as(write).map_err(cannot("write", path))
 }
 
 fn forbid_start(target: &TargetCluster<'_>) -> Result<(), LoadError> {
-    write(
+    write_private(
         target.owner,
         &target.data.staging.join(AUTO_CONF),
-        configuration::line("shared_preload_libraries", UNFINISHED_MARKER).as_bytes(),
+        configuration::format_setting("shared_preload_libraries", UNFINISHED_MARKER).as_bytes(),
     )
 }
 
-pub(crate) fn files(
+pub(crate) fn stage_files(
     target: &mut TargetCluster<'_>,
     server: &mut RecoveryServer<'_>,
     context: &RecoveryContext<'_>,
@@ -103,7 +106,7 @@ pub(crate) fn files(
     let saved = context.dump.files.iter().filter(|file| file.role == CONFIG_ROLE);
     let saved = saved.map(|file| Ok((PathBuf::from(&file.subject), read(context, &file.path)?)));
     let configuration = saved.collect::<Result<_, LoadError>>()?;
-    let (auto, kept) = match tar(context) {
+    let (auto_conf, unarchived_wal) = match tar_path(context) {
         Some(tar) => (unpack(target, server, context, tar)?, None),
         None => restore_all(target, context)?,
     };
@@ -115,8 +118,9 @@ pub(crate) fn files(
         )
     })?;
     target.layout.version_directory = format!("PG_{}_{}", server.major, control.catalog_version);
-    if let Some((log, _)) = target.wal.as_ref().filter(|(log, link)| link.is_some() || !log.is_direct()) {
-        link(target, &target.data.staging.join(WAL_DIR), &log.staging)?;
+    if let Some((wal_dir, _)) = target.wal.as_ref().filter(|(log, link)| link.is_some() || !log.is_unstaged())
+    {
+        create_relative_link(target, &target.data.staging.join(WAL_DIR), &wal_dir.staging)?;
     }
     target.tablespaces.iter().try_for_each(|(oid, home)| link_tablespace(target, *oid, home))?;
     if target.recovery.purpose == ClusterRole::Successor && !target.is_delta() {
@@ -124,7 +128,7 @@ pub(crate) fn files(
         let [old, new] = [&target.data.dir, &target.data.staging].map(|dir| dir.join(archiver::DIRECTORY));
         target.owner.run_as_unprivileged(|| copy_archiver_files(&old, &new)).map_err(cannot("copy", &old))?;
     }
-    Ok(StagedBackup { control, auto_conf: auto, configuration, unarchived_wal: kept })
+    Ok(StagedBackup { control, auto_conf, configuration, unarchived_wal })
 }
 
 fn copy_archiver_files(old: &Path, new: &Path) -> io::Result<()> {
@@ -141,11 +145,11 @@ fn copy_archiver_files(old: &Path, new: &Path) -> io::Result<()> {
 }
 
 /// Creates a relative symlink to `to`, which also works if the owner cannot traverse the absolute path.
-fn link(target: &TargetCluster<'_>, link: &Path, to: &Path) -> Result<(), LoadError> {
-    let above = link.parent().unwrap_or(link);
-    let common = above.components().zip(to.components()).take_while(|(one, other)| one == other).count();
-    let up = above.components().skip(common).map(|_| std::path::Component::ParentDir);
-    let relative: PathBuf = up.chain(to.components().skip(common)).collect();
+fn create_relative_link(target: &TargetCluster<'_>, link: &Path, to: &Path) -> Result<(), LoadError> {
+    let parent = link.parent().unwrap_or(link);
+    let common_len = parent.components().zip(to.components()).take_while(|(one, other)| one == other).count();
+    let up = parent.components().skip(common_len).map(|_| std::path::Component::ParentDir);
+    let relative: PathBuf = up.chain(to.components().skip(common_len)).collect();
     target.owner.run_as(|| relink(link, &relative)).map_err(cannot("create", link))
 }
 
@@ -153,12 +157,12 @@ fn link(target: &TargetCluster<'_>, link: &Path, to: &Path) -> Result<(), LoadEr
 pub(crate) fn link_tablespace(
     target: &TargetCluster<'_>,
     oid: u32,
-    home: &TablespaceLocation,
+    location: &TablespaceLocation,
 ) -> Result<(), LoadError> {
-    let stage = target.staging_of(home);
-    let own = stage.join(&target.layout.version_directory);
-    target.owner.run_as(|| create_private_dirs(&own)).map_err(cannot("create", &own))?;
-    link(target, &target.data.staging.join(format!("pg_tblspc/{oid}")), &stage)
+    let stage = target.staging_of(location);
+    let version_dir = stage.join(&target.layout.version_directory);
+    target.owner.run_as(|| create_private_dirs(&version_dir)).map_err(cannot("create", &version_dir))?;
+    create_relative_link(target, &target.data.staging.join(format!("pg_tblspc/{oid}")), &stage)
 }
 
 fn create_private_dirs(dir: &Path) -> io::Result<()> {
@@ -174,7 +178,7 @@ fn unpack(
 ) -> Result<Vec<u8>, LoadError> {
     let (stage, path) =
         (&target.data.staging, SnapPath::parse(format!("{}/{tar}", context.dump.path).as_bytes())?);
-    with_contents(&context.reading, context.snapshot, &path, |contents| {
+    with_contents(&context.browse, context.snapshot, &path, |contents| {
         server.unpack(stage, ChildInput::Stream(contents))
     })?;
     // Every byte was verified as it was read from the repository; this proves that the server sent everything.
@@ -183,23 +187,27 @@ fn unpack(
     } else if !exists(&stage.join("backup_label")) || entry_names(&stage.join(WAL_DIR)).len() < 2 {
         return Err(LoadError::failed("the base backup is missing its backup label or its WAL"));
     }
-    let auto = fs::read(stage.join(AUTO_CONF))
+    let auto_conf = fs::read(stage.join(AUTO_CONF))
         .ok()
         .filter(|_| !stage.join(AUTO_CONF).is_symlink())
         .unwrap_or_default();
     forbid_start(target)?;
-    let (own, log) = (stage.join(WAL_DIR), target.wal_staging());
-    let move_log = || {
-        create_private_dirs(&log.join("archive_status"))?;
-        let marks = entry_names(&own.join("archive_status"))
+    let (unpacked_wal, wal_staging) = (stage.join(WAL_DIR), target.wal_staging());
+    let copy_wal = || {
+        create_private_dirs(&wal_staging.join("archive_status"))?;
+        let status_files = entry_names(&unpacked_wal.join("archive_status"))
             .into_iter()
             .map(|name| Path::new("archive_status").join(name));
-        let all = entry_names(&own).into_iter().map(PathBuf::from).chain(marks);
-        all.filter(|name| own.join(name).is_file())
-            .try_for_each(|name| fs::copy(own.join(&name), log.join(name)).map(drop))
+        let wal_files = entry_names(&unpacked_wal).into_iter().map(PathBuf::from).chain(status_files);
+        wal_files
+            .filter(|name| unpacked_wal.join(name).is_file())
+            .try_for_each(|name| fs::copy(unpacked_wal.join(&name), wal_staging.join(name)).map(drop))
     };
-    target.owner.run_as(|| if own == log { Ok(()) } else { move_log() }).map_err(cannot("fill", &log))?;
-    Ok(auto)
+    target
+        .owner
+        .run_as(|| if unpacked_wal == wal_staging { Ok(()) } else { copy_wal() })
+        .map_err(cannot("fill", &wal_staging))?;
+    Ok(auto_conf)
 }
 
 /// Returns the backup's `postgresql.auto.conf`, and where a delta has kept the old WAL.
@@ -207,18 +215,20 @@ fn restore_all(
     target: &TargetCluster<'_>,
     context: &RecoveryContext<'_>,
 ) -> Result<(Vec<u8>, Option<PathBuf>), LoadError> {
-    let auto = match read(context, &format!("{DATA}/{AUTO_CONF}")) {
+    let auto_conf = match read(context, &format!("{DATA_DIR}/{AUTO_CONF}")) {
         Err(LoadError { kind: ErrorKind::Usage, .. }) => Vec::new(),
         read => read?,
     };
     forbid_start(target)?;
-    let kept = if target.is_delta() { clear_old(target)? } else { None };
+    let unarchived_wal = if target.is_delta() { prepare_delta(target)? } else { None };
     let scratch =
         ["lost+found".to_owned(), format!("{EXCLUDED_PREFIX}.replaced-*")].map(|name| format!("/{name}"));
-    let inner = target.tablespaces.values().filter_map(|home| home.dir.strip_prefix(&target.data.dir).ok());
-    let inner = inner.map(|dir| literal_pattern(dir.join(&target.layout.version_directory)));
+    let nested_tablespaces =
+        target.tablespaces.values().filter_map(|home| home.dir.strip_prefix(&target.data.dir).ok());
+    let nested_patterns =
+        nested_tablespaces.map(|dir| literal_pattern(dir.join(&target.layout.version_directory)));
     let mut excluded: Vec<String> =
-        scratch.iter().cloned().chain(inner).chain([format!("/{AUTO_CONF}")]).collect();
+        scratch.iter().cloned().chain(nested_patterns).chain([format!("/{AUTO_CONF}")]).collect();
     excluded.extend(target.wal.iter().map(|_| format!("/{WAL_DIR}")));
     excluded.extend(replaced::server_logs(target).iter().filter(|_| target.is_delta()).map(literal_pattern));
     // Keep these links, so that an interrupted delta restore can still find its tablespaces.
@@ -228,37 +238,39 @@ fn restore_all(
         (has_archiver && target.recovery.purpose == ClusterRole::Successor)
             .then(|| format!("/{}", archiver::DIRECTORY)),
     );
-    restore(target, context, DATA, &target.data.staging, excluded)?;
-    if let Some((log, _)) = &target.wal {
-        restore(target, context, &format!("{DATA}/{WAL_DIR}"), &log.staging, scratch.into())?;
+    restore(target, context, DATA_DIR, &target.data.staging, excluded)?;
+    if let Some((wal_dir, _)) = &target.wal {
+        restore(target, context, &format!("{DATA_DIR}/{WAL_DIR}"), &wal_dir.staging, scratch.into())?;
     }
-    for (oid, home) in &target.tablespaces {
-        let own = &target.layout.version_directory;
-        let to = target.staging_of(home).join(own);
+    for (oid, location) in &target.tablespaces {
+        let version_dir = &target.layout.version_directory;
+        let to = target.staging_of(location).join(version_dir);
         target.owner.run_as(|| create_private_dirs(&to)).map_err(cannot("create", &to))?;
-        restore(target, context, &format!("{TABLESPACES}/{oid}/{own}"), &to, Vec::new())?;
+        restore(target, context, &format!("{TABLESPACES_DIR}/{oid}/{version_dir}"), &to, Vec::new())?;
     }
-    Ok((auto, kept))
+    Ok((auto_conf, unarchived_wal))
 }
 
 /// Before a delta: keeps the segments that were never archived, and removes the tablespaces that the new cluster does
 /// not have.
-fn clear_old(target: &TargetCluster<'_>) -> Result<Option<PathBuf>, LoadError> {
-    let place = target.wal.as_ref().map_or(&target.data, |(place, _)| place);
-    let log = target.wal_staging();
-    let is_done = |name: &str| exists(&log.join(format!("archive_status/{name}.done")));
-    let is_waiting = |name: &str| exists(&log.join(format!("archive_status/{name}.ready")));
-    let all = entry_names(&log)
+fn prepare_delta(target: &TargetCluster<'_>) -> Result<Option<PathBuf>, LoadError> {
+    let wal_dir = target.wal.as_ref().map_or(&target.data, |(place, _)| place);
+    let wal_staging = target.wal_staging();
+    let is_archived = |name: &str| exists(&wal_staging.join(format!("archive_status/{name}.done")));
+    let is_waiting = |name: &str| exists(&wal_staging.join(format!("archive_status/{name}.ready")));
+    let names = entry_names(&wal_staging)
         .into_iter()
         .filter_map(|name| name.into_string().ok())
-        .filter(|_| !log.is_symlink());
-    let all: Vec<String> =
-        all.filter(|name| matches!(WalFile::parse(name), Some(WalFile::Segment(_)))).collect();
+        .filter(|_| !wal_staging.is_symlink());
+    let segments: Vec<String> =
+        names.filter(|name| matches!(WalFile::parse(name), Some(WalFile::Segment(_)))).collect();
     // The segment that the server was writing follows the finished segments. Later ones are empty.
-    let current = all.iter().rposition(|name| is_done(name) || is_waiting(name)).map_or(0, |last| last + 1);
-    let unsaved: Vec<&String> = all.iter().filter(|name| is_waiting(name)).chain(all.get(current)).collect();
-    let aside = (target.is_in_place && !unsaved.is_empty())
-        .then(|| place.make_replaced_dir(target.owner))
+    let current =
+        segments.iter().rposition(|name| is_archived(name) || is_waiting(name)).map_or(0, |last| last + 1);
+    let unarchived: Vec<&String> =
+        segments.iter().filter(|name| is_waiting(name)).chain(segments.get(current)).collect();
+    let replaced_dir = (target.is_in_place && !unarchived.is_empty())
+        .then(|| wal_dir.create_replaced_dir(target.owner))
         .transpose()?;
     let is_dropped =
         |dir: &&PathBuf| target.is_in_place && target.tablespaces.values().all(|home| home.dir != **dir);
@@ -270,30 +282,33 @@ fn clear_old(target: &TargetCluster<'_>) -> Result<Option<PathBuf>, LoadError> {
         .filter(is_dropped);
     let dropped: Vec<PathBuf> = dropped.map(|dir| dir.join(&target.layout.version_directory)).collect();
     let clear = || {
-        for (aside, name) in aside.iter().flat_map(|aside| unsaved.iter().map(move |name| (aside, name))) {
-            fs::rename(log.join(name), aside.join(name))?;
+        for (replaced_dir, name) in
+            replaced_dir.iter().flat_map(|aside| unarchived.iter().map(move |name| (aside, name)))
+        {
+            fs::rename(wal_staging.join(name), replaced_dir.join(name))?;
         }
         dropped.iter().try_for_each(|dir| remove(dir))?;
         // A link may lead to the original's WAL.
-        if log.is_symlink() { remove(&log) } else { Ok(()) }
+        if wal_staging.is_symlink() { remove(&wal_staging) } else { Ok(()) }
     };
     target.owner.run_as(clear).map_err(cannot("clear", &target.data.dir))?;
-    Ok(aside)
+    Ok(replaced_dir)
 }
 
 /// The server's own directories below `dir` that are mount points, excluding mounts nested in those.
 fn nested_mount_points(dir: &Path) -> Vec<String> {
-    let is_own = |name: &String| match name.as_str() {
+    let is_server_dir = |name: &String| match name.as_str() {
         WAL_DIR | "pg_tblspc" => false,
         name => ["base", "global"].contains(&name) || name.starts_with("pg_") || name.parse::<u32>().is_ok(),
     };
-    let all = entry_names(dir).into_iter().filter_map(|name| name.into_string().ok()).filter(is_own);
-    let below = |name: String| match dir.join(&name) {
+    let subdirs =
+        entry_names(dir).into_iter().filter_map(|name| name.into_string().ok()).filter(is_server_dir);
+    let mounts_below = |name: String| match dir.join(&name) {
         inner if !inner.symlink_metadata().is_ok_and(|stat| stat.is_dir()) => Vec::new(),
         inner if is_mount_point(&inner) => vec![name],
         inner => nested_mount_points(&inner).iter().map(|inner| format!("{name}/{inner}")).collect(),
     };
-    all.flat_map(below).collect()
+    subdirs.flat_map(mounts_below).collect()
 }
 
 /// Restores the directory `from` of the base backup to `to`. A delta also deletes extraneous files, except the excluded
@@ -306,11 +321,17 @@ fn restore(
     mut excluded: Vec<String>,
 ) -> Result<(), LoadError> {
     // A restore deletes nothing beyond a mount point, and a leftover newer visibility map causes wrong query results.
-    for inner in nested_mount_points(to) {
-        restore(target, context, &format!("{from}/{inner}"), &to.join(&inner), vec!["/lost+found".into()])?;
-        excluded.push(literal_pattern(inner));
+    for mount_point in nested_mount_points(to) {
+        restore(
+            target,
+            context,
+            &format!("{from}/{mount_point}"),
+            &to.join(&mount_point),
+            vec!["/lost+found".into()],
+        )?;
+        excluded.push(literal_pattern(mount_point));
     }
-    let RecoveryContext { reading, guards, .. } = context;
+    let RecoveryContext { browse: reading, guards, .. } = context;
     let repository = reading.repository.repository();
     let mut options = RestoreOptions::new(to, repository.state_dir());
     options.selection.subpath = Some(format!("{}/{from}", context.dump.path).into_bytes());
@@ -318,25 +339,25 @@ fn restore(
     // A delta may be meant to repair corrupt pages, which timestamps do not reveal.
     (options.delete, options.resume, options.overwrite) = (target.is_delta(), false, OverwriteMode::Always);
     options.owners.mode = OwnerMode::None;
-    if let Some(saved) = target.layout.owner.filter(|_| process::is_root()) {
+    if let Some(original_owner) = target.layout.owner.filter(|_| process::is_root()) {
         options.owners.mode = OwnerMode::Numeric;
-        options.owners.users = vec![(saved.uid.to_string(), target.owner.uid.to_string())];
-        options.owners.groups = vec![(saved.gid.to_string(), target.owner.gid.to_string())];
+        options.owners.users = vec![(original_owner.uid.to_string(), target.owner.uid.to_string())];
+        options.owners.groups = vec![(original_owner.gid.to_string(), target.owner.gid.to_string())];
     }
-    if repository.client().store().blocking().is_none() {
+    if repository.client().store().as_blocking().is_none() {
         options = options.for_remote_store(MemoryBudget::current());
     }
     let source = RepositorySource::new(reading.repository)?;
     // A restore deletes only within the sources, and a job that also saves files has its sources elsewhere.
     let origin = SnapshotToRestore {
         sources: vec![context.dump.path.clone()],
-        missing: Vec::new(),
+        missing_sources: Vec::new(),
         ..origin_of(context.snapshot)?
     };
     let planned = plan(&source, &origin, &options, *guards, reading.monitor, reading.interrupt)?;
     let summary = execute(&source, &planned, &options, reading.monitor, reading.interrupt)?;
-    let first = summary.failed.iter().chain(&summary.refusals).next();
-    match first.zip(summary.kind()) {
+    let first_failure = summary.failed.iter().chain(&summary.refusals).next();
+    match first_failure.zip(summary.kind()) {
         Some((first, kind)) => {
             let kind = if kind == ErrorKind::Damage { kind } else { ErrorKind::Failed };
             Err(LoadError::new(kind, format!("cannot restore {}: {}", first.full_path(to), first.why)))

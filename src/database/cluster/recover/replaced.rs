@@ -32,13 +32,13 @@ impl ReplacedCluster {
         let slots = entry_names(&target.data.dir.join("pg_replslot"))
             .into_iter()
             .filter_map(|name| name.into_string().ok());
-        Self { slots: slots.collect(), settings: settings(target) }
+        Self { slots: slots.collect(), settings: read_settings(target) }
     }
 
     /// Describes the lost slots and settings. Call this once the recovered cluster is in place.
-    pub(crate) fn losses(self, target: &TargetCluster<'_>) -> Vec<String> {
-        let now = settings(target);
-        let shown = |(name, value): (String, String)| {
+    pub(crate) fn describe_losses(self, target: &TargetCluster<'_>) -> Vec<String> {
+        let current_settings = read_settings(target);
+        let format_setting = |(name, value): (String, String)| {
             if SECRET_KEYWORDS.iter().any(|word| name.contains(word)) {
                 name
             } else {
@@ -46,9 +46,9 @@ impl ReplacedCluster {
             }
         };
         let is_lost = |(name, value): &(String, String)| {
-            now.get(name) != Some(value) && !target.recovery.settings.contains_key(name)
+            current_settings.get(name) != Some(value) && !target.recovery.settings.contains_key(name)
         };
-        let settings: Vec<String> = self.settings.into_iter().filter(is_lost).map(shown).collect();
+        let settings: Vec<String> = self.settings.into_iter().filter(is_lost).map(format_setting).collect();
         let lists = [
             (
                 "these replication slots were not restored; recreate them, and set up their standbys and subscribers again",
@@ -85,36 +85,40 @@ impl configuration::ConfigReader for OwnerFileReader<'_> {
 
 /// The settings in the files at the original's paths. Included files usually override the main file;
 /// `postgresql.auto.conf` overrides all.
-fn settings(target: &TargetCluster<'_>) -> BTreeMap<String, String> {
+fn read_settings(target: &TargetCluster<'_>) -> BTreeMap<String, String> {
     let (data, files) = (&target.layout.data, &mut OwnerFileReader(target));
     let paths = target.layout.configuration.clone().unwrap_or_else(|| ConfigurationPaths::default_in(data));
-    let mut found = ClusterConfig::read(paths.clone(), Vec::new(), files).files;
-    let [main, ..] = paths.by_setting().map(|(_, path)| found.remove(path));
+    let mut config_files = ClusterConfig::read(paths.clone(), Vec::new(), files).files;
+    let [main, ..] = paths.by_setting().map(|(_, path)| config_files.remove(path));
     let texts: Vec<Vec<u8>> = main
         .into_iter()
-        .chain(found.into_values())
+        .chain(config_files.into_values())
         .chain(configuration::ConfigReader::read(files, &data.join(AUTO_CONF)))
         .collect();
-    texts.iter().flat_map(|text| configuration::lines(text)).filter_map(configuration::setting).collect()
+    texts
+        .iter()
+        .flat_map(|text| configuration::lines(text))
+        .filter_map(configuration::parse_setting)
+        .collect()
 }
 
 /// The server's log files in the replaced data directory. They show what led to the recovery.
 pub(crate) fn server_logs(target: &TargetCluster<'_>) -> Vec<PathBuf> {
-    let (data, named) =
+    let (data, log_dir) =
         (&target.data.dir, Path::new(target.layout.setting("log_directory").unwrap_or("log")));
-    let named = named.strip_prefix(&target.layout.data).unwrap_or(named);
-    let is_below =
-        named.file_name().is_some() && named.components().all(|part| matches!(part, Component::Normal(_)));
-    let collected = entry_names(&data.join(named))
+    let log_dir = log_dir.strip_prefix(&target.layout.data).unwrap_or(log_dir);
+    let is_in_data_dir = log_dir.file_name().is_some()
+        && log_dir.components().all(|part| matches!(part, Component::Normal(_)));
+    let collected = entry_names(&data.join(log_dir))
         .into_iter()
-        .filter(|_| is_below && !data.join(named).is_symlink())
-        .map(|name| named.join(name));
+        .filter(|_| is_in_data_dir && !data.join(log_dir).is_symlink())
+        .map(|name| log_dir.join(name));
     let is_log = |name: &PathBuf| {
         name.extension().is_some_and(|end| end == "log")
             || ["logfile", "serverlog"].map(Path::new).contains(&&**name)
     };
-    let all = collected.chain(entry_names(data).into_iter().map(PathBuf::from).filter(is_log));
-    all.filter(|path| target.is_in_place && data.join(path).is_file()).collect()
+    let log_files = collected.chain(entry_names(data).into_iter().map(PathBuf::from).filter(is_log));
+    log_files.filter(|path| target.is_in_place && data.join(path).is_file()).collect()
 }
 
 /// Hard-links the server logs into the new cluster; a delta leaves them in place. If a link fails, the file remains in
@@ -123,11 +127,11 @@ pub(crate) fn keep_logs(target: &TargetCluster<'_>) {
     for path in
         server_logs(target).iter().filter(|_| !target.is_delta() && target.data.staging != target.data.dir)
     {
-        let new = target.data.staging.join(path);
+        let link_path = target.data.staging.join(path);
         let _ = target.owner.run_as_unprivileged(|| {
-            new.parent().map_or(Ok(()), fs::create_dir_all)?;
-            remove(&new)?;
-            fs::hard_link(target.data.dir.join(path), &new)
+            link_path.parent().map_or(Ok(()), fs::create_dir_all)?;
+            remove(&link_path)?;
+            fs::hard_link(target.data.dir.join(path), &link_path)
         });
     }
 }

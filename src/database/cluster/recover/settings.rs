@@ -17,9 +17,9 @@ use machine::action::recovery::ClusterRole;
 use crate::cluster::configuration::{self, ClusterConfig, ConfigReader, is_original_path_setting};
 use crate::cluster::recover::RecoveryContext;
 use crate::cluster::recover::directory::{
-    create_parents, entry_names, exists, make_private, remove, with_suffix,
+    create_parents, create_private_dir, entry_names, exists, remove, with_suffix,
 };
-use crate::cluster::recover::fetch::{StagedBackup, write};
+use crate::cluster::recover::fetch::{StagedBackup, write_private};
 use crate::cluster::recover::replay::{REPLICATION_ORIGINS, ReplayOutcome, origins_setting};
 use crate::cluster::recover::target::{AUTO_CONF, TargetCluster};
 use crate::error::{LoadError, cannot};
@@ -41,13 +41,13 @@ pub(crate) struct AppliedConfig {
     /// The paths of the three main files, if any is not in its default location.
     pub paths: Option<ConfigurationPaths>,
     /// What was added to `postgresql.auto.conf`.
-    pub added: BTreeMap<String, String>,
+    pub added_settings: BTreeMap<String, String>,
     pub remarks: Vec<String>,
     /// Files outside the data directory that differ from the existing ones.
-    differing: Vec<(PathBuf, Vec<u8>)>,
+    differing_files: Vec<(PathBuf, Vec<u8>)>,
     /// The final `postgresql.auto.conf` of a delta, which lets servers start again.
     final_auto_conf: Option<Vec<u8>>,
-    kept: Option<PathBuf>,
+    unarchived_wal: Option<PathBuf>,
 }
 
 /// Reads the configuration of a base backup that has not saved it: from its own files, or else from this machine.
@@ -78,82 +78,88 @@ impl ConfigReader for FallbackConfigReader<'_> {
 
 /// The directory of Debian's configuration for the data directory `data`, if this machine has one.
 fn debian_directory(data: &Path, major: u32) -> Option<PathBuf> {
-    let above = PathBuf::from(format!("/etc/postgresql/{major}"));
+    let version_dir = PathBuf::from(format!("/etc/postgresql/{major}"));
     let is_for_data = |dir: &PathBuf| {
         let text = fs::read(dir.join("postgresql.conf")).unwrap_or_default();
-        let mut settings = configuration::lines(&text).filter_map(configuration::setting);
+        let mut settings = configuration::lines(&text).filter_map(configuration::parse_setting);
         settings.any(|(name, value)| name == "data_directory" && Path::new(&value) == data)
     };
-    entry_names(&above).into_iter().map(|name| above.join(name)).find(is_for_data)
+    entry_names(&version_dir).into_iter().map(|name| version_dir.join(name)).find(is_for_data)
 }
 
 pub(crate) fn configure(
     target: &TargetCluster<'_>,
-    fetched: &StagedBackup,
-    replayed: &ReplayOutcome,
+    staged_backup: &StagedBackup,
+    replay_outcome: &ReplayOutcome,
     major: u32,
     context: &RecoveryContext<'_>,
 ) -> Result<AppliedConfig, LoadError> {
     let (stage, purpose) = (&target.data.staging, target.recovery.purpose);
-    let mut config = AppliedConfig { kept: fetched.unarchived_wal.clone(), ..AppliedConfig::default() };
-    let mut auto = Vec::new();
+    let mut config =
+        AppliedConfig { unarchived_wal: staged_backup.unarchived_wal.clone(), ..AppliedConfig::default() };
+    let mut auto_conf = Vec::new();
     if purpose == ClusterRole::Throwaway {
         config.add(
             "max_prepared_transactions",
-            replayed.limits.prepared_transactions().max(SANDBOX_PREPARED_TRANSACTIONS),
+            replay_outcome.limits.prepared_transactions().max(SANDBOX_PREPARED_TRANSACTIONS),
         );
-        config.add(origins_setting(major), origins(stage).max(REPLICATION_ORIGINS));
+        config.add(origins_setting(major), origin_count(stage).max(REPLICATION_ORIGINS));
         config.add("max_logical_replication_workers", 0);
-        replayed.wal_size_settings.iter().for_each(|(name, value)| config.add(name, value));
+        replay_outcome.wal_size_settings.iter().for_each(|(name, value)| config.add(name, value));
     } else {
-        config.place_files(target, fetched, replayed, major)?;
-        config.add_differences(target, fetched, replayed, major, context);
+        config.place_files(target, staged_backup, replay_outcome, major)?;
+        config.add_differences(target, staged_backup, replay_outcome, major, context);
         let is_unwanted = |name: &str, value: &str| {
             !target.is_in_place && is_original_path_setting(name, value)
                 || purpose == ClusterRole::Standby && name.starts_with("recovery_target")
         };
-        auto = configuration::comment_out(&fetched.auto_conf, is_unwanted);
+        auto_conf = configuration::comment_out(&staged_backup.auto_conf, is_unwanted);
     }
-    config.added.extend(target.recovery.settings.clone());
-    auto.extend(config.added.iter().flat_map(|(name, value)| configuration::line(name, value).into_bytes()));
+    config.added_settings.extend(target.recovery.settings.clone());
+    auto_conf.extend(
+        config
+            .added_settings
+            .iter()
+            .flat_map(|(name, value)| configuration::format_setting(name, value).into_bytes()),
+    );
     // The backup of a standby stays a standby only if it is restored in place.
-    let stays_standby = target.is_in_place && !replayed.has_run && purpose != ClusterRole::Throwaway;
+    let stays_standby = target.is_in_place && !replay_outcome.has_run && purpose != ClusterRole::Throwaway;
     let signals = ["standby.signal", "recovery.signal"].map(|name| stage.join(name));
     target
         .owner
         .run_as(|| signals.iter().filter(|_| !stays_standby).try_for_each(|path| remove(path)))
         .map_err(cannot("clean up", stage))?;
     if purpose == ClusterRole::Standby {
-        write(target.owner, &signals[0], b"")?;
+        write_private(target.owner, &signals[0], b"")?;
     }
     if target.is_delta() {
-        config.final_auto_conf = Some(auto);
+        config.final_auto_conf = Some(auto_conf);
     } else {
-        write(target.owner, &stage.join(AUTO_CONF), &auto)?;
+        write_private(target.owner, &stage.join(AUTO_CONF), &auto_conf)?;
     }
     Ok(config)
 }
 
 /// The number of replication origins whose progress the cluster in `data` records.
-fn origins(data: &Path) -> u64 {
+fn origin_count(data: &Path) -> u64 {
     data.join("pg_logical/replorigin_checkpoint").metadata().map_or(0, |stat| stat.len() / 16)
 }
 
 impl AppliedConfig {
     fn add(&mut self, name: &str, value: impl ToString) {
-        self.added.insert(name.to_owned(), value.to_string());
+        self.added_settings.insert(name.to_owned(), value.to_string());
     }
 
     fn place_files(
         &mut self,
         target: &TargetCluster<'_>,
-        fetched: &StagedBackup,
-        replayed: &ReplayOutcome,
+        staged_backup: &StagedBackup,
+        replay_outcome: &ReplayOutcome,
         major: u32,
     ) -> Result<(), LoadError> {
         let (layout, stage) = (&target.layout, &target.data.staging);
-        let mut found = match layout.configuration.clone() {
-            Some(paths) => ClusterConfig { paths, files: fetched.configuration.clone() },
+        let mut cluster_config = match layout.configuration.clone() {
+            Some(paths) => ClusterConfig { paths, files: staged_backup.configuration.clone() },
             None => {
                 let debian =
                     debian_directory(&layout.data, major).filter(|_| !exists(&stage.join("postgresql.conf")));
@@ -164,8 +170,8 @@ impl AppliedConfig {
         for (name, path) in layout.certificates() {
             // A container has its own certificates, and an existing certificate may have been renewed.
             let is_usable = layout.mounts.is_some() && target.is_in_place || path.exists();
-            if let Some(contents) = found.files.remove(&path).filter(|_| !is_usable) {
-                write(target.owner, &stage.join(name), &contents)?;
+            if let Some(contents) = cluster_config.files.remove(&path).filter(|_| !is_usable) {
+                write_private(target.owner, &stage.join(name), &contents)?;
                 self.add(name, name);
                 self.remarks.push(format!(
                     "{} is not on this machine; it was restored to the data directory as {name}",
@@ -173,29 +179,30 @@ impl AppliedConfig {
                 ));
             }
         }
-        let usual = ConfigurationPaths::default_in(&layout.data);
-        if target.is_in_place && found.files.contains_key(&found.paths.main) {
-            match self.restore_outside(target, &found) {
+        let default_paths = ConfigurationPaths::default_in(&layout.data);
+        if target.is_in_place && cluster_config.files.contains_key(&cluster_config.paths.main) {
+            match self.restore_external_files(target, &cluster_config) {
                 Ok(()) => {
-                    self.paths = (found.paths.by_setting() != usual.by_setting()).then_some(found.paths);
+                    self.paths = (cluster_config.paths.by_setting() != default_paths.by_setting())
+                        .then_some(cluster_config.paths);
                     return Ok(());
                 }
-                Err(error) => {
-                    self.remarks.push(format!("{}, so the configuration is in the data directory", error.why))
-                }
+                Err(error) => self
+                    .remarks
+                    .push(format!("{}, so the configuration is in the data directory", error.message)),
             }
-            self.differing.clear();
+            self.differing_files.clear();
         }
-        for (name, text) in found.self_contained_files(&layout.data) {
+        for (name, text) in cluster_config.self_contained_files(&layout.data) {
             let path = stage.join(&name);
-            let make = || path.parent().map_or(Ok(()), fs::create_dir_all);
-            target.owner.run_as(make).map_err(cannot("write", &path))?;
-            write(target.owner, &path, &text)?;
+            let create_parent = || path.parent().map_or(Ok(()), fs::create_dir_all);
+            target.owner.run_as(create_parent).map_err(cannot("write", &path))?;
+            write_private(target.owner, &path, &text)?;
         }
         if !exists(&stage.join("postgresql.conf")) {
-            replayed.wal_size_settings.iter().for_each(|(name, value)| self.add(name, value));
+            replay_outcome.wal_size_settings.iter().for_each(|(name, value)| self.add(name, value));
             // Without its configuration, nothing else would give the server the limits that its data may need.
-            replayed.limits.settings().for_each(|(name, value)| self.add(name, value));
+            replay_outcome.limits.settings().for_each(|(name, value)| self.add(name, value));
         }
         for ((_, path), text) in ConfigurationPaths::default_in(stage)
             .by_setting()
@@ -203,7 +210,7 @@ impl AppliedConfig {
             .zip(MINIMAL_CONFIG_FILES)
             .filter(|((_, path), _)| !exists(path))
         {
-            write(target.owner, path, text.as_bytes())?;
+            write_private(target.owner, path, text.as_bytes())?;
             let name = path.file_name().unwrap_or_default().display();
             self.remarks.extend(
                 (!text.is_empty())
@@ -214,51 +221,62 @@ impl AppliedConfig {
     }
 
     /// Writes the files outside the data directory that are missing, and notes those that differ.
-    fn restore_outside(
+    fn restore_external_files(
         &mut self,
         target: &TargetCluster<'_>,
-        found: &ClusterConfig,
+        cluster_config: &ClusterConfig,
     ) -> Result<(), LoadError> {
-        let outside =
+        let external_path =
             |path: &Path| target.layout.to_host_path(path).filter(|_| !path.starts_with(&target.layout.data));
-        let make = |dir: &Path| {
-            let make = || create_parents(dir).and_then(|()| make_private(dir, target.owner));
+        let ensure_dir = |dir: &Path| {
+            let create = || create_parents(dir).and_then(|()| create_private_dir(dir, target.owner));
             // Debian's programs read the configuration of each cluster, whoever runs them.
-            let open = || fs::set_permissions(dir, std::os::unix::fs::PermissionsExt::from_mode(0o755));
+            let make_readable =
+                || fs::set_permissions(dir, std::os::unix::fs::PermissionsExt::from_mode(0o755));
             if exists(dir) {
                 Ok(())
             } else {
-                make().and_then(|()| target.owner.run_as(open)).map_err(cannot("create", dir))
+                create().and_then(|()| target.owner.run_as(make_readable)).map_err(cannot("create", dir))
             }
         };
-        for (path, text) in found.files.iter().filter_map(|(path, text)| Some((outside(path)?, text))) {
+        for (path, text) in
+            cluster_config.files.iter().filter_map(|(path, text)| Some((external_path(path)?, text)))
+        {
             match fs::read(&path) {
                 Ok(there) if there == *text => {}
-                Ok(_) => self.differing.push((path, text.clone())),
-                Err(_) => make(&join_normalized(&path, ".."))
-                    .and_then(|()| write_outside(target, &path, text, None))?,
+                Ok(_) => self.differing_files.push((path, text.clone())),
+                Err(_) => ensure_dir(&join_normalized(&path, ".."))
+                    .and_then(|()| write_external_file(target, &path, text, None))?,
             }
         }
-        found.paths.directories.iter().filter_map(|dir| outside(dir)).try_for_each(|dir| make(&dir))
+        cluster_config
+            .paths
+            .directories
+            .iter()
+            .filter_map(|dir| external_path(dir))
+            .try_for_each(|dir| ensure_dir(&dir))
     }
 
     fn add_differences(
         &mut self,
         target: &TargetCluster<'_>,
-        fetched: &StagedBackup,
-        replayed: &ReplayOutcome,
+        staged_backup: &StagedBackup,
+        replay_outcome: &ReplayOutcome,
         major: u32,
         context: &RecoveryContext<'_>,
     ) {
         let (layout, purpose) = (&target.layout, target.recovery.purpose);
-        let before = self.added.clone();
-        replayed.limits.raised_since(&fetched.control.limits).for_each(|(name, value)| self.add(name, value));
-        let (setting, origins) = (origins_setting(major), origins(&target.data.staging));
+        let added_before = self.added_settings.clone();
+        replay_outcome
+            .limits
+            .raised_since(&staged_backup.control.limits)
+            .for_each(|(name, value)| self.add(name, value));
+        let (setting, origins) = (origins_setting(major), origin_count(&target.data.staging));
         if origins > layout.setting(setting).and_then(|count| count.parse().ok()).unwrap_or(DEFAULT_ORIGINS) {
             // The WAL does not record the raised limit, so use twice the current count.
             self.add(setting, 2 * origins);
         }
-        let raised = self.added.iter().filter(|(name, _)| !before.contains_key(*name));
+        let raised = self.added_settings.iter().filter(|(name, _)| !added_before.contains_key(*name));
         let raised: Vec<String> = raised.map(|(name, value)| format!("{name} = {value}")).collect();
         if !raised.is_empty() {
             self.remarks.push(format!(
@@ -266,14 +284,14 @@ impl AppliedConfig {
                 raised.join(", ")
             ));
         }
-        let prepared = entry_names(&target.data.staging.join("pg_twophase")).len() as u64;
-        if prepared > 0 && purpose != ClusterRole::Standby {
-            let count = format::counted(prepared, "transaction was", "transactions were");
+        let prepared_count = entry_names(&target.data.staging.join("pg_twophase")).len() as u64;
+        if prepared_count > 0 && purpose != ClusterRole::Standby {
+            let count = format::pluralize(prepared_count, "transaction was", "transactions were");
             self.remarks.push(format!(
                 "{count} prepared at the recovery point; pg_prepared_xacts shows what to commit or roll back"
             ));
         }
-        if replayed.has_new_unlogged {
+        if replay_outcome.has_new_unlogged {
             let text = "unlogged tables that the base backup does not list are empty too; \
                         find them in pg_class with relpersistence = 'u'";
             self.remarks.push(text.into());
@@ -305,14 +323,17 @@ impl AppliedConfig {
         if purpose == ClusterRole::Standby {
             self.add("primary_slot_name", "");
             // By default it follows the latest timeline, which may belong to a server that was promoted by mistake.
-            let followed = target.recovery.replay.as_ref().map_or(u32::MAX, |replay| replay.stretch.timeline);
+            let target_timeline =
+                target.recovery.replay.as_ref().map_or(u32::MAX, |replay| replay.stretch.timeline);
             let files = entry_names(&target.wal_staging())
                 .into_iter()
                 .filter_map(|name| WalFile::parse(name.to_str()?));
-            if let Some(later) = files.map(WalFile::timeline).filter(|timeline| *timeline > followed).max() {
-                self.add("recovery_target_timeline", followed);
+            if let Some(later_timeline) =
+                files.map(WalFile::timeline).filter(|timeline| *timeline > target_timeline).max()
+            {
+                self.add("recovery_target_timeline", target_timeline);
                 self.remarks.push(format!(
-                    "the WAL contains the later timeline {later}, so recovery_target_timeline is set to {followed}"
+                    "the WAL contains the later timeline {later_timeline}, so recovery_target_timeline is set to {target_timeline}"
                 ));
             }
             let primary = primary_conninfo(target, context);
@@ -327,37 +348,37 @@ impl AppliedConfig {
 
     /// Replaces the files that differ, once the cluster is in place. Returns the paths where old files are kept.
     pub(crate) fn finish(&mut self, target: &TargetCluster<'_>) -> Result<Vec<PathBuf>, LoadError> {
-        let mut kept = Vec::from_iter(self.kept.take());
-        for (path, text) in std::mem::take(&mut self.differing) {
+        let mut kept_paths = Vec::from_iter(self.unarchived_wal.take());
+        for (path, text) in std::mem::take(&mut self.differing_files) {
             let mut numbered = (1..).map(|number: u64| with_suffix(&path, &format!("replaced-{number}")));
-            let aside = numbered.find(|aside| !exists(aside)).unwrap_or_default();
-            match write_outside(target, &path, &text, Some(&aside)) {
-                Ok(()) => kept.push(aside),
+            let backup_path = numbered.find(|aside| !exists(aside)).unwrap_or_default();
+            match write_external_file(target, &path, &text, Some(&backup_path)) {
+                Ok(()) => kept_paths.push(backup_path),
                 Err(error) => self
                     .remarks
-                    .push(format!("{}; the file is unchanged, and differs from the backup", error.why)),
+                    .push(format!("{}; the file is unchanged, and differs from the backup", error.message)),
             }
         }
-        if let Some(auto) = self.final_auto_conf.take() {
-            write(target.owner, &target.data.dir.join(AUTO_CONF), &auto)?;
+        if let Some(auto_conf) = self.final_auto_conf.take() {
+            write_private(target.owner, &target.data.dir.join(AUTO_CONF), &auto_conf)?;
         }
         sync_file_system(&target.data.dir)?;
-        Ok(kept)
+        Ok(kept_paths)
     }
 }
 
 /// Writes a file of the configuration with no more than the account's permissions; the old file is copied to `aside`.
-fn write_outside(
+fn write_external_file(
     target: &TargetCluster<'_>,
     path: &Path,
     text: &[u8],
-    aside: Option<&Path>,
+    backup_path: Option<&Path>,
 ) -> Result<(), LoadError> {
     let write = || {
         use std::io::Write as _;
         use std::os::unix::fs::OpenOptionsExt as _;
         let mut file = fs::File::options().write(true).create(true).truncate(false).mode(0o640).open(path)?;
-        aside.map(|aside| fs::copy(path, aside)).transpose()?;
+        backup_path.map(|aside| fs::copy(path, aside)).transpose()?;
         file.write_all(text)?;
         file.set_len(text.len() as u64)?;
         file.sync_all()
@@ -370,23 +391,23 @@ fn primary_conninfo(target: &TargetCluster<'_>, context: &RecoveryContext<'_>) -
     let (details, layout) = (&context.dump.details, &target.layout);
     let is_local =
         |host: &&String| host.starts_with('/') || ["localhost", "127.0.0.1", "::1"].contains(&host.as_str());
-    let named = details.get("socket").or(details.get("host"));
+    let recorded_host = details.get("socket").or(details.get("host"));
     let socket =
         layout.setting("unix_socket_directories").and_then(|all| all.split(',').next()).map(str::trim);
-    let host = match named.filter(|host| !is_local(host)) {
+    let host = match recorded_host.filter(|host| !is_local(host)) {
         Some(remote) => Some(remote.as_str()),
-        None if process::host_name() == context.snapshot.host => named.map(String::as_str).or(socket),
+        None if process::host_name() == context.snapshot.host => recorded_host.map(String::as_str).or(socket),
         None => Some(context.snapshot.host.as_str()),
     };
     let port = details.get("port").map(String::as_str).or(layout.setting("port"));
     let user = details.get("user").map(String::as_str);
-    let word = |(name, value): (&str, Option<&str>)| {
+    let format_parameter = |(name, value): (&str, Option<&str>)| {
         let value = value?.replace('\\', "\\\\").replace('\'', "\\'").replace(' ', "\\ ");
         Some(format!("{name}={value}"))
     };
     [("host", host), ("port", port), ("user", user)]
         .into_iter()
-        .filter_map(word)
+        .filter_map(format_parameter)
         .collect::<Vec<_>>()
         .join(" ")
 }

@@ -18,12 +18,12 @@ use crate::cluster::configuration::{self, is_original_path_setting};
 use crate::cluster::recover::RecoveredCluster;
 use crate::cluster::recover::directory::remove;
 use crate::cluster::recover::replay::isolation_settings;
-use crate::cluster::recover::server::{NOT_ARCHIVED, RecoveryServer};
+use crate::cluster::recover::server::{NOT_ARCHIVED_STATUS, RecoveryServer};
 use crate::cluster::recover::settings::AppliedConfig;
 use crate::cluster::recover::target::{AUTO_CONF, TargetCluster};
 
-const PORT: u16 = 5432;
-const SOCKETS: &str = "unix_socket_directories";
+const DEFAULT_PORT: u16 = 5432;
+const SOCKET_DIRS_SETTING: &str = "unix_socket_directories";
 /// Error messages about a missing optional feature, each with the setting that disables the feature.
 const OPTIONAL_FEATURES: [(&[&str], &str, &str); 3] = [
     (&["could not access file", "could not load library"], "shared_preload_libraries", ""),
@@ -47,7 +47,8 @@ pub(crate) fn complete(
     recovered.remarks.extend(config.remarks.iter().cloned());
     let mut options = layout.options.clone();
     options.retain(|name, value| {
-        !config.added.contains_key(name) && (target.is_in_place || !is_original_path_setting(name, value))
+        !config.added_settings.contains_key(name)
+            && (target.is_in_place || !is_original_path_setting(name, value))
     });
     if layout.mounts.is_some() && (target.is_in_place || server.image.is_some()) {
         return RecoveredCluster { start: Some(container_command(target, dump, &options)), ..recovered };
@@ -55,18 +56,20 @@ pub(crate) fn complete(
     let paths = config.paths.iter().flat_map(|paths| paths.by_setting());
     let paths: ServerOptions =
         paths.map(|(name, path)| (name.to_owned(), path.display().to_string())).collect();
-    let mut changes = free_address(target, &config.added);
+    let mut changes = free_address_options(target, &config.added_settings);
     if has_run && purpose != ClusterRole::Standby {
-        let all = options.clone().into_iter().chain(paths.clone()).collect();
-        let why = try_start(target, server, all, &mut changes, &mut recovered.remarks);
+        let all_options = options.clone().into_iter().chain(paths.clone()).collect();
+        let why = try_start(target, server, all_options, &mut changes, &mut recovered.remarks);
         recovered.flaw = why.map(|why| {
             format!("the data was recovered, but the server does not start with its settings:\n{why}")
         });
     }
     if !server.owner.can_access(data) {
         let (account, data) = (server.account.as_deref().unwrap_or("of the server"), escape::path(data));
-        recovered.remarks.push(format!("the account {account} cannot access {data}: grant access, or move the directory, \
-            before you start the server"));
+        recovered.remarks.push(format!(
+            "the account {account} cannot access {data}: grant access, or move the directory, \
+            before you start the server"
+        ));
     }
     let debian =
         config.paths.as_ref().filter(|_| changes.is_empty()).and_then(|paths| debian_command(&paths.main));
@@ -89,19 +92,19 @@ fn try_start(
     // Extensions would begin their scheduled work.
     options.insert("max_worker_processes".into(), "0".into());
     loop {
-        let all: Vec<(String, String)> = options.clone().into_iter().collect();
-        let run = server.run(&target.directories(), &all, &mut |_| Ok(NOT_ARCHIVED));
+        let all_options: Vec<(String, String)> = options.clone().into_iter().collect();
+        let run = server.run(&target.directories(), &all_options, &mut |_| Ok(NOT_ARCHIVED_STATUS));
         let _ = target.owner.run_as(|| remove(&target.data.dir.join("postmaster.opts")));
         let run = match run {
-            Ok(run) if run.was_ready && run.is_clean => return None,
+            Ok(run) if run.was_ready && run.exited_cleanly => return None,
             Ok(run) => run,
-            Err(error) => return Some(error.why),
+            Err(error) => return Some(error.message),
         };
         let fatal = run.log.lines().find(|line| line.starts_with("FATAL")).unwrap_or_default();
-        let helps = |(signs, name, _): &&(&[&str], &str, &str)| {
-            !changes.contains_key(*name) && signs.iter().any(|sign| fatal.contains(sign))
+        let matches_error = |(patterns, name, _): &&(&[&str], &str, &str)| {
+            !changes.contains_key(*name) && patterns.iter().any(|sign| fatal.contains(sign))
         };
-        let Some((_, name, value)) = OPTIONAL_FEATURES.iter().find(helps) else {
+        let Some((_, name, value)) = OPTIONAL_FEATURES.iter().find(matches_error) else {
             return Some(run.log_excerpt());
         };
         remarks.push(format!(
@@ -115,42 +118,47 @@ fn try_start(
 /// The settings in the two main files of the data directory `data`.
 fn settings_in(data: &Path) -> ServerOptions {
     let texts = ["postgresql.conf", AUTO_CONF].map(|name| fs::read(data.join(name)).unwrap_or_default());
-    texts.iter().flat_map(|text| configuration::lines(text)).filter_map(configuration::setting).collect()
+    texts
+        .iter()
+        .flat_map(|text| configuration::lines(text))
+        .filter_map(configuration::parse_setting)
+        .collect()
 }
 
 /// The options that give the server a port and a directory for its socket that it can use here.
-fn free_address(target: &TargetCluster<'_>, added: &ServerOptions) -> ServerOptions {
+fn free_address_options(target: &TargetCluster<'_>, added: &ServerOptions) -> ServerOptions {
     // The server hides some settings from a replication-only role.
-    let written = settings_in(&target.data.dir).remove(SOCKETS);
+    let configured_sockets = settings_in(&target.data.dir).remove(SOCKET_DIRS_SETTING);
     let setting = |name: &str| added.get(name).map(String::as_str).or(target.layout.setting(name));
-    let sockets: Vec<&str> = setting(SOCKETS)
-        .or(written.as_deref())
+    let sockets: Vec<&str> = setting(SOCKET_DIRS_SETTING)
+        .or(configured_sockets.as_deref())
         .into_iter()
         .flat_map(|all| all.split(','))
         .map(str::trim)
         .collect();
     let mut changes = ServerOptions::new();
     if sockets.iter().any(|dir| dir.starts_with('/') && !Path::new(dir).is_dir()) {
-        changes.insert(SOCKETS.into(), "/tmp".into());
+        changes.insert(SOCKET_DIRS_SETTING.into(), "/tmp".into());
     }
     let is_taken = |port: u16| {
-        let lock = |dir: &&str| {
+        let lock_pid = |dir: &&str| {
             fs::read_to_string(format!("{dir}/.s.PGSQL.{port}.lock")).ok()?.lines().next()?.parse().ok()
         };
         let has_tcp = setting("listen_addresses").is_some() || target.layout.settings.is_empty();
-        sockets.iter().chain(&["/tmp"]).filter_map(lock).any(process::is_alive)
+        sockets.iter().chain(&["/tmp"]).filter_map(lock_pid).any(process::is_alive)
             || has_tcp && TcpListener::bind(("127.0.0.1", port)).is_err()
     };
-    let own = setting("port").and_then(|port| port.parse().ok()).unwrap_or(PORT);
+    let configured_port = setting("port").and_then(|port| port.parse().ok()).unwrap_or(DEFAULT_PORT);
     // Applications must not mistake a copy for an original that happens to be stopped.
-    let is_beside = !target.is_in_place
+    let has_local_original = !target.is_in_place
         && target
             .layout
             .to_host_path(&target.layout.data.join("PG_VERSION"))
             .is_some_and(|it| it.is_absolute() && it.exists());
-    if !added.contains_key("port") && !target.is_in_place && (is_beside || is_taken(own)) {
+    if !added.contains_key("port") && !target.is_in_place && (has_local_original || is_taken(configured_port))
+    {
         changes.extend(
-            (own.saturating_add(1)..u16::MAX)
+            (configured_port.saturating_add(1)..u16::MAX)
                 .find(|port| !is_taken(*port))
                 .map(|port| ("port".into(), port.to_string())),
         );

@@ -15,7 +15,7 @@ use machine::action::recovery::{ClusterRecovery, ExistingClusterPolicy};
 use crate::cluster::recover::directory::{ClusterDirectory, remove, resolve_existing};
 use crate::cluster::recover::{RecoveryContext, journal};
 use crate::error::{LoadError, cannot};
-use crate::manifest::layout::{ClusterLayout, TABLESPACES};
+use crate::manifest::layout::{ClusterLayout, TABLESPACES_DIR};
 
 pub(crate) const AUTO_CONF: &str = "postgresql.auto.conf";
 pub(crate) const WAL_DIR: &str = "pg_wal";
@@ -53,7 +53,7 @@ impl Drop for TargetCluster<'_> {
     fn drop(&mut self) {
         // The next attempt removes any leftovers. A journal of moves must stay until then.
         if self.lock.is_some() && !journal::is_incomplete(&self.data) {
-            self.cluster_dirs().for_each(|place| drop(place.clear()));
+            self.cluster_dirs().for_each(|place| drop(place.remove_staging()));
         }
     }
 }
@@ -69,16 +69,16 @@ impl<'a> TargetCluster<'a> {
         let data = ClusterDirectory::new(resolve_existing(Path::new(&recovery.directory)), None);
         let original = layout.to_host_path(&layout.data).filter(|path| path.is_absolute());
         let is_in_place = original.is_some_and(|original| resolve_existing(&original) == data.dir);
-        let (log, homes, apart, old_links, lock) = Default::default();
+        let (wal_dir, locations, external_dirs, old_links, lock) = Default::default();
         let mut target = Self {
             recovery,
             layout,
             owner,
             is_in_place,
             data,
-            wal: log,
-            tablespaces: homes,
-            external: apart,
+            wal: wal_dir,
+            tablespaces: locations,
+            external: external_dirs,
             old_links,
             lock,
         };
@@ -92,21 +92,21 @@ impl<'a> TargetCluster<'a> {
             target.check_external_directory(place, context)?;
         }
         let mut new = Vec::new();
-        for space in target.layout.tablespaces.clone() {
+        for tablespace in target.layout.tablespaces.clone() {
             new.extend(target.choose_tablespace_location(
-                space.oid,
-                Some(&space.name),
-                &space.location,
+                tablespace.oid,
+                Some(&tablespace.name),
+                &tablespace.location,
                 context,
             )?);
         }
-        let mut places = vec![target.data.clone()];
-        places.extend(target.wal.iter().map(|(place, _)| place.clone()).chain(new));
+        let mut directories = vec![target.data.clone()];
+        directories.extend(target.wal.iter().map(|(place, _)| place.clone()).chain(new));
         target.check_free_space(context)?;
-        target.data.make(owner)?;
+        target.data.create(owner)?;
         target.take_lock()?;
-        for place in places {
-            target.prepare(place)?;
+        for directory in directories {
+            target.prepare(directory)?;
         }
         Ok(target)
     }
@@ -129,11 +129,11 @@ impl<'a> TargetCluster<'a> {
         self.wal.as_ref().map_or_else(|| self.data.staging.join(WAL_DIR), |(place, _)| place.staging.clone())
     }
 
-    /// Where the tablespace that goes to `home` is prepared.
-    pub(crate) fn staging_of(&self, home: &TablespaceLocation) -> PathBuf {
-        match (self.external.get(&home.dir), home.dir.strip_prefix(&self.data.dir)) {
+    /// Where the tablespace that goes to `location` is prepared.
+    pub(crate) fn staging_of(&self, location: &TablespaceLocation) -> PathBuf {
+        match (self.external.get(&location.dir), location.dir.strip_prefix(&self.data.dir)) {
             (Some(place), _) => place.staging.clone(),
-            (None, inner) => self.data.staging.join(inner.unwrap_or(Path::new(TABLESPACES))),
+            (None, inner) => self.data.staging.join(inner.unwrap_or(Path::new(TABLESPACES_DIR))),
         }
     }
 
@@ -147,16 +147,16 @@ impl<'a> TargetCluster<'a> {
         if self.tablespaces.contains_key(&oid) {
             return Ok(false);
         }
-        let new = self.choose_tablespace_location(oid, None, location, context)?;
-        if let Some(place) = new.clone() {
-            self.prepare(place.clone())?;
+        let external_dir = self.choose_tablespace_location(oid, None, location, context)?;
+        if let Some(directory) = external_dir.clone() {
+            self.prepare(directory.clone())?;
             // Replaying the WAL recreates all of its contents.
-            let old = place.dir.join(&self.layout.version_directory);
+            let version_dir = directory.dir.join(&self.layout.version_directory);
             self.owner
-                .run_as(|| if self.is_delta() { remove(&old) } else { Ok(()) })
-                .map_err(cannot("remove", &old))?;
+                .run_as(|| if self.is_delta() { remove(&version_dir) } else { Ok(()) })
+                .map_err(cannot("remove", &version_dir))?;
         }
-        Ok(new.is_some())
+        Ok(external_dir.is_some())
     }
 
     fn take_lock(&mut self) -> Result<(), LoadError> {
@@ -174,16 +174,16 @@ impl<'a> TargetCluster<'a> {
         Ok(())
     }
 
-    fn prepare(&mut self, mut place: ClusterDirectory) -> Result<(), LoadError> {
-        place.make(self.owner)?;
-        place.clear()?;
+    fn prepare(&mut self, mut directory: ClusterDirectory) -> Result<(), LoadError> {
+        directory.create(self.owner)?;
+        directory.remove_staging()?;
         if !self.is_delta() {
-            place.make_staging(self.owner)?;
+            directory.create_staging(self.owner)?;
         }
         match &mut self.wal {
-            _ if place.dir == self.data.dir => self.data = place,
-            Some((log, _)) if log.dir == place.dir => *log = place,
-            _ => drop(self.external.insert(place.dir.clone(), place)),
+            _ if directory.dir == self.data.dir => self.data = directory,
+            Some((log, _)) if log.dir == directory.dir => *log = directory,
+            _ => drop(self.external.insert(directory.dir.clone(), directory)),
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use engine::base::error_kind::chain;
 use engine::repo::snapshot::attachment::{AttachedFile, ContributeError};
-use engine::repo::wal::base::{self, DAMAGED};
+use engine::repo::wal::base::{self, DAMAGED_MESSAGE};
 use engine::repo::wal::control::ControlFile;
 use engine::repo::wal::name::Lsn;
 use engine::sys::dir::DirHandle;
@@ -22,13 +22,13 @@ use engine::sys::file::read_bounded;
 use engine::sys::stat::{FileKind, Stat};
 use serde::Deserialize;
 
-use crate::client::{file, io_context};
+use crate::client::{attached_file, io_context};
 use crate::cluster::DIRECTORY_ROLE;
 use crate::cluster::save::pages::{PageVerifier, RelationFile};
 use crate::cluster::save::wal::{WalCollector, put_bytes};
 use crate::cluster::save::{BaseBackupWriter, WalExtent, manual_restore_manifest};
 use crate::manifest::DumpManifest;
-use crate::manifest::layout::{DATA, EXCLUDED_PREFIX, TABLESPACES, Tablespace, join_normalized};
+use crate::manifest::layout::{DATA_DIR, EXCLUDED_PREFIX, TABLESPACES_DIR, Tablespace, join_normalized};
 use crate::postgres::session::literal;
 
 /// Directories whose contents the server clears or recreates.
@@ -82,19 +82,19 @@ fn unless_vanished<T>(result: Result<T, SysError>) -> Result<Option<T>, Contribu
 struct ClusterWalk<'w, 'a> {
     writer: &'w mut BaseBackupWriter<'a>,
     wal: WalCollector,
-    start: Lsn,
+    start_lsn: Lsn,
     /// The metadata of the data directory, whose owner all files get.
-    top: Stat,
+    root_stat: Stat,
     /// The tablespaces' directories, which may be inside the data directory.
     tablespaces: Vec<Stat>,
     bytes: u64,
-    damaged: Vec<String>,
+    damaged_files: Vec<String>,
 }
 
 impl BaseBackupWriter<'_> {
     pub(super) fn save_as_files(
         &mut self,
-        data: &Path,
+        data_dir: &Path,
     ) -> Result<(Option<WalExtent>, DumpManifest), ContributeError> {
         let label = literal(&format!("lifeboat {}", self.source.spec.name));
         let (begin, stop) = match self.facts.major {
@@ -102,49 +102,57 @@ impl BaseBackupWriter<'_> {
             _ => (format!("pg_backup_start({label}, true)"), "pg_backup_stop(false)"),
         };
         let start: Lsn = self.session.query_json(&format!("SELECT to_json({begin}::text)"))?;
-        let root = DirHandle::open_root(data).map_err(failed)?;
-        let (mut top, spaces) = (root.stat().map_err(failed)?, self.open_tablespaces(data)?);
-        (top.uid, top.gid) = self.layout.owner.map_or((top.uid, top.gid), |owner| (owner.uid, owner.gid));
-        let log = WalCollector::new(self, start, &top)?;
-        let apart = spaces.iter().filter_map(|(_, dir)| dir.stat().ok()).collect();
+        let root = DirHandle::open_root(data_dir).map_err(failed)?;
+        let (mut root_stat, tablespaces) = (root.stat().map_err(failed)?, self.open_tablespaces(data_dir)?);
+        (root_stat.uid, root_stat.gid) =
+            self.layout.owner.map_or((root_stat.uid, root_stat.gid), |owner| (owner.uid, owner.gid));
+        let wal_collector = WalCollector::new(self, start, &root_stat)?;
+        let tablespace_stats = tablespaces.iter().filter_map(|(_, dir)| dir.stat().ok()).collect();
         let mut walk = ClusterWalk {
             writer: self,
-            wal: log,
-            start,
-            top: top.clone(),
-            tablespaces: apart,
+            wal: wal_collector,
+            start_lsn: start,
+            root_stat: root_stat.clone(),
+            tablespaces: tablespace_stats,
             bytes: 0,
-            damaged: Vec::new(),
+            damaged_files: Vec::new(),
         };
-        walk.directory(&root, DATA.as_bytes(), 0)?;
-        let mut places = vec![AttachedFile { bytes: walk.bytes, ..file(DATA, DIRECTORY_ROLE, "cluster") }];
-        for (oid, dir) in &spaces {
-            let (path, before) = (format!("{TABLESPACES}/{oid}"), walk.bytes);
-            walk.writer.sink.put_directory(path.as_bytes(), &top).map_err(io_context(&path))?;
+        walk.directory(&root, DATA_DIR.as_bytes(), 0)?;
+        let mut attached_dirs =
+            vec![AttachedFile { bytes: walk.bytes, ..attached_file(DATA_DIR, DIRECTORY_ROLE, "cluster") }];
+        for (oid, dir) in &tablespaces {
+            let (path, bytes_before) = (format!("{TABLESPACES_DIR}/{oid}"), walk.bytes);
+            walk.writer.sink.put_directory(path.as_bytes(), &root_stat).map_err(io_context(&path))?;
             walk.directory(dir, format!("{path}/{}", walk.writer.layout.version_directory).as_bytes(), 1)?;
-            places.push(AttachedFile {
-                bytes: walk.bytes - before,
-                ..file(path, DIRECTORY_ROLE, &oid.to_string())
+            attached_dirs.push(AttachedFile {
+                bytes: walk.bytes - bytes_before,
+                ..attached_file(path, DIRECTORY_ROLE, &oid.to_string())
             });
         }
-        let ClusterWalk { wal: mut log, damaged, .. } = walk;
+        let ClusterWalk { wal: mut wal_collector, damaged_files: damaged, .. } = walk;
         // On a standby, this file says how far the WAL must be replayed, so it is read last.
-        put_bytes(self.sink, &format!("{DATA}/global/pg_control"), &top, &control(data)?)?;
-        let stopped = format!("SELECT json_build_object('end', lsn, 'label', labelfile) FROM {stop}");
-        let BackupStopResult { end, label } = self.session.query_json(&stopped)?;
+        put_bytes(
+            self.sink,
+            &format!("{DATA_DIR}/global/pg_control"),
+            &root_stat,
+            &read_control_file(data_dir)?,
+        )?;
+        let stop_query = format!("SELECT json_build_object('end', lsn, 'label', labelfile) FROM {stop}");
+        let BackupStopResult { end, label } = self.session.query_json(&stop_query)?;
         let timeline = self.session.query_json(
             "SELECT CASE WHEN pg_is_in_recovery() THEN min_recovery_end_timeline ELSE timeline_id END \
              FROM pg_control_recovery(), pg_control_checkpoint()",
         )?;
-        put_bytes(self.sink, &format!("{DATA}/backup_label"), &top, label.as_bytes())?;
-        places[0].bytes += log.finish(self, end)?;
-        places.into_iter().for_each(|place| self.sink.record_directory(place));
+        put_bytes(self.sink, &format!("{DATA_DIR}/backup_label"), &root_stat, label.as_bytes())?;
+        attached_dirs[0].bytes += wal_collector.finish(self, end)?;
+        attached_dirs.into_iter().for_each(|place| self.sink.record_directory(place));
         self.report_damage(&damaged);
-        let link = |oid: u32| format!("ln -s \"$PWD\"/{TABLESPACES}/{oid} {DATA}/pg_tblspc/{oid}");
-        let steps = spaces.iter().map(|(oid, _)| link(*oid)).chain([format!("mv {DATA} DIR")]).collect();
+        let link = |oid: u32| format!("ln -s \"$PWD\"/{TABLESPACES_DIR}/{oid} {DATA_DIR}/pg_tblspc/{oid}");
+        let steps =
+            tablespaces.iter().map(|(oid, _)| link(*oid)).chain([format!("mv {DATA_DIR} DIR")]).collect();
         Ok((
             Some(WalExtent { start, end, timeline }),
-            manual_restore_manifest(DATA, steps, &self.facts.version),
+            manual_restore_manifest(DATA_DIR, steps, &self.facts.version),
         ))
     }
 
@@ -155,8 +163,8 @@ impl BaseBackupWriter<'_> {
             let oid: Option<u32> = entry.file_name().to_str().and_then(|name| name.parse().ok());
             let (Some(oid), Ok(link)) = (oid, entry.path().read_link()) else { continue };
             let location = join_normalized(&self.layout.data.join("pg_tblspc"), link);
-            let known = self.facts.tablespaces.iter().find(|space| space.oid == oid);
-            let name = known.map_or_else(|| oid.to_string(), |space| space.name.clone());
+            let tablespace = self.facts.tablespaces.iter().find(|space| space.oid == oid);
+            let name = tablespace.map_or_else(|| oid.to_string(), |space| space.name.clone());
             let unreadable =
                 |why: &str| ContributeError(format!("the tablespace {name} in {} {why}", location.display()));
             location.to_str().ok_or_else(|| unreadable("has a path that is not UTF-8"))?;
@@ -182,22 +190,25 @@ impl BaseBackupWriter<'_> {
     }
 
     fn report_damage(&mut self, damaged: &[String]) {
-        let (first, rest) = damaged.split_at(damaged.len().min(LISTED_MAX));
-        let more =
-            if rest.is_empty() { String::new() } else { format!(", and in {} more files", rest.len()) };
-        if !first.is_empty() {
+        let (listed, unlisted) = damaged.split_at(damaged.len().min(LISTED_MAX));
+        let more = if unlisted.is_empty() {
+            String::new()
+        } else {
+            format!(", and in {} more files", unlisted.len())
+        };
+        if !listed.is_empty() {
             self.sink.report_omission(&format!(
-                "database {}: {DAMAGED}, and are saved as they are; recovering from an earlier backup may \
+                "database {}: {DAMAGED_MESSAGE}, and are saved as they are; recovering from an earlier backup may \
                  avoid the damage. Pages have wrong checksums in {}{more}",
                 self.source.spec.name,
-                first.join(", ")
+                listed.join(", ")
             ));
         }
     }
 }
 
 /// The control file, at a moment when the server is not writing it.
-fn control(data: &Path) -> Result<Vec<u8>, ContributeError> {
+fn read_control_file(data: &Path) -> Result<Vec<u8>, ContributeError> {
     let path = data.join("global/pg_control");
     for _ in 0..CONTROL_READS_MAX {
         let bytes = read_bounded(&path, CONTROL_MAX_BYTES).map_err(failed)?;
@@ -206,32 +217,37 @@ fn control(data: &Path) -> Result<Vec<u8>, ContributeError> {
         }
         thread::sleep(Duration::from_millis(20));
     }
-    Err(ContributeError(format!(
-        "{} is damaged, or is from an unknown PostgreSQL version",
-        path.display()
-    )))
+    Err(ContributeError(format!("{} is damaged, or is from an unknown PostgreSQL version", path.display())))
 }
 
 impl ClusterWalk<'_, '_> {
     /// `stat` with the cluster's owner, who must be able to use the restored file.
-    fn owned(&self, stat: &Stat) -> Stat {
-        let own = if stat.kind == FileKind::Dir { 0o700 } else { 0o600 };
-        Stat { uid: self.top.uid, gid: self.top.gid, mode12: stat.mode12 & 0o777 | own, ..stat.clone() }
+    fn with_cluster_owner(&self, stat: &Stat) -> Stat {
+        let owner_mode = if stat.kind == FileKind::Dir { 0o700 } else { 0o600 };
+        Stat {
+            uid: self.root_stat.uid,
+            gid: self.root_stat.gid,
+            mode12: stat.mode12 & 0o777 | owner_mode,
+            ..stat.clone()
+        }
     }
 
-    fn empty_directory(&mut self, path: &[u8], stat: &Stat) -> Result<(), ContributeError> {
-        self.writer.sink.put_directory(path, &self.owned(stat)).map_err(io_context(show_path(path)))
+    fn save_empty_directory(&mut self, path: &[u8], stat: &Stat) -> Result<(), ContributeError> {
+        self.writer
+            .sink
+            .put_directory(path, &self.with_cluster_owner(stat))
+            .map_err(io_context(show_path(path)))
     }
 
     fn directory(&mut self, dir: &DirHandle, path: &[u8], depth: usize) -> Result<(), ContributeError> {
         if depth > DEPTH_MAX {
             return Err(ContributeError(format!("symbolic link loop at {}", show_path(&dir.path()))));
         }
-        self.empty_directory(path, &dir.stat().map_err(failed)?)?;
+        self.save_empty_directory(path, &dir.stat().map_err(failed)?)?;
         let names = unless_vanished(dir.read_names())?.unwrap_or_default();
-        let own = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+        let dir_name = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
         let has_relations = path == b"data/global"
-            || own.iter().all(u8::is_ascii_digit)
+            || dir_name.iter().all(u8::is_ascii_digit)
                 && (path.starts_with(b"data/base/") || !path.starts_with(b"data/"));
         let relation = |name: &[u8]| RelationFile::parse(name).filter(|_| has_relations);
         let unlogged = names.iter().filter_map(|one| relation(&one.name)).filter(|one| one.is_init);
@@ -241,18 +257,18 @@ impl ClusterWalk<'_, '_> {
             let is_among = |names: &[&str]| names.iter().any(|one| one.as_bytes() == name);
             let is_transient =
                 |one: RelationFile| one.is_temporary || unlogged.contains(&one.number) && !one.is_init;
-            let is_made_anew =
+            let is_regenerated =
                 [EXCLUDED_PREFIX, "pg_internal.init"].iter().any(|start| name.starts_with(start.as_bytes()));
             if depth == 0 && is_among(&EXCLUDED_CONTENTS) {
-                self.empty_directory(&path, &self.top.clone())?;
-            } else if !is_among(&EXCLUDED_FILES) && !is_made_anew && !relation.is_some_and(is_transient) {
-                self.entry(dir, name, &path, relation, depth)?;
+                self.save_empty_directory(&path, &self.root_stat.clone())?;
+            } else if !is_among(&EXCLUDED_FILES) && !is_regenerated && !relation.is_some_and(is_transient) {
+                self.save_entry(dir, name, &path, relation, depth)?;
             }
         }
         Ok(())
     }
 
-    fn entry(
+    fn save_entry(
         &mut self,
         dir: &DirHandle,
         name: &[u8],
@@ -262,7 +278,7 @@ impl ClusterWalk<'_, '_> {
     ) -> Result<(), ContributeError> {
         let Some(stat) = unless_vanished(dir.stat_child(name))? else { return Ok(()) };
         match stat.kind {
-            FileKind::File => self.file(dir, name, path, &stat, relation),
+            FileKind::File => self.save_file(dir, name, path, &stat, relation),
             FileKind::Dir if self.tablespaces.iter().any(|apart| apart.is_same_file(&stat)) => Ok(()),
             FileKind::Dir if self.writer.sink.is_lifeboat_dir(&stat) => Ok(()),
             FileKind::Dir => match unless_vanished(dir.open_child(name))? {
@@ -270,7 +286,7 @@ impl ClusterWalk<'_, '_> {
                 None => Ok(()),
             },
             FileKind::Symlink if !path.starts_with(b"data/pg_tblspc/") => {
-                self.link(dir, name, path, relation, depth)
+                self.save_link_target(dir, name, path, relation, depth)
             }
             _ => Ok(()),
         }
@@ -278,7 +294,7 @@ impl ClusterWalk<'_, '_> {
 
     /// Saves the target of a symlink, unless the server could not read it itself: the server's account must not gain
     /// access to root's files through a backup.
-    fn link(
+    fn save_link_target(
         &mut self,
         dir: &DirHandle,
         name: &[u8],
@@ -288,31 +304,34 @@ impl ClusterWalk<'_, '_> {
     ) -> Result<(), ContributeError> {
         let Some(link) = unless_vanished(dir.read_link_child(name))? else { return Ok(()) };
         let link = PathBuf::from(OsStr::from_bytes(&link));
-        let near = || Some(dir.real_path()?.join(&link));
-        let real = if link.is_absolute() { self.writer.layout.to_host_path(&link) } else { near() };
+        let resolve_relative = || Some(dir.real_path()?.join(&link));
+        let real =
+            if link.is_absolute() { self.writer.layout.to_host_path(&link) } else { resolve_relative() };
         let real = real.and_then(|real| real.canonicalize().ok());
-        let found = real.as_ref().and_then(|real| {
+        let parent_and_name = real.as_ref().and_then(|real| {
             Some((DirHandle::open_root(real.parent()?).ok()?, real.file_name()?.as_bytes()))
         });
-        let stat = found.as_ref().and_then(|(above, name)| above.stat_child(name).ok());
-        let top = path.split(|byte| *byte == b'/').nth(1).unwrap_or_default();
+        let stat = parent_and_name.as_ref().and_then(|(above, name)| above.stat_child(name).ok());
+        let top_level_name = path.split(|byte| *byte == b'/').nth(1).unwrap_or_default();
         let is_data = relation.is_some()
             || !path.starts_with(b"data/")
-            || top == b"base"
-            || top == b"global"
-            || top.starts_with(b"pg_") && !top.contains(&b'.') && top != b"pg_log";
-        match found.zip(stat) {
+            || top_level_name == b"base"
+            || top_level_name == b"global"
+            || top_level_name.starts_with(b"pg_")
+                && !top_level_name.contains(&b'.')
+                && top_level_name != b"pg_log";
+        match parent_and_name.zip(stat) {
             Some((_, stat)) if stat.kind == FileKind::Dir && !is_data => {
-                self.empty_directory(path, &self.top.clone())
+                self.save_empty_directory(path, &self.root_stat.clone())
             }
             Some(((above, name), stat))
-                if stat.uid == self.top.uid || stat.kind == FileKind::File && stat.mode12 & 4 != 0 =>
+                if stat.uid == self.root_stat.uid || stat.kind == FileKind::File && stat.mode12 & 4 != 0 =>
             {
-                self.entry(&above, name, path, relation, depth)
+                self.save_entry(&above, name, path, relation, depth)
             }
             _ => {
-                let (whose, path) = (&self.writer.source.spec.name, show_path(path));
-                let text = format!("database {whose}: {path} {}", base::LEFT_OUT);
+                let (dump_name, path) = (&self.writer.source.spec.name, show_path(path));
+                let text = format!("database {dump_name}: {path} {}", base::SKIPPED_MESSAGE);
                 if is_data {
                     self.writer.sink.report_omission(&text)
                 } else {
@@ -323,7 +342,7 @@ impl ClusterWalk<'_, '_> {
         }
     }
 
-    fn file(
+    fn save_file(
         &mut self,
         dir: &DirHandle,
         name: &[u8],
@@ -332,19 +351,20 @@ impl ClusterWalk<'_, '_> {
         relation: Option<RelationFile>,
     ) -> Result<(), ContributeError> {
         self.wal.store_finished(self.writer)?;
-        let (owned, not_stored) = (self.owned(stat), io_context(show_path(path)));
-        if self.writer.sink.put_unchanged(path, &owned).map_err(&not_stored)? {
+        let (owned_stat, store_error) = (self.with_cluster_owner(stat), io_context(show_path(path)));
+        if self.writer.sink.put_unchanged(path, &owned_stat).map_err(&store_error)? {
             self.bytes += stat.size;
             return Ok(());
         }
         let Some((opened, stat)) = unless_vanished(dir.open_regular_child(name))? else { return Ok(()) };
-        let (facts, owned) = (&self.writer.facts, self.owned(&stat));
+        let (facts, owned_stat) = (&self.writer.facts, self.with_cluster_owner(&stat));
         let relation = relation.filter(|_| facts.has_checksums && self.writer.source.spec.verify);
         let mut content =
-            PageVerifier::new(opened, stat.size, relation.map(|one| one.pages(facts, self.start)));
-        self.bytes += self.writer.sink.put_live(path, &owned, &mut content).map_err(&not_stored)?;
-        let place = show_path(path.strip_prefix(b"data/").unwrap_or(path));
-        self.damaged.extend(content.damage().map(|blocks| format!("{place} ({blocks})")));
+            PageVerifier::new(opened, stat.size, relation.map(|one| one.page_layout(facts, self.start_lsn)));
+        self.bytes += self.writer.sink.put_live(path, &owned_stat, &mut content).map_err(&store_error)?;
+        let display_path = show_path(path.strip_prefix(b"data/").unwrap_or(path));
+        self.damaged_files
+            .extend(content.describe_damage().map(|blocks| format!("{display_path} ({blocks})")));
         Ok(())
     }
 }

@@ -17,10 +17,10 @@ use engine::sys::file::read_append;
 use crate::cluster::save::facts::ClusterFacts;
 
 /// Time allowed for a concurrent write to finish. Applies only to the first damaged pages of a file.
-const PAUSE: Duration = Duration::from_millis(100);
-const PAUSES_MAX: usize = 3;
+const REREAD_DELAY: Duration = Duration::from_millis(100);
+const REREAD_DELAYS_MAX: usize = 3;
 /// A page LSN more than this far past the start of the backup is garbage.
-const LOG_MAX_BYTES: u64 = 1 << 42;
+const LSN_AHEAD_MAX_BYTES: u64 = 1 << 42;
 
 /// The parsed name of a table or index file, such as `16384_fsm.2` or `t3_16384`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub(crate) struct RelationFile {
     /// The fork that an unlogged relation is reset to.
     pub is_init: bool,
     pub is_temporary: bool,
-    part: u32,
+    segment: u32,
 }
 
 impl RelationFile {
@@ -38,95 +38,105 @@ impl RelationFile {
         let session = name.strip_prefix('t').and_then(|rest| rest.split_once('_'));
         let temporary = session.filter(|(session, _)| session.parse::<u32>().is_ok()).map(|(_, rest)| rest);
         let name = temporary.unwrap_or(name);
-        let (name, part) = name.split_once('.').unwrap_or((name, "0"));
+        let (name, segment) = name.split_once('.').unwrap_or((name, "0"));
         let (number, fork) = name.split_once('_').unwrap_or((name, "main"));
-        let (number, part) = (number.parse().ok()?, part.parse().ok()?);
+        let (number, segment) = (number.parse().ok()?, segment.parse().ok()?);
         let is_known = ["main", "fsm", "vm", "init"].contains(&fork);
-        is_known.then_some(Self { number, is_init: fork == "init", is_temporary: temporary.is_some(), part })
+        is_known.then_some(Self {
+            number,
+            is_init: fork == "init",
+            is_temporary: temporary.is_some(),
+            segment,
+        })
     }
 
     /// Its pages, for a backup that has begun at `start`.
-    pub(crate) fn pages(self, facts: &ClusterFacts, start: Lsn) -> PageLayout {
-        PageLayout { bytes: facts.page_bytes, first: self.part.wrapping_mul(facts.pages_per_file), start }
+    pub(crate) fn page_layout(self, facts: &ClusterFacts, start: Lsn) -> PageLayout {
+        PageLayout {
+            page_bytes: facts.page_bytes,
+            first_block: self.segment.wrapping_mul(facts.pages_per_file),
+            start,
+        }
     }
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PageLayout {
-    bytes: usize,
+    page_bytes: usize,
     /// The block number of the file's first page.
-    first: u32,
+    first_block: u32,
     start: Lsn,
 }
 
 pub(crate) struct PageVerifier {
     file: File,
-    at: u64,
+    offset: u64,
     /// The length when it was opened; the WAL has what is added later.
     size: u64,
     pages: Option<PageLayout>,
-    damaged: Vec<u32>,
+    damaged_blocks: Vec<u32>,
 }
 
 impl PageVerifier {
     pub(crate) fn new(file: File, size: u64, pages: Option<PageLayout>) -> Self {
-        Self { file, at: 0, size, pages, damaged: Vec::new() }
+        Self { file, offset: 0, size, pages, damaged_blocks: Vec::new() }
     }
 
     /// A description of the damaged blocks.
-    pub(crate) fn damage(&self) -> Option<String> {
-        match self.damaged[..] {
+    pub(crate) fn describe_damage(&self) -> Option<String> {
+        match self.damaged_blocks[..] {
             [] => None,
             [block] => Some(format!("block {block}")),
-            [block, ..] => Some(format!("{} blocks, starting at {block}", self.damaged.len())),
+            [block, ..] => Some(format!("{} blocks, starting at {block}", self.damaged_blocks.len())),
         }
     }
 
-    fn check(&mut self, read: &[u8], pages: PageLayout) {
-        for (index, page) in read.chunks_exact(pages.bytes).enumerate() {
-            let at = self.at + (index * pages.bytes) as u64;
-            let block = pages.first.wrapping_add((at / pages.bytes as u64) as u32);
+    fn check(&mut self, data: &[u8], pages: PageLayout) {
+        for (index, page) in data.chunks_exact(pages.page_bytes).enumerate() {
+            let offset = self.offset + (index * pages.page_bytes) as u64;
+            let block = pages.first_block.wrapping_add((offset / pages.page_bytes as u64) as u32);
             if page::has_valid_checksum(page, block)
-                || page::position(page).0.wrapping_sub(pages.start.0) < LOG_MAX_BYTES
+                || page::position(page).0.wrapping_sub(pages.start.0) < LSN_AHEAD_MAX_BYTES
             {
                 continue;
             }
-            if self.damaged.len() < PAUSES_MAX {
-                thread::sleep(PAUSE);
+            if self.damaged_blocks.len() < REREAD_DELAYS_MAX {
+                thread::sleep(REREAD_DELAY);
             }
-            let mut again = vec![0; page.len()];
-            if self.file.read_exact_at(&mut again, at).is_ok() && again == page {
-                self.damaged.push(block);
+            let mut reread = vec![0; page.len()];
+            if self.file.read_exact_at(&mut reread, offset).is_ok() && reread == page {
+                self.damaged_blocks.push(block);
             }
         }
     }
 }
 
 impl ContentSource for PageVerifier {
-    fn fill(&mut self, onto: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
-        let (before, wanted) = (onto.len(), (self.size - self.at).min(max_bytes as u64) as usize);
-        while onto.len() - before < wanted {
-            let missing = wanted - (onto.len() - before);
-            match read_append(&self.file, onto, missing) {
+    fn fill(&mut self, buffer: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
+        let (start_len, wanted_len) =
+            (buffer.len(), (self.size - self.offset).min(max_bytes as u64) as usize);
+        while buffer.len() - start_len < wanted_len {
+            let missing_len = wanted_len - (buffer.len() - start_len);
+            match read_append(&self.file, buffer, missing_len) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
                 Ok(0) => break,
                 Ok(_) => {}
             }
         }
-        let read = &onto[before..];
+        let read = &buffer[start_len..];
         self.pages.into_iter().for_each(|pages| self.check(read, pages));
-        self.at += read.len() as u64;
-        if read.len() < wanted {
+        self.offset += read.len() as u64;
+        if read.len() < wanted_len {
             // The file was truncated. Stop here, because data appended later would not be page-aligned.
-            self.size = self.at;
+            self.size = self.offset;
         }
         Ok(read.len())
     }
 
     /// A damaged file is read, and reported, each time.
     fn is_cacheable(&self) -> bool {
-        self.damaged.is_empty()
+        self.damaged_blocks.is_empty()
     }
 }
 
@@ -137,7 +147,8 @@ mod tests {
     #[test]
     fn only_the_servers_own_names_are_those_of_relations() {
         let of = |name: &str| {
-            RelationFile::parse(name.as_bytes()).map(|it| (it.number, it.part, it.is_init, it.is_temporary))
+            RelationFile::parse(name.as_bytes())
+                .map(|it| (it.number, it.segment, it.is_init, it.is_temporary))
         };
         assert_eq!(of("16384"), Some((16384, 0, false, false)));
         assert_eq!(of("16384_init.2"), Some((16384, 2, true, false)));

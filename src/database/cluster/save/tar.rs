@@ -9,23 +9,23 @@ use std::thread;
 use engine::repo::snapshot::attachment::{Attachment, ContributeError};
 use zeroize::Zeroizing;
 
-use crate::client::{file, io_context};
+use crate::client::{attached_file, io_context};
 use crate::cluster::TAR_ROLE;
 use crate::cluster::archiver::{DIRECTORY, KEY_FILE};
 use crate::cluster::save::{BaseBackupWriter, WalExtent, manual_restore_manifest};
 use crate::generator::GeneratorReader;
 use crate::manifest::DumpManifest;
-use crate::postgres::{connection, with_secrets};
+use crate::postgres::{connection_args, with_secrets};
 
 const FILE: &str = "base.tar";
-const PIECE_BYTES: usize = 64 << 10;
+const BUFFER_BYTES: usize = 64 << 10;
 
 impl BaseBackupWriter<'_> {
-    /// `is_here` is true if only the job's `options` keep the files from being read directly.
+    /// `is_local` is true if only the job's `options` keep the files from being read directly.
     pub(super) fn save_as_tar(
         &mut self,
-        into: &mut Attachment,
-        is_here: bool,
+        attachment: &mut Attachment,
+        is_local: bool,
     ) -> Result<(Option<WalExtent>, DumpManifest), ContributeError> {
         let (source, facts) = (self.source, &self.facts);
         let (server, name) = (&source.spec.server, &source.spec.name);
@@ -35,15 +35,15 @@ impl BaseBackupWriter<'_> {
                 "the role {role} lacks the REPLICATION attribute, which a base backup needs: ALTER ROLE {role} REPLICATION"
             )));
         }
-        if let Some(space) = facts.tablespaces.first() {
-            let how = if is_here {
+        if let Some(tablespace) = facts.tablespaces.first() {
+            let hint = if is_local {
                 "remove `options`, so that Lifeboat reads the files itself"
             } else {
                 "run the job on the server's machine, as root or the server's account and with a superuser role"
             };
             return Err(ContributeError(format!(
-                "pg_basebackup cannot stream the tablespace {}; {how}",
-                space.name
+                "pg_basebackup cannot stream the tablespace {}; {hint}",
+                tablespace.name
             )));
         }
         if self.slot.is_none() {
@@ -52,8 +52,8 @@ impl BaseBackupWriter<'_> {
                  occurs while it runs; raise max_replication_slots"
             ));
         }
-        into.tool = Some(source.version_of("pg_basebackup")?);
-        let fixed = [
+        attachment.tool = Some(source.version_of("pg_basebackup")?);
+        let base_args = [
             "--pgdata=-",
             "--format=tar",
             "--wal-method=fetch",
@@ -61,19 +61,20 @@ impl BaseBackupWriter<'_> {
             "--no-password",
             "--verbose",
         ];
-        let mut arguments: Vec<String> = fixed.map(String::from).into();
+        let mut arguments: Vec<String> = base_args.map(String::from).into();
         arguments.push(format!("--label=lifeboat {name}"));
-        arguments.extend(connection(server));
+        arguments.extend(connection_args(server));
         arguments.extend(server.options.iter().cloned());
         let mut output = source
             .start_without_stdin(with_secrets(server, server.invocation("pg_basebackup", arguments)))?;
-        let mut put = |tar: &mut dyn Read| self.sink.put(file(FILE, TAR_ROLE, "cluster"), tar).map(drop);
-        if facts.is_superuser || source.spec.point_in_time.is_none() {
+        let mut put =
+            |tar: &mut dyn Read| self.sink.put(attached_file(FILE, TAR_ROLE, "cluster"), tar).map(drop);
+        if facts.is_superuser || source.spec.recovery_window.is_none() {
             put(&mut output).map_err(io_context(FILE))?;
         } else {
             self.key = stream_and_extract_key(&mut output, put).map_err(io_context(FILE))?;
         }
-        let extent = extent(&output.stderr_tail());
+        let extent = parse_extent(&output.stderr_tail());
         if extent.is_none() {
             self.sink.warn(&format!("database {name}: pg_basebackup did not report its WAL position"));
         }
@@ -88,39 +89,39 @@ fn stream_and_extract_key(
     tar: &mut dyn Read,
     put: impl FnOnce(&mut dyn Read) -> io::Result<()>,
 ) -> io::Result<Option<Zeroizing<Vec<u8>>>> {
-    let (copy, mut pipe) = io::pipe()?;
+    let (pipe_reader, mut pipe) = io::pipe()?;
     let search = thread::spawn(move || {
-        let (mut archive, wanted) = (tar::Archive::new(copy), Path::new(DIRECTORY).join(KEY_FILE));
+        let (mut archive, key_path) = (tar::Archive::new(pipe_reader), Path::new(DIRECTORY).join(KEY_FILE));
         let entry = archive
             .entries()
             .ok()?
             .map_while(Result::ok)
-            .find(|entry| entry.path().is_ok_and(|path| path == wanted))?;
-        let mut key = Zeroizing::new(Vec::with_capacity(PIECE_BYTES));
-        entry.take(PIECE_BYTES as u64).read_to_end(&mut key).ok().map(|_| key)
+            .find(|entry| entry.path().is_ok_and(|path| path == key_path))?;
+        let mut key = Zeroizing::new(Vec::with_capacity(BUFFER_BYTES));
+        entry.take(BUFFER_BYTES as u64).read_to_end(&mut key).ok().map(|_| key)
     });
     put(&mut GeneratorReader::new(move |out: &mut Vec<u8>| {
-        tar.take(PIECE_BYTES as u64).read_to_end(out)?;
+        tar.take(BUFFER_BYTES as u64).read_to_end(out)?;
         // This fails once the search has ended.
         let _ = pipe.write_all(out);
-        Ok(out.len() == PIECE_BYTES)
+        Ok(out.len() == BUFFER_BYTES)
     }))?;
     Ok(search.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
 }
 
 /// Reads the output of `pg_basebackup --verbose`.
-fn extent(words: &str) -> Option<WalExtent> {
-    let after = |mark: &str| words.split_once(mark)?.1.split_whitespace().next();
+fn parse_extent(output: &str) -> Option<WalExtent> {
+    let word_after = |mark: &str| output.split_once(mark)?.1.split_whitespace().next();
     Some(WalExtent {
-        start: after("write-ahead log start point: ")?.parse().ok()?,
-        end: after("write-ahead log end point: ")?.parse().ok()?,
-        timeline: after(" on timeline ")?.parse().ok()?,
+        start: word_after("write-ahead log start point: ")?.parse().ok()?,
+        end: word_after("write-ahead log end point: ")?.parse().ok()?,
+        timeline: word_after(" on timeline ")?.parse().ok()?,
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::extent;
+    use super::parse_extent;
 
     #[test]
     fn the_position_is_read_from_what_the_program_says() {
@@ -129,8 +130,8 @@ mod tests {
                      pg_basebackup: write-ahead log start point: 0/2000028 on timeline 1\n\
                      pg_basebackup: write-ahead log end point: 0/2000100\n\
                      pg_basebackup: base backup completed";
-        let found = extent(words).unwrap();
+        let found = parse_extent(words).unwrap();
         assert_eq!((found.start.0, found.end.0, found.timeline), (0x200_0028, 0x200_0100, 1));
-        assert!(extent("something else").is_none());
+        assert!(parse_extent("something else").is_none());
     }
 }

@@ -16,7 +16,7 @@ use engine::sys::stat::{FileKind, Stat};
 
 use crate::client::io_context;
 use crate::cluster::save::BaseBackupWriter;
-use crate::manifest::layout::DATA;
+use crate::manifest::layout::DATA_DIR;
 
 /// How often to check for finished segments.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -24,34 +24,38 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 struct SliceFill<'a>(&'a [u8]);
 
 impl ContentSource for SliceFill<'_> {
-    fn fill(&mut self, onto: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
-        let (now, rest) = self.0.split_at(self.0.len().min(max_bytes));
-        onto.extend_from_slice(now);
+    fn fill(&mut self, buffer: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
+        let (head, rest) = self.0.split_at(self.0.len().min(max_bytes));
+        buffer.extend_from_slice(head);
         self.0 = rest;
-        Ok(now.len())
+        Ok(head.len())
     }
 }
 
-/// Stores `bytes` as a file in the data directory; `top` is that directory's metadata.
+/// Stores `bytes` as a file in the data directory; `root_stat` is that directory's metadata.
 pub(crate) fn put_bytes(
     sink: &mut dyn AttachmentSink,
     path: &str,
-    top: &Stat,
+    root_stat: &Stat,
     bytes: &[u8],
 ) -> Result<u64, ContributeError> {
-    let stat =
-        Stat { kind: FileKind::File, mode12: top.mode12 & 0o640, size: bytes.len() as u64, ..top.clone() };
+    let stat = Stat {
+        kind: FileKind::File,
+        mode12: root_stat.mode12 & 0o640,
+        size: bytes.len() as u64,
+        ..root_stat.clone()
+    };
     sink.put_live(path.as_bytes(), &stat, &mut SliceFill(bytes)).map_err(io_context(path))
 }
 
 pub(crate) struct WalCollector {
     directory: PathBuf,
-    top: Stat,
+    root_stat: Stat,
     /// The number of the first segment that is not stored yet.
-    next: u64,
+    next_segment: u64,
     last_poll: Instant,
     /// The files that are stored.
-    names: Vec<String>,
+    stored_names: Vec<String>,
     bytes: u64,
 }
 
@@ -59,15 +63,25 @@ impl WalCollector {
     pub(crate) fn new(
         writer: &BaseBackupWriter<'_>,
         start: Lsn,
-        top: &Stat,
+        root_stat: &Stat,
     ) -> Result<Self, ContributeError> {
         let layout = &writer.layout;
-        let inside = layout.log.clone().unwrap_or_else(|| layout.data.join("pg_wal"));
-        let directory = layout.to_host_path(&inside).ok_or_else(|| {
-            ContributeError(format!("the WAL directory {} is not in any of the container's volumes", inside.display()))
+        let server_path = layout.log.clone().unwrap_or_else(|| layout.data.join("pg_wal"));
+        let directory = layout.to_host_path(&server_path).ok_or_else(|| {
+            ContributeError(format!(
+                "the WAL directory {} is not in any of the container's volumes",
+                server_path.display()
+            ))
         })?;
-        let next = start.0 >> writer.facts.size_bits();
-        Ok(Self { directory, top: top.clone(), next, last_poll: Instant::now(), names: Vec::new(), bytes: 0 })
+        let next_segment = start.0 >> writer.facts.size_bits();
+        Ok(Self {
+            directory,
+            root_stat: root_stat.clone(),
+            next_segment,
+            last_poll: Instant::now(),
+            stored_names: Vec::new(),
+            bytes: 0,
+        })
     }
 
     /// Stores the segments that the server has finished, if the poll interval has passed.
@@ -79,16 +93,18 @@ impl WalCollector {
             return Ok(());
         }
         // The end of a standby's backup may be before what the standby has replayed.
-        let written: Lsn = writer.session.query_json(
+        let written_lsn: Lsn = writer.session.query_json(
             "SELECT to_json(CASE WHEN pg_is_in_recovery() THEN min_recovery_end_lsn \
              ELSE pg_current_wal_flush_lsn() END::text) FROM pg_control_recovery()",
         )?;
         let size_bits = writer.facts.size_bits();
-        let is_due = self.next < written.segment_before(size_bits);
-        self.store_before(writer, written.segment_before(size_bits))?;
+        let is_due = self.next_segment < written_lsn.segment_before(size_bits);
+        self.store_before(writer, written_lsn.segment_before(size_bits))?;
         if let Some(slot) = writer.slot.as_ref().filter(|_| is_due) {
-            let kept = Lsn(self.next << size_bits);
-            writer.session.try_query(&format!("SELECT pg_replication_slot_advance('{slot}', '{kept}')"))?;
+            let keep_from = Lsn(self.next_segment << size_bits);
+            writer
+                .session
+                .try_query(&format!("SELECT pg_replication_slot_advance('{slot}', '{keep_from}')"))?;
         }
         self.last_poll = Instant::now();
         Ok(())
@@ -107,10 +123,10 @@ impl WalCollector {
             self.put(writer, name.clone(), &text.map_err(io_context(&name))?)?;
         }
         // A server that is started on these files must not archive them again.
-        let marks = format!("{DATA}/pg_wal/archive_status");
-        writer.sink.put_directory(marks.as_bytes(), &self.top).map_err(io_context(&marks))?;
-        for name in &self.names {
-            put_bytes(writer.sink, &format!("{marks}/{name}.done"), &self.top, b"")?;
+        let status_dir = format!("{DATA_DIR}/pg_wal/archive_status");
+        writer.sink.put_directory(status_dir.as_bytes(), &self.root_stat).map_err(io_context(&status_dir))?;
+        for name in &self.stored_names {
+            put_bytes(writer.sink, &format!("{status_dir}/{name}.done"), &self.root_stat, b"")?;
         }
         Ok(self.bytes)
     }
@@ -123,12 +139,12 @@ impl WalCollector {
 
     fn store_before(&mut self, writer: &mut BaseBackupWriter<'_>, end: u64) -> Result<(), ContributeError> {
         let (files, size_bits) = (self.files()?, writer.facts.size_bits());
-        for number in self.next..end {
-            let is_it =
+        for number in self.next_segment..end {
+            let is_this_segment =
                 |file: &WalFile| matches!(file, WalFile::Segment(place) if place.number(size_bits) == number);
             // A standby may have followed a new timeline. A recycled file may be named after any timeline.
             let mut names: Vec<&String> =
-                files.iter().filter(|(_, file)| is_it(file)).map(|(name, _)| name).collect();
+                files.iter().filter(|(_, file)| is_this_segment(file)).map(|(name, _)| name).collect();
             names.sort();
             let read = |name: &String| {
                 let path = self.directory.join(name);
@@ -137,15 +153,15 @@ impl WalCollector {
                     .then(|| (name.clone(), segment))
             };
             let Some((name, segment)) = names.into_iter().rev().find_map(read) else {
-                let limit =
+                let limit_setting =
                     if writer.slot.is_some() { "max_slot_wal_keep_size" } else { "max_replication_slots" };
                 let (position, directory) = (Lsn(number << size_bits), self.directory.display());
                 return Err(ContributeError(format!(
-                    "the WAL from {position} on, which this backup needs, is missing from {directory}; raise {limit}"
+                    "the WAL from {position} on, which this backup needs, is missing from {directory}; raise {limit_setting}"
                 )));
             };
             self.put(writer, name, &segment)?;
-            self.next = number + 1;
+            self.next_segment = number + 1;
         }
         Ok(())
     }
@@ -156,8 +172,9 @@ impl WalCollector {
         name: String,
         contents: &[u8],
     ) -> Result<(), ContributeError> {
-        self.bytes += put_bytes(writer.sink, &format!("{DATA}/pg_wal/{name}"), &self.top, contents)?;
-        self.names.push(name);
+        self.bytes +=
+            put_bytes(writer.sink, &format!("{DATA_DIR}/pg_wal/{name}"), &self.root_stat, contents)?;
+        self.stored_names.push(name);
         Ok(())
     }
 }

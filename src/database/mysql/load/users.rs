@@ -4,7 +4,7 @@ use engine::repo::snapshot::attachment::AttachedFile;
 use machine::action::dump_filter::{DumpFilter, LoadScope};
 use machine::action::{CommandLine, StdoutHandling};
 
-use crate::mysql::needed_users::SERVER_ID;
+use crate::mysql::needed_users::SERVER_ID_KEY;
 use crate::mysql::quoted;
 use crate::restore::{LoadPlanner, StagingNames};
 
@@ -21,9 +21,9 @@ impl LoadPlanner<'_> {
             return None;
         }
         if !self.is_selection() {
-            let others =
+            let other_dumps =
                 self.files("dump").filter(|dump| scopes.iter().all(|scope| scope.from != dump.subject));
-            let without = others.flat_map(|dump| grant_spellings(&dump.subject)).collect();
+            let without = other_dumps.flat_map(|dump| grant_spellings(&dump.subject)).collect();
             return Some(vec![self.filtered_client(file, DumpFilter::Users { without })]);
         }
         let definers = |programs: &AttachedFile| {
@@ -33,7 +33,10 @@ impl LoadPlanner<'_> {
         };
         let mut commands: Vec<CommandLine> = self.files("programs").filter_map(definers).collect();
         commands.push(
-            self.filtered_client(file, DumpFilter::NeededUsers { scopes, origin: self.origin(SERVER_ID) }),
+            self.filtered_client(
+                file,
+                DumpFilter::NeededUsers { scopes, origin: self.origin(SERVER_ID_KEY) },
+            ),
         );
         Some(commands)
     }

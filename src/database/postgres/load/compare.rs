@@ -13,9 +13,9 @@ use machine::action::{CommandLine, PlanAction, StdoutHandling};
 use machine::script;
 
 use crate::manifest::DatabaseEntry;
-use crate::postgres::load::{CHOOSE_STRATEGY, DIRECT, JOBS, LEAVE_OUT, ROWS, TABLES, major};
+use crate::postgres::load::{CHOOSE_STRATEGY, DIRECT_LOAD_PARTS, EXCLUDE, JOBS, ROWS, TABLES, major_version};
 use crate::postgres::records;
-use crate::postgres::records::POSTGRES_TABLES;
+use crate::postgres::records::POSTGRES_TABLE_COUNT_QUERY;
 use crate::postgres::roles::literal;
 use crate::restore::{LoadPlanner, StagingNames};
 
@@ -34,49 +34,49 @@ const WAS_FLAWED: &str = script!("compare/was_flawed.sh");
 const COUNT: &str = script!("compare/count.sh");
 
 /// Prints the data in the dump, of all tables or of those that the arguments name.
-const DUMPED: &str = script!("compare/dumped.sh");
+const PRINT_DUMPED: &str = script!("compare/dumped.sh");
 
 /// Prints the sequences in the dump, for which only its beginning is read.
-const SEQUENCES: &str = script!("compare/sequences.sh");
+const PRINT_SEQUENCES: &str = script!("compare/sequences.sh");
 
 /// Prints the query `$3` once for each of `$2` connections, if the server has the database `$1`.
-const PARTS: &str = script!("compare/parts.sh");
+const PRINT_PART_QUERIES: &str = script!("compare/parts.sh");
 
 /// Runs the query `$1` in the encoding of the dump.
-const LOADED: &str = script!("compare/loaded.sh");
+const PRINT_LOADED: &str = script!("compare/loaded.sh");
 
 impl LoadPlanner<'_> {
     pub(super) fn compares_rows(&self) -> bool {
-        major(self.attachment.version.as_deref()).is_none_or(|major| major >= EXACT_FLOATS_SINCE)
+        major_version(self.attachment.version.as_deref()).is_none_or(|major| major >= EXACT_FLOATS_SINCE)
     }
 
     /// Compares the database of `file`, which has no `stage` if it is loaded in place.
     pub(super) fn postgres_compare(&self, file: &AttachedFile, stage: Option<&StagingNames>) -> PlanAction {
         let name = &file.subject;
-        let mut places = stage.map_or_else(|| vec![name.as_str()], |stage| self.loaded_as(stage));
-        places.resize(3, "");
+        let mut candidate_names = stage.map_or_else(|| vec![name.as_str()], |stage| self.loaded_names(stage));
+        candidate_names.resize(3, "");
         let mut commands = Vec::new();
         let with_strategy = |command: CommandLine| match stage {
             Some(stage) => self.with_strategy_variables(stage, command),
-            None => command.variable("FINAL", "").variable("COMMON", name),
+            None => command.with_env("FINAL", "").with_env("COMMON", name),
         };
-        if let Some(stage) = stage.filter(|_| self.target.accept) {
+        if let Some(stage) = stage.filter(|_| self.target.accept_errors) {
             commands.push(self.server_script(&[WAS_FLAWED], &[&stage.flawed, name]));
         }
         let is_whole = self.target.tables.is_empty();
-        let dumped = with_strategy(self.dump_script(file, &[CHOOSE_STRATEGY, LEAVE_OUT, DUMPED], &[]));
+        let dumped = with_strategy(self.dump_script(file, &[CHOOSE_STRATEGY, EXCLUDE, PRINT_DUMPED], &[]));
         let mut dumped = Some(CommandLine { stdout: StdoutHandling::Dumped(DataFormat::Postgres), ..dumped });
         if let Some(stage) = stage.filter(|_| self.is_parallel(file) && self.compares_rows()) {
             if is_whole && self.manifest_entry(name).is_some_and(|one| !one.contents.is_empty()) {
                 commands.push(CommandLine {
                     stdout: StdoutHandling::Recorded(DataFormat::Postgres),
-                    ..self.dump_script(file, &[SEQUENCES], &[])
+                    ..self.dump_script(file, &[PRINT_SEQUENCES], &[])
                 });
             } else {
                 commands.extend(dumped.take());
             }
             let queries = self.server_script(
-                &[JOBS, PARTS],
+                &[JOBS, PRINT_PART_QUERIES],
                 &[&stage.loaded, &self.jobs(), &records::contents_query(false, true)],
             );
             commands.extend([
@@ -88,22 +88,23 @@ impl LoadPlanner<'_> {
             let mut database = database.clone();
             if stage.is_none() {
                 // This database was loaded in place, so it may contain additional tables.
-                database.expect.remove(POSTGRES_TABLES);
+                database.expect.remove(POSTGRES_TABLE_COUNT_QUERY);
             }
-            let counts = counts(&database, self.manifest.is_some_and(|manifest| manifest.counts_in_order));
-            let words = [places.as_slice(), &[COUNT_MISMATCH_SQLSTATE]].concat();
+            let counts =
+                count_check_sql(&database, self.manifest.is_some_and(|manifest| manifest.counts_in_order));
+            let args = [candidate_names.as_slice(), &[COUNT_MISMATCH_SQLSTATE]].concat();
             commands.push(
                 with_strategy(
-                    self.server_script(&[CHOOSE_STRATEGY, "! is_direct || exit 0", FIND, COUNT], &words),
+                    self.server_script(&[CHOOSE_STRATEGY, "! is_direct || exit 0", FIND, COUNT], &args),
                 )
                 .with_stdin(counts),
             );
         }
         if self.compares_rows() {
             commands.extend(dumped);
-            for again in [false, true] {
-                let query = records::contents_query(again, true);
-                let words = [places.as_slice(), &[query.as_str()]].concat();
+            for use_alternate_format in [false, true] {
+                let query = records::contents_query(use_alternate_format, true);
+                let args = [candidate_names.as_slice(), &[query.as_str()]].concat();
                 let loaded = with_strategy(match stage.filter(|_| !is_whole) {
                     Some(stage) => {
                         let script = [
@@ -111,22 +112,25 @@ impl LoadPlanner<'_> {
                             ROWS,
                             "if ! is_direct; then",
                             FIND,
-                            LOADED,
+                            PRINT_LOADED,
                             "exit; fi; query=$4; shift 4",
                             TABLES,
                         ];
                         self.dump_script(
                             file,
                             &script,
-                            &[&words[..], &self.table_arguments("rehearse", stage, "--no-tablespaces")]
+                            &[&args[..], &self.table_arguments("rehearse", stage, "--no-tablespaces")]
                                 .concat(),
                         )
                     }
                     None => self.dump_script(
                         file,
-                        &[&DIRECT[..], &["if is_direct; then rehearse \"$4\"; exit; fi", FIND, LOADED]]
-                            .concat(),
-                        &words,
+                        &[
+                            &DIRECT_LOAD_PARTS[..],
+                            &["if is_direct; then rehearse \"$4\"; exit; fi", FIND, PRINT_LOADED],
+                        ]
+                        .concat(),
+                        &args,
                     ),
                 });
                 commands.push(CommandLine { stdout: StdoutHandling::Loaded(DataFormat::Postgres), ..loaded });
@@ -140,7 +144,7 @@ impl LoadPlanner<'_> {
 
 /// SQL that fails, listing all differences, if the data does not match the dump's recorded results.
 /// Without `in_order`, the recorded row counts may match the tables in any order.
-fn counts(database: &DatabaseEntry, in_order: bool) -> String {
+fn count_check_sql(database: &DatabaseEntry, in_order: bool) -> String {
     // The restored database's own `statement_timeout` may be too short.
     let mut script = String::from(
         "SET statement_timeout = 0;\nDO $lifeboat$ DECLARE found text; differing text := ''; \
@@ -148,11 +152,12 @@ fn counts(database: &DatabaseEntry, in_order: bool) -> String {
     );
     for (query, text) in &database.expect {
         // A mismatch is an error unless another table offers the expected count in `spare`.
-        let offer = if in_order || query == POSTGRES_TABLES { "" } else { "spare := spare || found; " };
+        let spare_sql =
+            if in_order || query == POSTGRES_TABLE_COUNT_QUERY { "" } else { "spare := spare || found; " };
         script.push_str(&format!(
             "EXECUTE {query} INTO found; IF found IS DISTINCT FROM {text} THEN differing := differing || \
              format(E'\\nexpected %s, found %s: %s', {text}, found, {query}); \
-             unmet := unmet || {text}::text; {offer}END IF;\n",
+             unmet := unmet || {text}::text; {spare_sql}END IF;\n",
             query = literal(query),
             text = literal(text)
         ));

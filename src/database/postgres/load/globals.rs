@@ -20,21 +20,21 @@ const COMPARE_ROLES: &str = script!("globals/kept_roles.sh");
 
 /// Creates missing tablespace directories, owned by `$1`, where permitted. Errors are ignored, because the
 /// server reports any problem with the directories.
-const DIRECTORIES: &str = script!("globals/directories.sh");
+const CREATE_DIRECTORIES: &str = script!("globals/directories.sh");
 
 /// Creates tablespaces with their owners, and adds `$1` to an error.
-const TABLESPACES: &str = script!("globals/tablespaces.sh");
+const CREATE_TABLESPACES: &str = script!("globals/tablespaces.sh");
 
 impl LoadPlanner<'_> {
     fn with_input(&self, file: &AttachedFile, command: CommandLine) -> CommandLine {
-        CommandLine { stdin: self.entry(&file.path), ..command }
+        CommandLine { stdin: self.stdin_from(&file.path), ..command }
     }
 
     /// Creates the roles in `file` that the server lacks: all of them, or those that a selection of `dumps` needs.
     fn postgres_roles(&self, file: &AttachedFile, dumps: &[&AttachedFile]) -> PlanAction {
         let DumpOrigin { id, is_assumed } = self.origin("system_identifier");
-        let words = [flag(self.is_selection()), id.as_deref().unwrap_or_default(), flag(is_assumed)];
-        let create = self.with_input(file, self.server_script(&[MAKE_ROLES, ROLES], &words));
+        let args = [flag(self.is_selection()), id.as_deref().unwrap_or_default(), flag(is_assumed)];
+        let create = self.with_input(file, self.server_script(&[MAKE_ROLES, ROLES], &args));
         if !self.is_selection() {
             return self.action(
                 LoadTask::Roles,
@@ -43,7 +43,7 @@ impl LoadPlanner<'_> {
                 vec![create],
             );
         }
-        let needs = |dump: &&AttachedFile| CommandLine {
+        let list_needed_roles = |dump: &&AttachedFile| CommandLine {
             stdout: StdoutHandling::Accounts,
             ..self.dump_script(dump, &[MAKE_ROLES, DESCRIBE, NEEDED_ROLES], &[])
         };
@@ -53,22 +53,22 @@ impl LoadPlanner<'_> {
             LoadTask::Roles,
             title.into(),
             &[LoadTask::Preflight],
-            dumps.iter().map(needs).chain([create]).collect(),
+            dumps.iter().map(list_needed_roles).chain([create]).collect(),
         )
     }
 
     /// Creates the roles and tablespaces that the server lacks for `dumps`.
     pub(super) fn postgres_globals(&self, dumps: &[&AttachedFile]) -> Vec<PlanAction> {
         let roles = self.files("globals").next().map(|file| self.postgres_roles(file, dumps));
-        let spaces = self.files("tablespaces").next().filter(|_| !self.target.is_drill()).map(|file| {
+        let tablespaces = self.files("tablespaces").next().filter(|_| !self.target.is_drill()).map(|file| {
             let mut commands = Vec::new();
             if self.target.host.is_none() {
                 let account = self.target.run_as.as_deref().unwrap_or(MAINTENANCE_DATABASE);
-                commands.push(self.with_input(file, self.target.script(DIRECTORIES, &[account])));
+                commands.push(self.with_input(file, self.target.script(CREATE_DIRECTORIES, &[account])));
             }
             commands.push(self.with_input(
                 file,
-                self.server_script(&[MAKE_ROLES, TABLESPACES], &[DEFAULT_TABLESPACE_NOTE]),
+                self.server_script(&[MAKE_ROLES, CREATE_TABLESPACES], &[DEFAULT_TABLESPACE_NOTE]),
             ));
             let title = "create the tablespaces that the server lacks";
             let after = roles.iter().map(|roles| roles.id.clone()).collect();
@@ -77,7 +77,7 @@ impl LoadPlanner<'_> {
                 ..self.action(LoadTask::Tablespaces, title.into(), &[LoadTask::Preflight], commands)
             }
         });
-        roles.into_iter().chain(spaces).collect()
+        roles.into_iter().chain(tablespaces).collect()
     }
 
     /// Fails if existing roles differ from the dump. A drill's server has no roles of its own.

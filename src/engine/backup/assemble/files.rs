@@ -16,7 +16,7 @@ use crate::backup::read::FileRead;
 use crate::backup::staging::StagedCopies;
 use crate::backup::trees::EntryState;
 use crate::backup::worker::{FileJob, SMALL_FILE_MAX_BYTES, WorkerJob};
-use crate::repo::tree::{TreeEntry, decode_entry, is_in_group};
+use crate::repo::tree::{TreeEntry, decode_entry, is_in_link_group};
 use crate::sources::content_class::ContentClass;
 use crate::sources::files_cache::{EntryRecord, IgnoredMetadata, StatKey};
 use crate::sources::list::join;
@@ -34,11 +34,11 @@ pub(super) struct FilesInFlight<'c> {
     /// Hard-linked files, by device and inode.
     links: HashMap<(u64, u64), HardLinkState>,
     /// The key in `links` for each hard-linked file being read.
-    reading: HashMap<SlotId, (u64, u64)>,
+    link_key_by_slot: HashMap<SlotId, (u64, u64)>,
     /// Whether each device's inode numbers are reliable.
-    reliable: HashMap<u64, bool>,
+    has_real_inodes_by_device: HashMap<u64, bool>,
     /// The previous backup's tree line for each file being read.
-    previous: HashMap<SlotId, &'c [u8]>,
+    previous_lines: HashMap<SlotId, &'c [u8]>,
     /// Entries that the user named as sources.
     sources: HashSet<SlotId>,
     batch: Vec<FileJob>,
@@ -48,13 +48,13 @@ pub(super) struct FilesInFlight<'c> {
 impl FilesInFlight<'_> {
     /// True if the file has hard links that can be matched by inode.
     fn has_matchable_links(&mut self, dir: &WalkDir, stat: &Stat) -> bool {
-        let ask = || dir.open().is_ok_and(|dir| dir.capabilities().has_real_inodes());
-        stat.nlink > 1 && *self.reliable.entry(stat.dev).or_insert_with(ask)
+        let query_real_inodes = || dir.open().is_ok_and(|dir| dir.capabilities().has_real_inodes());
+        stat.nlink > 1 && *self.has_real_inodes_by_device.entry(stat.dev).or_insert_with(query_real_inodes)
     }
 
     /// True if other links wait for `slot`, but a different file was `opened` under that name.
     fn is_replaced(&self, slot: SlotId, opened: &Stat) -> bool {
-        let link = self.reading.get(&slot).and_then(|link| self.links.get(link));
+        let link = self.link_key_by_slot.get(&slot).and_then(|link| self.links.get(link));
         let Some(HardLinkState::Waiting(waiting)) = link else { return false };
         // The creation time reveals a reused inode number.
         waiting.iter().any(|(_, listed)| !listed.is_same_file(opened) || listed.btime != opened.btime)
@@ -62,7 +62,7 @@ impl FilesInFlight<'_> {
 }
 
 impl<'c> Assembler<'_, '_, 'c> {
-    pub(super) fn file(
+    pub(super) fn process_file(
         &mut self,
         frame: &AssemblerFrame<'c>,
         slot: SlotId,
@@ -73,7 +73,7 @@ impl<'c> Assembler<'_, '_, 'c> {
     ) -> Result<(), BackupError> {
         let tracker = self.context.tracker;
         tracker.add_size(listed.stat.size);
-        if let Some(old) = unchanged.filter(|old| self.are_chunks_stored(old.line)) {
+        if let Some(old) = unchanged.filter(|old| self.are_chunks_stored(old.reusable_line)) {
             tracker.count_unmodified(&self.nodes[&slot.0].path, &listed);
             return self.reuse(slot, &listed, old);
         }
@@ -82,7 +82,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             tracker.set_current_path(&self.nodes[&slot.0].path, &listed.name);
         }
         if let Some(old) = old {
-            self.files.previous.insert(slot, old.stored);
+            self.files.previous_lines.insert(slot, old.stored_line);
         }
         // Assign the link group now, in name order, so that its number does not depend on read timing.
         self.builder.link_group(&listed.stat);
@@ -90,33 +90,39 @@ impl<'c> Assembler<'_, '_, 'c> {
             self.files.sources.insert(slot);
         }
         let StatEntry { name, stat } = listed;
-        let ignore_ctime = self.context.options.leniency.ignore_ctime;
+        let ignore_ctime = self.context.options.ignored_metadata.ignore_ctime;
         let listed = (stat.size <= SMALL_FILE_MAX_BYTES && self.copies.is_none()).then(|| stat.clone());
-        let job =
-            FileJob { slot, dir: Arc::clone(&frame.scanned.dir), name, listed, ignore_ctime, disk: None };
+        let job = FileJob {
+            slot,
+            dir: Arc::clone(&frame.scanned.dir),
+            name,
+            listed_stat: listed,
+            ignore_ctime,
+            disk: None,
+        };
         if self.files.has_matchable_links(&job.dir, &stat) {
             let link = (stat.dev, stat.ino);
             match self.files.links.get_mut(&link) {
                 Some(HardLinkState::Waiting(waiting)) => {
-                    tracker.advance(stat.size);
+                    tracker.advance_progress(stat.size);
                     waiting.push((job, stat));
                     return Ok(());
                 }
                 Some(HardLinkState::Read(read, remaining_links))
                     if StatKey::of(&read.stat) == StatKey::of(&stat) =>
                 {
-                    tracker.advance(stat.size);
-                    let (entry, texture) = (self.builder.file(&job.name, read), read.texture);
+                    tracker.advance_progress(stat.size);
+                    let (entry, content_class) = (self.builder.file(&job.name, read), read.content_class);
                     *remaining_links -= 1;
                     if *remaining_links == 0 {
                         self.files.links.remove(&link);
                     }
-                    return self.resolve_file(slot, entry, texture);
+                    return self.resolve_file(slot, entry, content_class);
                 }
                 // The file has not been read yet, or has changed since it was read.
                 Some(HardLinkState::Read(..)) | None => {
                     self.files.links.insert(link, HardLinkState::Waiting(Vec::new()));
-                    self.files.reading.insert(slot, link);
+                    self.files.link_key_by_slot.insert(slot, link);
                 }
             }
         }
@@ -131,13 +137,13 @@ impl<'c> Assembler<'_, '_, 'c> {
     pub(super) fn end_pause(&mut self) -> Result<(), BackupError> {
         while self.copies.as_ref().is_some_and(StagedCopies::is_reading_in_place) {
             self.send_batch()?;
-            let done = self.context.done.recv().map_err(|_| BackupError::Worker)?;
-            self.handle_result(done)?;
+            let result = self.context.results.recv().map_err(|_| BackupError::WorkerPanicked)?;
+            self.handle_result(result)?;
             self.check_stopped()?;
         }
         for (job, size) in self.copies.as_mut().map(StagedCopies::resume).unwrap_or_default() {
             self.dispatch(job, size)?;
-            self.drain()?;
+            self.drain_results()?;
             self.check_stopped()?;
         }
         Ok(())
@@ -146,9 +152,9 @@ impl<'c> Assembler<'_, '_, 'c> {
     fn dispatch(&mut self, job: FileJob, size: u64) -> Result<(), BackupError> {
         if size > SMALL_FILE_MAX_BYTES {
             self.send_batch()?;
-            return self.context.large.send(job).map_err(|_| self.worker_error());
+            return self.context.large_files.send(job).map_err(|_| self.worker_error());
         }
-        self.context.tracker.advance(size);
+        self.context.tracker.advance_progress(size);
         self.files.batch.push(job);
         self.files.batch_bytes += size;
         if self.files.batch_bytes >= self.context.uploader.block_bytes() as u64
@@ -160,20 +166,20 @@ impl<'c> Assembler<'_, '_, 'c> {
     }
 
     /// The device to read for the source `listed`, if it is a disk.
-    pub(super) fn disk_of(&self, frame: &AssemblerFrame<'c>, listed: &StatEntry) -> Option<PathBuf> {
-        self.context.walk.disk(&join(&self.nodes[&frame.node].path, &listed.name), listed.stat.kind)
+    pub(super) fn disk_path(&self, frame: &AssemblerFrame<'c>, listed: &StatEntry) -> Option<PathBuf> {
+        self.context.walk.disk_path(&join(&self.nodes[&frame.node].path, &listed.name), listed.stat.kind)
     }
 
     /// Queues a read of the device at `path` for the source `listed`, regardless of the previous backup.
-    pub(super) fn disk(
+    pub(super) fn queue_disk(
         &mut self,
         frame: &AssemblerFrame<'c>,
         slot: SlotId,
         listed: StatEntry,
-        is_known: bool,
+        has_old_entry: bool,
         path: PathBuf,
     ) -> Result<(), BackupError> {
-        self.context.tracker.count_new_or_changed(is_known);
+        self.context.tracker.count_new_or_changed(has_old_entry);
         self.context.tracker.set_current_path(&self.nodes[&slot.0].path, &listed.name);
         self.mark_untrusted(slot);
         self.files.sources.insert(slot);
@@ -181,18 +187,18 @@ impl<'c> Assembler<'_, '_, 'c> {
             (Arc::clone(&frame.scanned.dir), DiskJob { path, is_frozen: self.context.is_frozen });
         self.send_batch()?;
         let job =
-            FileJob { slot, dir, name: listed.name, listed: None, ignore_ctime: true, disk: Some(disk) };
-        self.context.large.send(job).map_err(|_| self.worker_error())
+            FileJob { slot, dir, name: listed.name, listed_stat: None, ignore_ctime: true, disk: Some(disk) };
+        self.context.large_files.send(job).map_err(|_| self.worker_error())
     }
 
     /// Reuses the previous backup's entry, updating its hard link group.
     fn reuse(&mut self, slot: SlotId, listed: &StatEntry, old: EntryRecord<'c>) -> Result<(), BackupError> {
         let group = self.builder.link_group(&listed.stat);
-        let state = match group.filter(|group| !is_in_group(old.line, *group)) {
-            None => EntryState::Reused(old.line),
+        let state = match group.filter(|group| !is_in_link_group(old.reusable_line, *group)) {
+            None => EntryState::Reused(old.reusable_line),
             Some(group) => {
-                let failed = |source| BackupError::Tree { path: "the files cache".into(), source };
-                let mut entry = decode_entry(old.line, 1).map_err(failed)?;
+                let tree_error = |source| BackupError::Tree { path: "the files cache".into(), source };
+                let mut entry = decode_entry(old.reusable_line, 1).map_err(tree_error)?;
                 entry.hardlink = Some(group);
                 EntryState::Fresh(Box::new(entry))
             }
@@ -210,7 +216,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         !entry.chunks.indirect && entry.chunks.ids.iter().all(|id| self.context.uploader.has(id))
     }
 
-    pub(super) fn special(
+    pub(super) fn process_special_file(
         &mut self,
         dir: &WalkDir,
         slot: SlotId,
@@ -222,11 +228,11 @@ impl<'c> Assembler<'_, '_, 'c> {
         if let Some(old) = unchanged {
             return self.reuse(slot, &listed, old);
         }
-        let made = dir.open().and_then(|dir| self.builder.special(&dir, &listed));
-        match made {
+        let result = dir.open().and_then(|dir| self.builder.special(&dir, &listed));
+        match result {
             Ok(entry) => {
                 if let Some(fault) = &entry.fault {
-                    self.context.tracker.fault(&join(&self.nodes[&slot.0].path, &listed.name), fault);
+                    self.context.tracker.record_fault(&join(&self.nodes[&slot.0].path, &listed.name), fault);
                     self.mark_untrusted(slot);
                 }
                 self.resolve(slot, EntryState::Fresh(Box::new(entry)))
@@ -244,7 +250,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         self.context.jobs.send(WorkerJob::Batch(batch)).map_err(|_| self.worker_error())
     }
 
-    pub(super) fn file_read(
+    pub(super) fn on_file_read(
         &mut self,
         slot: SlotId,
         mut result: SysResult<Box<FileRead>>,
@@ -253,28 +259,28 @@ impl<'c> Assembler<'_, '_, 'c> {
             copies.finish(slot, result.as_deref_mut().ok());
         }
         match result {
-            Ok(read) => self.file_done(slot, *read),
-            Err(error) => self.file_failed(slot, error),
+            Ok(read) => self.record_file(slot, *read),
+            Err(error) => self.on_file_failed(slot, error),
         }
     }
 
-    fn file_done(&mut self, slot: SlotId, read: FileRead) -> Result<(), BackupError> {
+    fn record_file(&mut self, slot: SlotId, read: FileRead) -> Result<(), BackupError> {
         let tracker = self.context.tracker;
         tracker.count_read(read.read_bytes);
         if read.stat.kind == FileKind::BlockDev {
             // Its size was unknown until it was opened.
             tracker.add_size(read.size);
         }
-        let Some(node) = self.nodes.get_mut(&slot.0) else { return Err(BackupError::Worker) };
+        let Some(node) = self.nodes.get_mut(&slot.0) else { return Err(BackupError::WorkerPanicked) };
         let name = node.slots[slot.1].name.clone();
         let key = StatKey::of(&read.stat);
         // `trusted` was set before the read. Clear it if the file has changed since, or could change
         // unnoticed.
-        node.slots[slot.1].trusted &=
+        node.slots[slot.1].is_trusted &=
             node.slots[slot.1].key.matches(&key, IgnoredMetadata::default()) && read.reveals_changes();
         node.slots[slot.1].key = key;
         if read.has_changed && read.is_journal {
-            tracker.busy_journal(&join(&node.path, &name));
+            tracker.record_busy_journal(&join(&node.path, &name));
         } else if read.has_changed {
             tracker.count_changing();
         }
@@ -282,11 +288,11 @@ impl<'c> Assembler<'_, '_, 'c> {
             tracker.record_torn(&join(&node.path, &name), fault);
             self.mark_untrusted(slot);
         }
-        let (entry, texture) = (self.builder.file(&name, &read), read.texture);
+        let (entry, content_class) = (self.builder.file(&name, &read), read.content_class);
         if self.files.is_replaced(slot, &read.stat) {
             self.read_next_link(slot)?;
         }
-        if let Some(link) = self.files.reading.remove(&slot) {
+        if let Some(link) = self.files.link_key_by_slot.remove(&slot) {
             let mut remaining_links = (read.stat.nlink as usize).saturating_sub(1);
             if let Some(HardLinkState::Waiting(waiting)) = self.files.links.remove(&link) {
                 remaining_links = remaining_links.saturating_sub(waiting.len());
@@ -295,7 +301,7 @@ impl<'c> Assembler<'_, '_, 'c> {
                         self.mark_untrusted(other.slot);
                     }
                     let entry = self.builder.file(&other.name, &read);
-                    self.resolve_file(other.slot, entry, texture)?;
+                    self.resolve_file(other.slot, entry, content_class)?;
                 }
             }
             // If it is seen more often than its link count, through a bind mount for example, it is read again.
@@ -303,7 +309,7 @@ impl<'c> Assembler<'_, '_, 'c> {
                 self.files.links.insert(link, HardLinkState::Read(Box::new(read), remaining_links));
             }
         }
-        self.resolve_file(slot, entry, texture)
+        self.resolve_file(slot, entry, content_class)
     }
 
     /// Records a file that was read, counting it as unmodified if its entry equals the previous one. This
@@ -312,15 +318,19 @@ impl<'c> Assembler<'_, '_, 'c> {
         &mut self,
         slot: SlotId,
         entry: TreeEntry,
-        texture: ContentClass,
+        content_class: ContentClass,
     ) -> Result<(), BackupError> {
-        self.nodes.get_mut(&slot.0).ok_or(BackupError::Worker)?.slots[slot.1].key.content_class = texture;
-        if let Some(old) = self.files.previous.remove(&slot)
+        self.nodes.get_mut(&slot.0).ok_or(BackupError::WorkerPanicked)?.slots[slot.1].key.content_class =
+            content_class;
+        if let Some(old) = self.files.previous_lines.remove(&slot)
             && let Ok(old) = decode_entry(old, 1)
         {
-            let are_whole = old.fault.is_none() && entry.fault.is_none() && old.kind == entry.kind;
-            if are_whole && (old.size, old.mtime) == (entry.size, entry.mtime) && old.chunks != entry.chunks {
-                self.context.tracker.count_disguised();
+            let are_comparable = old.fault.is_none() && entry.fault.is_none() && old.kind == entry.kind;
+            if are_comparable
+                && (old.size, old.mtime) == (entry.size, entry.mtime)
+                && old.chunks != entry.chunks
+            {
+                self.context.tracker.count_hidden_change();
             } else if (TreeEntry { hardlink: entry.hardlink, ..old }) == entry {
                 self.context.tracker.recount_unmodified();
             }
@@ -330,35 +340,35 @@ impl<'c> Assembler<'_, '_, 'c> {
 
     /// Reads a hard-linked file through its next link, because `slot` is unreadable or was replaced.
     fn read_next_link(&mut self, slot: SlotId) -> Result<(), BackupError> {
-        if let Some(link) = self.files.reading.remove(&slot)
+        if let Some(link) = self.files.link_key_by_slot.remove(&slot)
             && let Some(HardLinkState::Waiting(mut waiting)) = self.files.links.remove(&link)
             && let Some((next, _)) = waiting.pop()
         {
-            self.files.reading.insert(next.slot, link);
+            self.files.link_key_by_slot.insert(next.slot, link);
             self.files.links.insert(link, HardLinkState::Waiting(waiting));
             self.context.jobs.send(WorkerJob::Batch(vec![next])).map_err(|_| self.worker_error())?;
         }
         Ok(())
     }
 
-    fn file_failed(&mut self, slot: SlotId, error: SysError) -> Result<(), BackupError> {
+    fn on_file_failed(&mut self, slot: SlotId, error: SysError) -> Result<(), BackupError> {
         self.read_next_link(slot)?;
-        self.files.previous.remove(&slot);
+        self.files.previous_lines.remove(&slot);
         let is_source = self.files.sources.remove(&slot);
         self.skip_unreadable(slot, error, is_source)
     }
 
     /// Skips an entry that cannot be read.
     fn skip_unreadable(&mut self, slot: SlotId, error: SysError, is_source: bool) -> Result<(), BackupError> {
-        let node = self.nodes.get(&slot.0).ok_or(BackupError::Worker)?;
+        let node = self.nodes.get(&slot.0).ok_or(BackupError::WorkerPanicked)?;
         let path = join(&node.path, &node.slots[slot.1].name);
-        let state = if error.is_not_found() { EntryState::Gone } else { EntryState::Skipped };
+        let state = if error.is_not_found() { EntryState::Vanished } else { EntryState::Skipped };
         if is_source {
             self.record_unreadable_source(path, error);
         } else if error.is_not_found() {
             self.record_vanished(slot);
         } else {
-            self.context.tracker.unreadable(&path, &error);
+            self.context.tracker.record_unreadable(&path, &error);
         }
         self.resolve(slot, state)
     }

@@ -14,12 +14,12 @@ use crate::backup::feeder::{FeedError, StreamFeeder};
 use crate::backup::pieces::SlotId;
 use crate::base::error_kind::chain;
 use crate::repo::snapshot::attachment::{
-    AttachedFile, Attachment, AttachmentSink, ContentSource, KeyRejection, names_below,
+    AttachedFile, Attachment, AttachmentSink, ContentSource, KeyRejection, path_components,
 };
 use crate::repo::tree::TreeEntry;
 use crate::repo::wal::archive::{end_of, is_stored};
 use crate::repo::wal::authors::check_archiver_key;
-use crate::sys::capabilities::times::{are_synthetic, is_settled};
+use crate::sys::capabilities::times::{has_synthetic_times, is_settled};
 use crate::sys::stat::Stat;
 use crate::text::escape;
 
@@ -27,7 +27,7 @@ use crate::text::escape;
 #[derive(Default)]
 pub(crate) struct DirTree {
     pub files: BTreeMap<Vec<u8>, TreeEntry>,
-    pub folders: BTreeMap<Vec<u8>, DirTree>,
+    pub subdirs: BTreeMap<Vec<u8>, DirTree>,
     /// Its metadata, if it is a copy of a live directory.
     pub stat: Option<Box<Stat>>,
 }
@@ -43,13 +43,13 @@ pub(crate) struct AttachmentDir<'t, 'f, 'w> {
     feeder: &'t mut StreamFeeder<'f, 'w>,
     backup: &'t AttachContext<'t>,
     base: String,
-    top: &'t mut DirTree,
+    root: &'t mut DirTree,
     files: Vec<AttachedFile>,
     omissions: Vec<String>,
     pending: HashMap<SlotId, PendingFile>,
     /// Opened for the first live file.
     cache: Option<AttachmentCache>,
-    fatal: Option<BackupError>,
+    fatal_error: Option<BackupError>,
 }
 
 impl<'t, 'f, 'w> AttachmentDir<'t, 'f, 'w> {
@@ -57,39 +57,39 @@ impl<'t, 'f, 'w> AttachmentDir<'t, 'f, 'w> {
         feeder: &'t mut StreamFeeder<'f, 'w>,
         backup: &'t AttachContext<'t>,
         base: &str,
-        top: &'t mut DirTree,
+        root: &'t mut DirTree,
     ) -> Self {
         let (files, omissions, pending) = Default::default();
         Self {
             feeder,
             backup,
             base: base.to_owned(),
-            top,
+            root,
             files,
             omissions,
             pending,
             cache: None,
-            fatal: None,
+            fatal_error: None,
         }
     }
 
     /// Waits for the last files, and completes `attachment`.
     pub(crate) fn finish(mut self, attachment: &mut Attachment) -> Result<(), BackupError> {
         // A fatal error is stored in the sink; any other error was already returned by the `put` call.
-        let _ = self.collect(true);
+        let _ = self.collect_finished(true);
         self.cache.into_iter().for_each(AttachmentCache::finish);
         (attachment.files, attachment.omissions) = (self.files, self.omissions);
-        self.fatal.map_or(Ok(()), Err)
+        self.fatal_error.map_or(Ok(()), Err)
     }
 
     fn cache(&mut self) -> &mut AttachmentCache {
-        let AttachContext { options, repository, tracker: notes, .. } = self.backup;
+        let AttachContext { options, repository, tracker, .. } = self.backup;
         self.cache.get_or_insert_with(|| {
             let cache_key =
                 blake3::hash(format!("{:?}", (&options.host, &options.job, &self.base)).as_bytes());
             let path = repository.state_dir().join("attached").join(&cache_key.to_hex()[..32]);
             if !path.exists() {
-                notes.mark_first_of_files();
+                tracker.mark_first_file_backup();
             }
             AttachmentCache::open(path, options.force)
         })
@@ -97,52 +97,53 @@ impl<'t, 'f, 'w> AttachmentDir<'t, 'f, 'w> {
 
     /// The parent directory of `path`, and its last component, which must not be in use.
     fn locate<'p>(&mut self, path: &'p [u8], is_directory: bool) -> io::Result<(&mut DirTree, &'p [u8])> {
-        let shown = || format!("{}/{}", self.base, escape::text(&String::from_utf8_lossy(path)));
-        let invalid = |why: &str| io::Error::new(io::ErrorKind::InvalidInput, format!("{}: {why}", shown()));
-        let whole = format!("{}/{}", self.base, String::from_utf8_lossy(path));
-        let Some(above) = names_below(&whole).and(names_below(&self.base)) else {
+        let display_path = || format!("{}/{}", self.base, escape::text(&String::from_utf8_lossy(path)));
+        let invalid =
+            |why: &str| io::Error::new(io::ErrorKind::InvalidInput, format!("{}: {why}", display_path()));
+        let full_path = format!("{}/{}", self.base, String::from_utf8_lossy(path));
+        let Some(base_components) = path_components(&full_path).and(path_components(&self.base)) else {
             return Err(invalid("invalid path for an attached file"));
         };
         let mut names = path.split(|byte| *byte == b'/');
-        let (name, mut folder) = (names.next_back().unwrap_or_default(), &mut *self.top);
-        for name in above.into_iter().map(str::as_bytes).chain(names) {
-            if folder.files.contains_key(name) {
+        let (name, mut dir) = (names.next_back().unwrap_or_default(), &mut *self.root);
+        for name in base_components.into_iter().map(str::as_bytes).chain(names) {
+            if dir.files.contains_key(name) {
                 return Err(invalid("a parent in this path is a file, not a directory"));
             }
-            folder = folder.folders.entry(name.to_owned()).or_default();
+            dir = dir.subdirs.entry(name.to_owned()).or_default();
         }
-        if folder.files.contains_key(name) || folder.folders.contains_key(name) && !is_directory {
+        if dir.files.contains_key(name) || dir.subdirs.contains_key(name) && !is_directory {
             return Err(invalid("it is already attached"));
         }
-        Ok((folder, name))
+        Ok((dir, name))
     }
 
     fn capture_fatal<T>(&mut self, result: Result<T, impl Into<FeedError>>) -> io::Result<T> {
         result.map_err(|error| match error.into() {
             FeedError::Content(error) => error,
             FeedError::Fatal(error) => {
-                self.fatal.get_or_insert(error);
+                self.fatal_error.get_or_insert(error);
                 io::Error::other("the backup has ended")
             }
         })
     }
 
-    /// Adds the live files that the workers have finished; with `waits`, waits for all of them.
-    fn collect(&mut self, waits: bool) -> io::Result<()> {
-        if self.fatal.is_some() {
+    /// Adds the live files that the workers have finished; with `should_wait`, waits for all of them.
+    fn collect_finished(&mut self, should_wait: bool) -> io::Result<()> {
+        if self.fatal_error.is_some() {
             return Err(io::Error::other("the backup has ended"));
         }
         while !self.pending.is_empty() {
-            let stored = self.feeder.next_finished(waits);
+            let stored = self.feeder.next_finished(should_wait);
             let Some((slot, mut read)) = self.capture_fatal(stored)? else { break };
             let Some(PendingFile { path, fingerprint }) = self.pending.remove(&slot) else { continue };
             if let Some((fingerprint, ids)) = fingerprint.zip(read.all_ids.take()) {
                 self.cache().insert(fingerprint, &ids);
             }
             let mut entry = self.feeder.entry(&read);
-            let (folder, name) = self.locate(&path, false)?;
+            let (dir, name) = self.locate(&path, false)?;
             entry.name = name.to_owned();
-            folder.files.insert(name.to_owned(), entry);
+            dir.files.insert(name.to_owned(), entry);
         }
         Ok(())
     }
@@ -150,10 +151,10 @@ impl<'t, 'f, 'w> AttachmentDir<'t, 'f, 'w> {
 
 impl AttachmentSink for AttachmentDir<'_, '_, '_> {
     fn put(&mut self, file: AttachedFile, content: &mut dyn Read) -> io::Result<u64> {
-        self.collect(true)?;
+        self.collect_finished(true)?;
         self.locate(file.path.as_bytes(), false)?;
         let name = file.path.rsplit('/').next().unwrap_or_default();
-        let stored = self.feeder.file(&format!("{}/{}", self.base, file.path), name, content);
+        let stored = self.feeder.store_file(&format!("{}/{}", self.base, file.path), name, content);
         let entry = self.capture_fatal(stored)?;
         let bytes = entry.size;
         self.locate(file.path.as_bytes(), false)?.0.files.insert(name.into(), entry);
@@ -163,34 +164,38 @@ impl AttachmentSink for AttachmentDir<'_, '_, '_> {
 
     fn put_directory(&mut self, path: &[u8], stat: &Stat) -> io::Result<()> {
         // The directory may already contain a file, because the WAL is stored independently of the walk.
-        let (folder, name) = self.locate(path, true)?;
-        folder.folders.entry(name.to_owned()).or_default().stat = Some(Box::new(stat.clone()));
+        let (dir, name) = self.locate(path, true)?;
+        dir.subdirs.entry(name.to_owned()).or_default().stat = Some(Box::new(stat.clone()));
         Ok(())
     }
 
     fn is_lifeboat_dir(&self, directory: &Stat) -> bool {
         let AttachContext { options, repository, .. } = self.backup;
-        let local = [repository.cache_dir(), repository.state_dir()];
-        let mut own = options.filter.own.iter().chain(&local).filter_map(|path| path.metadata().ok());
-        own.any(|own| (own.dev(), own.ino()) == (directory.dev, directory.ino))
+        let local_dirs = [repository.cache_dir(), repository.state_dir()];
+        let mut own_dirs =
+            options.filter.own_dirs.iter().chain(&local_dirs).filter_map(|path| path.metadata().ok());
+        own_dirs.any(|own| (own.dev(), own.ino()) == (directory.dev, directory.ino))
     }
 
     fn put_unchanged(&mut self, path: &[u8], stat: &Stat) -> io::Result<bool> {
-        self.collect(false)?;
+        self.collect_finished(false)?;
         let fingerprint = FileFingerprint::of(path, stat);
         let Some(ids) = self.cache().get(fingerprint) else { return Ok(false) };
-        let begun = self.feeder.begin_known(stat, &ids);
-        let Some(slot) = self.capture_fatal(begun)? else { return Ok(false) };
+        let result = self.feeder.begin_stored_file(stat, &ids);
+        let Some(slot) = self.capture_fatal(result)? else { return Ok(false) };
         self.pending.insert(slot, PendingFile { path: path.to_owned(), fingerprint: Some(fingerprint) });
         Ok(true)
     }
 
     fn put_live(&mut self, path: &[u8], stat: &Stat, content: &mut dyn ContentSource) -> io::Result<u64> {
-        self.collect(false)?;
-        let is_trusted = is_settled(self.backup.context.clock.now(), stat) && !are_synthetic(stat);
-        let begun =
-            self.feeder.begin(&format!("{}/{}", self.base, String::from_utf8_lossy(path)), stat, content);
-        let (slot, bytes) = self.capture_fatal(begun)?;
+        self.collect_finished(false)?;
+        let is_trusted = is_settled(self.backup.context.clock.now(), stat) && !has_synthetic_times(stat);
+        let result = self.feeder.begin_file(
+            &format!("{}/{}", self.base, String::from_utf8_lossy(path)),
+            stat,
+            content,
+        );
+        let (slot, bytes) = self.capture_fatal(result)?;
         let fingerprint = (is_trusted && bytes == stat.size && content.is_cacheable())
             .then(|| FileFingerprint::of(path, stat));
         self.pending.insert(slot, PendingFile { path: path.to_owned(), fingerprint });
@@ -221,7 +226,7 @@ impl AttachmentSink for AttachmentDir<'_, '_, '_> {
     }
 
     fn report_omission(&mut self, text: &str) {
-        self.backup.tracker.fault(self.base.as_bytes(), text);
+        self.backup.tracker.record_fault(self.base.as_bytes(), text);
         self.omissions.push(text.to_owned());
     }
 

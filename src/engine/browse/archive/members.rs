@@ -15,7 +15,7 @@ pub(crate) struct ArchiveMember {
     pub path: Vec<u8>,
     pub entry: TreeEntry,
     /// The earlier member that this one is a hard link to.
-    pub link_to: Option<Vec<u8>>,
+    pub hard_link_target: Option<Vec<u8>>,
 }
 
 pub(crate) struct MemberFeeder<'a, 'f> {
@@ -23,7 +23,7 @@ pub(crate) struct MemberFeeder<'a, 'f> {
     feeder: &'a mut ChunkFeeder<'f, ArchiveMember>,
     has_hard_links: bool,
     /// The first path seen for each hard-linked file. Other files take no memory here.
-    first_names: HashMap<FileIdentity, Vec<u8>>,
+    first_paths: HashMap<FileIdentity, Vec<u8>>,
 }
 
 impl<'a, 'f> MemberFeeder<'a, 'f> {
@@ -33,14 +33,14 @@ impl<'a, 'f> MemberFeeder<'a, 'f> {
         feeder: &'a mut ChunkFeeder<'f, ArchiveMember>,
         has_hard_links: bool,
     ) -> Self {
-        Self { context, feeder, has_hard_links, first_names: HashMap::new() }
+        Self { context, feeder, has_hard_links, first_paths: HashMap::new() }
     }
 
     pub(crate) fn feed(&mut self, path: &[u8], entry: &mut TreeEntry) -> Result<WalkControl, BrowseError> {
-        let sent = |sent: bool| if sent { Ok(()) } else { Err(BrowseError::Interrupted) };
+        let check_sent = |sent: bool| if sent { Ok(()) } else { Err(BrowseError::Interrupted) };
         let name = path.strip_prefix(b"/").unwrap_or(path).to_vec();
         let identity = identity(entry).filter(|_| self.has_hard_links);
-        let link_to = identity.and_then(|identity| match self.first_names.entry(identity) {
+        let link_to = identity.and_then(|identity| match self.first_paths.entry(identity) {
             Slot::Occupied(first) => Some(first.get().clone()),
             Slot::Vacant(free) => {
                 free.insert(name.clone());
@@ -52,8 +52,8 @@ impl<'a, 'f> MemberFeeder<'a, 'f> {
             _ => ChunkList::default(),
         };
         let entry = TreeEntry { chunks: ChunkList::default(), ..entry.clone() };
-        sent(self.feeder.mark(ArchiveMember { path: name, entry, link_to }))?;
-        self.context.each_id(path, &chunks, |id| sent(self.feeder.chunk(id)))?;
+        check_sent(self.feeder.push_mark(ArchiveMember { path: name, entry, hard_link_target: link_to }))?;
+        self.context.for_each_id(path, &chunks, |id| check_sent(self.feeder.push_chunk(id)))?;
         Ok(WalkControl::Descend)
     }
 }

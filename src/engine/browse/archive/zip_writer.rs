@@ -44,21 +44,21 @@ pub fn portable_name(name: &[u8], max_bytes: usize) -> String {
 }
 
 pub(super) fn can_store(entry: &TreeEntry) -> bool {
-    matches!(entry.kind, EntryKind::File | EntryKind::Dir) || target_of(entry).is_some()
+    matches!(entry.kind, EntryKind::File | EntryKind::Dir) || link_target(entry).is_some()
 }
 
-fn target_of(entry: &TreeEntry) -> Option<&str> {
+fn link_target(entry: &TreeEntry) -> Option<&str> {
     std::str::from_utf8(entry.target.as_ref()?).ok()
 }
 
 pub(super) struct ZipArchiveWriter<'a> {
     /// Must be dropped before `writer`, whose drop would otherwise finalise an aborted archive.
-    _closer: GateGuard<'a>,
+    _gate_guard: GateGuard<'a>,
     writer: ZipWriter<StreamWriter<GatedWriter<'a>>>,
     /// Directories that have another path in the archive.
-    renamed: HashMap<Vec<u8>, String>,
+    renamed_dirs: HashMap<Vec<u8>, String>,
     /// The paths whose names have a `%` or `…`: only those can collide.
-    taken: HashSet<String>,
+    used_paths: HashSet<String>,
 }
 
 /// Forwards writes while the gate is open, and discards them afterwards.
@@ -88,20 +88,28 @@ impl Drop for GateGuard<'_> {
 impl<'a> ZipArchiveWriter<'a> {
     pub(super) fn new(out: &'a mut dyn Write, is_open: &'a Cell<bool>) -> Self {
         let writer = ZipWriter::new_stream(GatedWriter { out, is_open });
-        Self { _closer: GateGuard(is_open), writer, renamed: HashMap::new(), taken: HashSet::new() }
+        Self {
+            _gate_guard: GateGuard(is_open),
+            writer,
+            renamed_dirs: HashMap::new(),
+            used_paths: HashSet::new(),
+        }
     }
 
     fn path_of(&mut self, ArchiveMember { path, entry, .. }: &ArchiveMember) -> String {
-        let above = &path[..path.len() - entry.name.len()];
+        let parent_path = &path[..path.len() - entry.name.len()];
         let name = portable_name(&entry.name, NAME_MAX_BYTES);
-        let mut text =
-            self.renamed.get(above).cloned().unwrap_or_else(|| String::from_utf8_lossy(above).into());
+        let mut text = self
+            .renamed_dirs
+            .get(parent_path)
+            .cloned()
+            .unwrap_or_else(|| String::from_utf8_lossy(parent_path).into());
         text.push_str(&name);
-        while name.contains(['%', '…']) && !self.taken.insert(text.clone()) {
+        while name.contains(['%', '…']) && !self.used_paths.insert(text.clone()) {
             text.push('~');
         }
         if entry.kind == EntryKind::Dir && text.as_bytes() != path {
-            self.renamed.insert([&path[..], b"/"].concat(), format!("{text}/"));
+            self.renamed_dirs.insert([&path[..], b"/"].concat(), format!("{text}/"));
         }
         text
     }
@@ -120,7 +128,7 @@ impl ArchiveWriter for ZipArchiveWriter<'_> {
         if let Ok(seconds) = entry.mtime.seconds.try_into() {
             options = options.with_extended_timestamp(Some(seconds), None, None)?;
         }
-        match (entry.kind, target_of(entry)) {
+        match (entry.kind, link_target(entry)) {
             (EntryKind::File, _) => self.writer.start_file(path, options)?,
             (EntryKind::Dir, _) => self.writer.add_directory(path, options)?,
             (_, Some(target)) => self.writer.add_symlink(path, target, options)?,

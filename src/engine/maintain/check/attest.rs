@@ -22,7 +22,7 @@ use crate::text::format;
 #[derive(Debug)]
 pub(crate) struct PackAttester {
     /// Packs that some hosts do not rely on yet.
-    wanted: HashSet<PackName>,
+    unattested_packs: HashSet<PackName>,
     pending: Mutex<PendingAttestations>,
 }
 
@@ -30,30 +30,30 @@ pub(crate) struct PackAttester {
 struct PendingAttestations {
     /// Packs that have not been published yet.
     rows: SegmentRows,
-    packs: u64,
+    pack_count: u64,
     /// The error that stopped publishing, if any.
     failure: Option<String>,
 }
 
 impl PackAttester {
     pub(crate) fn new(context: &CheckContext<'_>) -> Self {
-        let is_able = context.repository.repository().keyring().role() == Role::Restorer;
-        let wanted = if is_able && !context.is_historical {
+        let can_attest = context.repository.repository().keyring().role() == Role::Restorer;
+        let wanted = if can_attest && !context.is_historical {
             context.repository.index().unshared_packs()
         } else {
             HashSet::new()
         };
-        Self { wanted, pending: Mutex::default() }
+        Self { unattested_packs: wanted, pending: Mutex::default() }
     }
 
     /// Adds a pack whose chunks have all been verified against their ids.
     pub(crate) fn add(&self, context: &CheckContext<'_>, pack: &PackRow, directory: &PackDirectory) {
-        if !self.wanted.contains(&pack.name) {
+        if !self.unattested_packs.contains(&pack.name) {
             return;
         }
         let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
         pending.rows.add_pack(PackRow { kind: directory.kind, ..*pack }, directory);
-        pending.packs += 1;
+        pending.pack_count += 1;
         if pending.rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS {
             pending.publish(context);
         }
@@ -63,14 +63,13 @@ impl PackAttester {
     pub(crate) fn finish(self, context: &CheckContext<'_>, findings: &mut FindingCollector) {
         let mut pending = self.pending.into_inner().unwrap_or_else(PoisonError::into_inner);
         pending.publish(context);
-        let count = format::counted(pending.packs, "pack", "packs");
+        let count = format::pluralize(pending.pack_count, "pack", "packs");
         match &pending.failure {
-            _ if pending.packs == 0 => {}
-            None => {
-                findings.remark(format!("{count} verified and now available to all hosts for deduplication"))
-            }
+            _ if pending.pack_count == 0 => {}
+            None => findings
+                .add_remark(format!("{count} verified and now available to all hosts for deduplication")),
             Some(why) => {
-                findings.remark(format!(
+                findings.add_remark(format!(
                     "{count} verified, but the result cannot be published to other hosts: {why}"
                 ));
             }

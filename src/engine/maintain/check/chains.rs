@@ -35,12 +35,12 @@ pub(crate) fn check_snapshots(
                 check_segments_of(snapshot, &published.sessions, &key, findings);
             }
             (Err(error), SnapshotStatus::Unreadable) if error.is_withheld() => {
-                findings.not_checked(&format!("snapshot {}", entry.id.short()), chain(error));
+                findings.add_unchecked(&format!("snapshot {}", entry.id.short()), chain(error));
                 findings.withheld = Some(error.kind());
             }
             (Err(error), SnapshotStatus::Unreadable) => {
                 let remedy = statuses.remedy_for_unreadable(entry.id);
-                let finding = findings.damage("snapshot-damaged", key, chain(error), remedy);
+                let finding = findings.add_damage("snapshot-damaged", key, chain(error), remedy);
                 findings.add_lost_snapshot(finding, &entry.id.to_string());
             }
             _ => {}
@@ -48,9 +48,10 @@ pub(crate) fn check_snapshots(
     }
     statuses.losses().iter().for_each(|loss| report_loss(&loss.evidence, findings));
     report_forks(&statuses, findings);
-    if statuses.has_no_records() && findings.counts.sessions == 0 && !published.described.is_empty() {
-        let what = "the repository has data, but no snapshot";
-        let finding = findings.damage("no-snapshot", ObjectKind::Snapshot.prefix(), what, Remedy::Backup);
+    if statuses.has_no_records() && findings.counts.sessions == 0 && !published.described_packs.is_empty() {
+        let message = "the repository has data, but no snapshot";
+        let finding =
+            findings.add_damage("no-snapshot", ObjectKind::Snapshot.prefix(), message, Remedy::Backup);
         findings.explain(finding, "nothing can be restored");
     }
     // After a `prune`, the segments of a forgotten snapshot stay for as long as others need its packs.
@@ -61,16 +62,16 @@ pub(crate) fn check_snapshots(
     Ok(statuses.snapshots(SnapshotStatus::Visible).cloned().collect())
 }
 
-fn report_loss(trace: &LossEvidence, findings: &mut FindingCollector) {
-    let remedy = match trace {
+fn report_loss(evidence: &LossEvidence, findings: &mut FindingCollector) {
+    let remedy = match evidence {
         LossEvidence::Expected { id } => Remedy::accept(id.to_string()),
         LossEvidence::Protection { id } => Remedy::Release { snapshot: *id },
-        _ => Remedy::accept(trace.object()),
+        _ => Remedy::accept(evidence.object()),
     };
-    let finding = findings.damage(trace.code(), trace.object(), trace.description(), remedy);
-    findings.add_parts(finding, trace.parts());
-    findings.add_witnesses(finding, trace.chain_tips());
-    match trace {
+    let finding = findings.add_damage(evidence.code(), evidence.object(), evidence.description(), remedy);
+    findings.add_parts(finding, evidence.parts());
+    findings.add_witnesses(finding, evidence.chain_tips());
+    match evidence {
         LossEvidence::Expected { id }
         | LossEvidence::Unlisted { id, .. }
         | LossEvidence::Returned { id, .. } => {
@@ -79,7 +80,7 @@ fn report_loss(trace: &LossEvidence, findings: &mut FindingCollector) {
         LossEvidence::Head { host, id, followers: successors } => {
             findings
                 .successors
-                .extend(successors.iter().map(|next| (trace.object(), snapshot_key(host, next))));
+                .extend(successors.iter().map(|next| (evidence.object(), snapshot_key(host, next))));
             findings.add_lost_snapshot(finding, &id.to_string());
         }
         LossEvidence::Protection { id } => {
@@ -87,10 +88,10 @@ fn report_loss(trace: &LossEvidence, findings: &mut FindingCollector) {
                 format!("the snapshot is intact; run `lifeboat protect {}` to protect it again", id.short());
             findings.explain(finding, text);
         }
-        LossEvidence::Gap { grown, .. } if grown.is_empty() => {
+        LossEvidence::Gap { lost_tips: grown, .. } if grown.is_empty() => {
             findings.explain(finding, "the missing snapshot cannot be restored; the others can");
         }
-        LossEvidence::Gap { grown, .. } => {
+        LossEvidence::Gap { lost_tips: grown, .. } => {
             let ids: Vec<String> = grown.iter().map(SnapshotId::to_string).collect();
             let text = "cannot be restored either: lost after this gap was accepted";
             findings.explain(finding, format!("{} {text}", ids.join(", ")));
@@ -100,17 +101,18 @@ fn report_loss(trace: &LossEvidence, findings: &mut FindingCollector) {
 
 /// Mentions snapshots that are incomplete, or hidden because their key was removed.
 fn report_remarks(statuses: &SnapshotStatuses, findings: &mut FindingCollector) {
-    let partial = statuses.snapshots(SnapshotStatus::Visible).filter(|one| one.faults > 0).count() as u64;
-    if partial > 0 {
-        let count = format::counted(partial, "snapshot was", "snapshots were");
-        findings.remark(format!(
+    let partial_count =
+        statuses.snapshots(SnapshotStatus::Visible).filter(|one| one.faults > 0).count() as u64;
+    if partial_count > 0 {
+        let count = format::pluralize(partial_count, "snapshot was", "snapshots were");
+        findings.add_remark(format!(
             "{count} already incomplete when created, copied or repaired; see `lifeboat snapshots`"
         ));
     }
     let readable = statuses.stored().flat_map(|(entry, _)| &entry.snapshot);
     let revoked = readable.filter(|one| statuses.visibility().is_revoked(one));
     if let Some(text) = describe_revoked(&revoked.map(|one| one.host.as_str()).collect::<Vec<_>>()) {
-        findings.remark(text);
+        findings.add_remark(text);
     }
 }
 
@@ -126,12 +128,12 @@ fn check_segments_of(
     if links.len() as u64 == u64::from(snapshot.segments) && last == snapshot.last_segment {
         return;
     }
-    let what = if links.len() as u64 == u64::from(snapshot.segments) {
+    let message = if links.len() as u64 == u64::from(snapshot.segments) {
         "the last segment of its session is not the one that the snapshot refers to".to_owned()
     } else {
         format!("{} of its {} segments are readable", links.len(), snapshot.segments)
     };
-    findings.damage("snapshot-segments", key, what, Remedy::Repair);
+    findings.add_damage("snapshot-segments", key, message, Remedy::Repair);
 }
 
 fn report_forks(statuses: &SnapshotStatuses, findings: &mut FindingCollector) {
@@ -144,14 +146,14 @@ fn report_forks(statuses: &SnapshotStatuses, findings: &mut FindingCollector) {
     for ((host, previous), mut links) in successors.into_iter().filter(|(_, links)| links.len() > 1) {
         links.sort_by_key(|link| (link.sequence, link.id));
         let ids: Vec<String> = links.iter().map(|link| link.id.short()).collect();
-        let (code, what) = match previous {
+        let (code, message) = match previous {
             None => ("chain-roots", format!("host {host} has several first snapshots: {}", ids.join(", "))),
             Some(_) => ("chain-fork", format!("snapshots {} have the same predecessor", ids.join(", "))),
         };
         let advice = "this happens after a machine was cloned, or its state directory was lost or \
                       restored; otherwise someone else is using that host's key";
         let finding =
-            findings.warning(code, format!("{}{host}/", ObjectKind::Snapshot.prefix()), what, advice);
+            findings.add_warning(code, format!("{}{host}/", ObjectKind::Snapshot.prefix()), message, advice);
         findings.explain(finding, NO_LOSS);
     }
 }
@@ -163,12 +165,12 @@ fn check_uncommitted_sessions(
 ) {
     let committed: HashSet<SnapshotId> =
         statuses.stored().flat_map(|(entry, _)| &entry.snapshot).map(|one| one.id).collect();
-    let lone = sessions.keys().filter(|id| !committed.contains(id)).count();
-    if lone > 0 {
-        findings.remark(format!(
+    let uncommitted_count = sessions.keys().filter(|id| !committed.contains(id)).count();
+    if uncommitted_count > 0 {
+        findings.add_remark(format!(
             "{} stored data but no readable snapshot: still running, interrupted (the next backup reuses \
              the data), or the snapshot was removed",
-            format::counted(lone as u64, "backup has", "backups have")
+            format::pluralize(uncommitted_count as u64, "backup has", "backups have")
         ));
     }
 }

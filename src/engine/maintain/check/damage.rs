@@ -21,7 +21,7 @@ pub(crate) struct DamageMap {
     packs: HashMap<PackName, FindingId>,
     blocks: HashMap<(PackName, u32), FindingId>,
     chunks: HashMap<(PackName, ChunkId), FindingId>,
-    read: HashSet<PackName>,
+    read_packs: HashSet<PackName>,
     damaged_packs: HashSet<PackName>,
 }
 
@@ -50,7 +50,7 @@ impl DamageMap {
     }
 
     pub(crate) fn mark_read(&mut self, pack: PackName) {
-        self.read.insert(pack);
+        self.read_packs.insert(pack);
     }
 
     /// Records that some part of `pack` is damaged.
@@ -68,13 +68,17 @@ impl DamageMap {
     }
 
     pub(crate) fn has_read(&self, pack: &PackName) -> bool {
-        self.read.contains(pack)
+        self.read_packs.contains(pack)
     }
 
-    /// Merges this check's results with the damage known `before`. `stored` lists the existing packs.
-    pub(crate) fn merge_known(&self, before: &KnownDamage, stored: &HashMap<PackName, u64>) -> KnownDamage {
-        let mut known = before.clone();
-        known.packs.retain(|pack, _| stored.contains_key(pack) && !self.read.contains(pack));
+    /// Merges this check's results with the damage known `previous`. `stored_packs` lists the existing packs.
+    pub(crate) fn merge_known(
+        &self,
+        previous: &KnownDamage,
+        stored_packs: &HashMap<PackName, u64>,
+    ) -> KnownDamage {
+        let mut known = previous.clone();
+        known.packs.retain(|pack, _| stored_packs.contains_key(pack) && !self.read_packs.contains(pack));
         for pack in &self.damaged_packs {
             let bad = known.packs.entry(*pack).or_default();
             bad.is_lost |= self.packs.contains_key(pack);
@@ -120,23 +124,23 @@ impl DamageMap {
                 }
             }
         });
-        let mut found: HashSet<ChunkId> = HashSet::new();
+        let mut intact_elsewhere: HashSet<ChunkId> = HashSet::new();
         index.for_each(|id, location| {
             if lost.contains_key(id) && self.chunk_finding(id, location).is_none() {
-                found.insert(*id);
+                intact_elsewhere.insert(*id);
             }
         });
-        lost.retain(|id, _| !found.contains(id));
+        lost.retain(|id, _| !intact_elsewhere.contains(id));
         // In storage order, so that each block is salvaged once.
         locations
             .sort_unstable_by_key(|(_, location, _)| (location.pack, location.block_offset, location.offset));
         let mut salvaged = HashMap::new();
-        for of_pack in locations.chunk_by(|(_, one, _), (_, next, _)| one.pack == next.pack) {
-            let is_wanted = of_pack.iter().any(|(id, ..)| lost.contains_key(id));
-            if !is_wanted || !may_be_readable(context.repository, &of_pack[0].1) {
+        for pack_chunks in locations.chunk_by(|(_, one, _), (_, next, _)| one.pack == next.pack) {
+            let is_wanted = pack_chunks.iter().any(|(id, ..)| lost.contains_key(id));
+            if !is_wanted || !may_be_readable(context.repository, &pack_chunks[0].1) {
                 continue;
             }
-            for (id, location, finding) in of_pack {
+            for (id, location, finding) in pack_chunks {
                 context.check_interrupt()?;
                 if lost.contains_key(id) && context.repository.read_chunk(location.kind, id).is_ok() {
                     lost.remove(id);
@@ -162,7 +166,7 @@ impl LostChunks {
     }
 
     /// The finding for the damaged location that `id` must be salvaged from, if there is no intact copy.
-    pub(crate) fn salvaged(&self, id: &ChunkId) -> Option<FindingId> {
+    pub(crate) fn salvage_finding(&self, id: &ChunkId) -> Option<FindingId> {
         self.salvaged.get(id).copied()
     }
 }

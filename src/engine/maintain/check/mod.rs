@@ -48,10 +48,10 @@ pub enum ReadData {
     All,
     /// The packs that were found damaged before, which may have been replaced since.
     Damaged,
-    /// The `n`th of `m` parts, counted from 1: after `m` runs, every pack has been read.
+    /// The `part`th of `part_count` parts, counted from 1: after `part_count` runs, every pack has been read.
     Subset {
-        n: u32,
-        m: u32,
+        part: u32,
+        part_count: u32,
     },
     /// At least this percentage of the packs and of their bytes, chosen by the seed.
     Percent {
@@ -68,19 +68,19 @@ pub struct CheckOptions {
     /// Read only packs that have not been read completely for this long.
     pub max_age: Option<Duration>,
     /// Deadline after which no further pack is started.
-    pub until: Option<Instant>,
+    pub deadline: Option<Instant>,
     /// Only read packs: a separate run does the remaining checks once for all shards.
     pub is_shard: bool,
     /// Read the evidence of runs and drills, even if not all packs are read.
     pub reads_evidence: bool,
     /// With [`ReadData::Damaged`]: also read the packs whose header or directory is damaged.
-    pub opens_packs: bool,
+    pub checks_pack_headers: bool,
     /// Do not replace bad copies of packs before checking.
     pub is_dry_run: bool,
     /// Read the copies on all replicas that are disks, and not only one.
     pub reads_all_disks: bool,
     /// Objects that readers on this machine have had to reconstruct. They are always checked.
-    pub wear: RepairLog,
+    pub repair_log: RepairLog,
 }
 
 impl CheckOptions {
@@ -88,7 +88,7 @@ impl CheckOptions {
     fn requires_all_selected(&self) -> bool {
         !matches!(self.read_data, ReadData::None | ReadData::Damaged)
             && self.max_age.is_none()
-            && self.until.is_none()
+            && self.deadline.is_none()
     }
 }
 
@@ -123,13 +123,13 @@ pub fn check(context: &CheckContext<'_>, options: &CheckOptions) -> Result<Check
         // To this key, everything encrypted since the last rotation would look damaged.
         let mut findings = FindingCollector::default();
         objects::check_objects(context, &mut findings)?;
-        findings.not_checked("the index, snapshots and packs", error.to_string());
+        findings.add_unchecked("the index, snapshots and packs", error.to_string());
         findings.lacks_key = true;
         return Ok(findings.finish(context.repository.damage().clone(), PackVerification::default()));
     }
     let mut progress = CheckProgress::default();
-    let is_rescued = !options.is_dry_run && objects::repair_wrong_size_packs(context)?;
-    let mut reloaded = is_rescued.then(reload).transpose()?;
+    let has_repaired = !options.is_dry_run && objects::repair_wrong_size_packs(context)?;
+    let mut reloaded = has_repaired.then(reload).transpose()?;
     loop {
         let repository = reloaded.as_ref().unwrap_or(context.repository);
         if let Some(report) = check_once(&CheckContext { repository, ..*context }, options, &mut progress)? {
@@ -159,7 +159,10 @@ fn check_once(
     let snapshots = match context.repository.identities(ChunkKind::Meta) {
         _ if options.is_shard => None,
         Ok(_) if listing.is_epoch_lost => {
-            findings.not_checked("snapshots and trees", "the epoch record that lists the valid snapshots is lost");
+            findings.add_unchecked(
+                "snapshots and trees",
+                "the epoch record that lists the valid snapshots is lost",
+            );
             None
         }
         Ok(_) => {
@@ -167,7 +170,7 @@ fn check_once(
             Some(chains::check_snapshots(context, &published, &mut findings)?)
         }
         Err(error) => {
-            findings.not_checked("snapshots and trees", chain(&error));
+            findings.add_unchecked("snapshots and trees", chain(&error));
             findings.lacks_key = true;
             None
         }
@@ -176,40 +179,42 @@ fn check_once(
         let reads_evidence = options.reads_evidence || options.read_data == ReadData::All;
         records::check_records(context, reads_evidence, &mut findings)?;
     }
-    let log = wal::check_logs(context, options, snapshots.as_deref(), &mut findings)?;
+    let damaged_wal = wal::check_wal_archives(context, options, snapshots.as_deref(), &mut findings)?;
     let vanished = progress.vanished.len();
-    let fresh =
+    let newly_verified =
         packs::read_packs(context, options, &listing, &mut findings, &mut damage, &verified, progress)?;
     if progress.vanished.len() > vanished {
         return Ok(None);
     }
     if options.reads_all_disks && context.repository.repository().client().store().replicas().is_some() {
-        let read = listing.packs.keys().filter(|pack| fresh.get(pack).is_some());
-        findings.to_compare.extend(read.flat_map(|pack| ObjectKey::new(pack_key(pack))));
+        let read = listing.packs.keys().filter(|pack| newly_verified.get(pack).is_some());
+        findings.pending_sidecar_checks.extend(read.flat_map(|pack| ObjectKey::new(pack_key(pack))));
     }
-    verified.extend(&fresh);
+    verified.extend(&newly_verified);
     let coverage = selection::measure_coverage(context, options, &listing, &verified);
-    let (known, readings) = (context.repository.damage(), PackVerification { coverage, verified, fresh });
+    let (known, verification) =
+        (context.repository.damage(), PackVerification { coverage, verified, fresh: newly_verified });
     if options.is_shard {
         let repaired = sidecars::check_sidecars(context, options, &listing, None, &mut findings)?;
         return Ok(Some(findings.finish(
-            KnownDamage { log, mended: repaired, ..damage.merge_known(known, &listing.packs) },
-            readings,
+            KnownDamage { log: damaged_wal, mended: repaired, ..damage.merge_known(known, &listing.packs) },
+            verification,
         )));
     }
     packs::report_known_damage(context, &listing, &mut findings, &mut damage);
-    let used = match &snapshots {
+    let used_packs = match &snapshots {
         Some(snapshots) => {
             context.monitor.event(MonitorEvent::Stage("checking trees"));
             Some(trees::check_trees(context, snapshots, &mut damage, &mut findings)?)
         }
         None => None,
     };
-    if used.is_some() {
+    if used_packs.is_some() {
         replication::check_replication(context, &mut findings)?;
     }
-    let unindexed = used.iter().flatten().filter(|pack| !published.described.contains(pack)).map(pack_key);
-    if progress.races.need_another_pass(
+    let unindexed =
+        used_packs.iter().flatten().filter(|pack| !published.described_packs.contains(pack)).map(pack_key);
+    if progress.races.needs_another_pass(
         context,
         listing.digest,
         findings.damaged_objects().chain(unindexed),
@@ -217,32 +222,35 @@ fn check_once(
         return Ok(None);
     }
     let may_reindex = options.read_data == ReadData::All && !context.is_historical;
-    let lacks_index = objects::check_unindexed_packs(
+    let is_index_incomplete = objects::check_unindexed_packs(
         context,
         &listing,
-        &published.described,
-        used.as_ref(),
+        &published.described_packs,
+        used_packs.as_ref(),
         may_reindex,
         &mut findings,
     )?;
-    let repaired = sidecars::check_sidecars(context, options, &listing, used.as_ref(), &mut findings)?;
-    if let Some(used) = &used {
-        findings.downgrade_harmless(known, used, lacks_index);
+    let repaired = sidecars::check_sidecars(context, options, &listing, used_packs.as_ref(), &mut findings)?;
+    if let Some(used) = &used_packs {
+        findings.downgrade_harmless(known, used, is_index_incomplete);
     }
     let client = context.repository.repository().client();
-    if let (Some(replicas), Some(away)) = (client.store().replicas(), client.unreachable_replicas().first()) {
-        findings.allow_for_offline_replica(away, replicas.set().is_incomplete());
+    if let (Some(replicas), Some(offline_replica)) =
+        (client.store().replicas(), client.unreachable_replicas().first())
+    {
+        findings.adjust_for_offline_replica(offline_replica, replicas.replica_set().is_incomplete());
     }
-    let mut known = KnownDamage { log, mended: repaired, ..damage.merge_known(known, &listing.packs) };
-    snapshots.iter().for_each(|checked| findings.update_known(&mut known, checked));
-    Ok(Some(findings.finish(known, readings)))
+    let mut known_damage =
+        KnownDamage { log: damaged_wal, mended: repaired, ..damage.merge_known(known, &listing.packs) };
+    snapshots.iter().for_each(|checked| findings.update_known_damage(&mut known_damage, checked));
+    Ok(Some(findings.finish(known_damage, verification)))
 }
 
 /// The packs that earlier checks have read completely.
 fn load_verified_packs(context: &CheckContext<'_>, findings: &mut FindingCollector) -> VerifiedPacks {
     let repository = context.repository.repository();
     VerifiedPacks::load(repository.client(), repository.keyring()).unwrap_or_else(|error| {
-        findings.remark(format!("{error}; treating every pack as never read"));
+        findings.add_remark(format!("{error}; treating every pack as never read"));
         VerifiedPacks::default()
     })
 }

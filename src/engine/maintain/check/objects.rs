@@ -35,9 +35,9 @@ use crate::store::kind::ObjectKind;
 use crate::text::format;
 
 /// Sessions older than this are mentioned in the report.
-const STALE_SECONDS: i64 = 7 * 24 * 3600;
+const STALE_SESSION_SECONDS: i64 = 7 * 24 * 3600;
 /// Maximum number of unknown objects listed by name; the rest are only counted.
-const UNKNOWN_MAX: u64 = 100;
+const UNKNOWN_LISTED_MAX: u64 = 100;
 
 #[derive(Debug, Default)]
 pub(crate) struct ObjectListing {
@@ -60,7 +60,7 @@ pub(crate) fn check_objects(
 ) -> Result<ObjectListing, CheckError> {
     let client = context.repository.repository().client();
     let mut listing = ObjectListing::default();
-    let mut unknown = 0;
+    let mut unknown_count = 0;
     let listed = client.list("")?;
     listing.sidecars = inventory(&listed);
     listing.digest = listing_digest(&listed);
@@ -77,21 +77,28 @@ pub(crate) fn check_objects(
             check_slot(meta, name, findings);
         } else if let Some(id) = parse_session_key(key).map(|(_, id)| id).or(legacy::session_id(key)) {
             check_session(context, meta, id, findings)?;
-        } else if !is_known(key) {
-            unknown += 1;
-            if unknown <= UNKNOWN_MAX {
-                let what = "this is not a valid name for a repository object";
-                findings.warning("unknown-object", key, what, "lifeboat ignores this object; find out who stored it");
+        } else if !is_valid_key(key) {
+            unknown_count += 1;
+            if unknown_count <= UNKNOWN_LISTED_MAX {
+                let message = "this is not a valid name for a repository object";
+                findings.add_warning(
+                    "unknown-object",
+                    key,
+                    message,
+                    "lifeboat ignores this object; find out who stored it",
+                );
             }
         }
     }
-    if unknown > UNKNOWN_MAX {
-        findings.remark(format!("{unknown} objects have unknown names; the first {UNKNOWN_MAX} are listed"));
+    if unknown_count > UNKNOWN_LISTED_MAX {
+        findings.add_remark(format!(
+            "{unknown_count} objects have unknown names; the first {UNKNOWN_LISTED_MAX} are listed"
+        ));
     }
     spares::check_spares(context, &listed, findings)?;
     if findings.counts.slots == 0 {
-        let what = "there is no key slot: nobody can open the repository";
-        findings.damage("no-slot", ObjectKind::Slot.prefix(), what, Remedy::AddKey);
+        let message = "there is no key slot: nobody can open the repository";
+        findings.add_damage("no-slot", ObjectKind::Slot.prefix(), message, Remedy::AddKey);
     }
     check_epoch(context, &mut listing, findings);
     findings.counts.packs = listing.packs.len() as u64;
@@ -109,24 +116,24 @@ pub(crate) fn repair_wrong_size_packs(context: &CheckContext<'_>) -> Result<bool
     }
     let listed = client.list(ObjectKind::Pack.prefix())?;
     let stored: HashMap<_, _> = listed.iter().map(|meta| (pack_name(meta.key.as_str()), meta)).collect();
-    let rescue = |row: &&PackRow| {
+    let try_repair = |row: &&PackRow| {
         let Some(meta) = stored.get(&Some(row.name)).filter(|meta| meta.size != row.sealed_len) else {
             return false;
         };
         let is_good = |body: &Bytes| matches!(verified_directory(keyring, row, &meta.key, body), Ok(Some(_)));
         client.read_repair(&meta.key, limits::PACK_MAX_BYTES, &is_good).is_some()
     };
-    Ok(context.repository.index().packs().iter().filter(rescue).count() > 0)
+    Ok(context.repository.index().packs().iter().filter(try_repair).count() > 0)
 }
 
-fn is_known(key: &str) -> bool {
+fn is_valid_key(key: &str) -> bool {
     match ObjectKind::of(key) {
         // Those with valid names have been counted.
         ObjectKind::Pack | ObjectKind::Segment | ObjectKind::Session => false,
         ObjectKind::Snapshot => snapshot::parse_key(key).is_some(),
         ObjectKind::HostNote => notes::parse_key(key).is_some(),
         ObjectKind::Slot => is_companion(key) || spare::original_of(key).is_some(),
-        ObjectKind::Barrier | ObjectKind::EarlyClaim => legacy::is_known(key),
+        ObjectKind::Barrier | ObjectKind::EarlyClaim => legacy::is_legacy_object(key),
         ObjectKind::Config
         | ObjectKind::Generation
         | ObjectKind::Epoch
@@ -146,7 +153,7 @@ fn check_slot(meta: &ObjectMeta, name: &str, findings: &mut FindingCollector) {
     findings.counts.slots += 1;
     if SlotName::parse(name).is_none() {
         let advice = "create a new slot for its owner with `lifeboat key add`, then remove this one";
-        findings.warning("slot-name", meta.key.as_str(), "lifeboat does not create such names", advice);
+        findings.add_warning("slot-name", meta.key.as_str(), "lifeboat does not create such names", advice);
     }
 }
 
@@ -163,11 +170,11 @@ fn check_session(
         // The session has ended since the listing.
         Err(StoreError::NotFound { .. }) => return Ok(()),
         Err(error) if error.kind() == ErrorKind::Damage => {
-            findings.unneeded_damage("session-damaged", key, error.to_string());
+            findings.add_unneeded_damage("session-damaged", key, error.to_string());
             return Ok(());
         }
         Err(error) if error.is_denied_or_cold() => {
-            findings.not_checked_optional("a session", chain(&error));
+            findings.add_unchecked_optional("a session", chain(&error));
             return Ok(());
         }
         Err(error) => return Err(error.into()),
@@ -175,13 +182,13 @@ fn check_session(
     findings.counts.sessions += 1;
     let keyring = repository.keyring();
     let decoded = record::decode::<SessionRecord>(keyring, SESSION_CONTEXT, &body);
-    let what = match decoded {
+    let problem = match decoded {
         Err(error) => Some(error.to_string()),
         Ok((record, _)) if id != record.id => Some("it is the record of another session".to_owned()),
         Ok((record, _)) => {
             let age_seconds = context.now.seconds.saturating_sub(record.started.seconds);
-            if age_seconds > STALE_SECONDS && record.failed.is_none() {
-                findings.remark(format!(
+            if age_seconds > STALE_SESSION_SECONDS && record.failed.is_none() {
+                findings.add_remark(format!(
                     "{key}: host {} started a backup {} days ago that has not finished; if none is running \
                      there, it was interrupted, and prune will remove this record",
                     record.host,
@@ -191,8 +198,8 @@ fn check_session(
             None
         }
     };
-    if let Some(what) = what {
-        let id = findings.unneeded_damage("session-damaged", key, what);
+    if let Some(problem) = problem {
+        let id = findings.add_unneeded_damage("session-damaged", key, problem);
         findings.explain(id, NO_LOSS);
     }
     Ok(())
@@ -201,26 +208,26 @@ fn check_session(
 fn check_epoch(context: &CheckContext<'_>, listing: &mut ObjectListing, findings: &mut FindingCollector) {
     let repository = context.repository.repository();
     let known = if context.is_historical { 0 } else { epoch_store::highest_seen(&repository.history_dir()) };
-    let unless_older = |standing: EpochState| match standing.epoch.number {
-        found if found < known => Err(EpochError::RolledBack { known, found }),
-        _ => Ok(standing),
+    let reject_rollback = |state: EpochState| match state.epoch.number {
+        found if found < known => Err(EpochError::RolledBack { highest_seen: known, found }),
+        _ => Ok(state),
     };
     let (client, keyring) = (repository.client(), repository.keyring());
     let read = Visibility::read_gc_state(client, keyring).and_then(|_| read_state(client, keyring));
-    match read.and_then(unless_older) {
+    match read.and_then(reject_rollback) {
         Ok(standing) => {
             findings.counts.condemned_packs = standing.excluded.len() as u64;
             listing.gc_state = standing;
         }
         Err(error @ EpochError::RolledBack { .. }) => {
             let remedy = Remedy::TrustStore { fingerprint: repository.config().fingerprint().to_string() };
-            findings.damage("epoch-damaged", epoch::PREFIX, error.to_string(), remedy);
+            findings.add_damage("epoch-damaged", epoch::PREFIX, error.to_string(), remedy);
         }
         Err(error) if error.is_loss() => {
             listing.is_epoch_lost = true;
-            findings.damage("epoch-damaged", epoch::PREFIX, error.to_string(), Remedy::RestartEpochs);
+            findings.add_damage("epoch-damaged", epoch::PREFIX, error.to_string(), Remedy::RestartEpochs);
         }
-        Err(error) => findings.not_checked(epoch::PREFIX, chain(&error)),
+        Err(error) => findings.add_unchecked(epoch::PREFIX, chain(&error)),
     }
 }
 
@@ -233,16 +240,18 @@ pub(crate) fn check_packs(
     damage: &mut DamageMap,
 ) -> Result<(), CheckError> {
     let index = context.repository.index();
-    let undescribed = index.undescribed();
+    let undescribed = index.undescribed_packs();
     let EpochState { epoch, excluded } = &listing.gc_state;
     // Garbage collection removes packs from the segments, but this machine's cache may still have them.
     let is_collected = |name| excluded.contains(name) || (epoch.settled > 0 && undescribed.contains(name));
     let (packs, mut repairable) = (index.packs(), HashMap::new());
     // A segment that describes a pack wrongly does no harm if another one is right.
-    let fits = |pack: &PackRow| listing.packs.get(&pack.name) == Some(&pack.sealed_len);
-    for same in packs.chunk_by(|one, next| one.name == next.name).filter(|same| !same.iter().any(fits)) {
-        let pack = &same[0];
-        let (code, what) = match listing.packs.get(&pack.name) {
+    let has_expected_size = |pack: &PackRow| listing.packs.get(&pack.name) == Some(&pack.sealed_len);
+    for same_name_rows in
+        packs.chunk_by(|one, next| one.name == next.name).filter(|same| !same.iter().any(has_expected_size))
+    {
+        let pack = &same_name_rows[0];
+        let (code, message) = match listing.packs.get(&pack.name) {
             Some(size) => ("pack-size", describe_wrong_size(context, pack, *size)),
             None if is_collected(&pack.name) => continue,
             None => ("pack-missing", "it is not in the store".to_owned()),
@@ -256,7 +265,7 @@ pub(crate) fn check_packs(
             repairable.insert(pack.name, pack.sealed_len);
             continue;
         }
-        let id = findings.damage(code, pack_key(&pack.name), what, Remedy::Repair);
+        let id = findings.add_damage(code, pack_key(&pack.name), message, Remedy::Repair);
         damage.add_pack(pack.name, id);
     }
     index.readmit(&repairable.keys().copied().collect());
@@ -279,29 +288,29 @@ pub(crate) fn check_unindexed_packs(
     context: &CheckContext<'_>,
     listing: &ObjectListing,
     described: &HashSet<PackName>,
-    used: Option<&HashSet<PackName>>,
+    used_packs: Option<&HashSet<PackName>>,
     may_reindex: bool,
     findings: &mut FindingCollector,
 ) -> Result<bool, CheckError> {
     let mut unindexed: Vec<PackName> =
         listing.packs.keys().filter(|name| !described.contains(*name)).copied().collect();
     unindexed.sort_unstable();
-    let is_used = |name: &PackName| used.is_some_and(|used| used.contains(name));
+    let is_used = |name: &PackName| used_packs.is_some_and(|used| used.contains(name));
     let (needed, mut unused): (Vec<PackName>, Vec<PackName>) = unindexed.into_iter().partition(is_used);
     // Skip packs that garbage collection is already going to delete.
     unused.retain(|name| !listing.gc_state.excluded.contains(name));
     // Name the packs in the text, because a finding's `paths` are reserved for lost files.
     let names = |packs: &[PackName]| packs.iter().take(5).map(pack_key).collect::<Vec<_>>().join(", ");
     if !needed.is_empty() {
-        let count = format::counted(
+        let count = format::pluralize(
             needed.len() as u64,
             "pack that snapshots need is",
             "packs that snapshots need are",
         );
-        let what = format!("{count} not in the index");
+        let message = format!("{count} not in the index");
         let reindexed = if may_reindex { reindex(context, &needed)? } else { 0 };
         let remedy = if reindexed == needed.len() { Remedy::None } else { Remedy::Repair };
-        let id = findings.damage("pack-unindexed", ObjectKind::Pack.prefix(), what, remedy);
+        let id = findings.add_damage("pack-unindexed", ObjectKind::Pack.prefix(), message, remedy);
         let text = match reindexed {
             reindexed if may_reindex && reindexed < needed.len() => {
                 format!("{} of them could not be verified", needed.len() - reindexed)
@@ -314,10 +323,10 @@ pub(crate) fn check_unindexed_packs(
         findings.add_parts(id, needed.iter().map(pack_key));
     }
     if !unused.is_empty() {
-        let count = format::counted(unused.len() as u64, "pack is", "packs are");
-        let what = format!("{count} not in the index");
-        let id = findings.warning("pack-unindexed", ObjectKind::Pack.prefix(), what, UNINDEXED_ADVICE);
-        let text = if used.is_some() { "no snapshot needs them: " } else { "" };
+        let count = format::pluralize(unused.len() as u64, "pack is", "packs are");
+        let message = format!("{count} not in the index");
+        let id = findings.add_warning("pack-unindexed", ObjectKind::Pack.prefix(), message, UNINDEXED_ADVICE);
+        let text = if used_packs.is_some() { "no snapshot needs them: " } else { "" };
         findings.explain(id, format!("{text}{}", names(&unused)));
         findings.add_parts(id, unused.iter().map(pack_key));
     }

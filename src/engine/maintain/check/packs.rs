@@ -32,7 +32,7 @@ use crate::maintain::check::{CheckContext, CheckOptions, ReadData, selection};
 use crate::pack::directory::{PackBlock, PackDirectory, PackTrailer, TRAILER_BYTES};
 use crate::pack::reader::pack_key;
 use crate::repo::read::ReadError;
-use crate::repo::read::damage::{WHOLE, part_of_block, part_of_chunk};
+use crate::repo::read::damage::{WHOLE_OBJECT, part_of_block, part_of_chunk};
 use crate::repo::read::verified::VerifiedPacks;
 use crate::repo::remedy::Remedy;
 use crate::store::archive::ArchiveStatus;
@@ -52,7 +52,7 @@ enum PackFault {
     Cold,
     Whole(&'static str, String),
     /// Part of the pack is damaged; the lost blocks are recorded separately.
-    Part(&'static str, String),
+    Partial(&'static str, String),
     Block(u32, String),
     Chunk(ChunkId),
     /// The index disagrees with the pack.
@@ -63,8 +63,8 @@ enum PackFault {
 
 struct PackResult {
     pack: PackName,
-    bytes: u64,
-    chunks: u64,
+    byte_count: u64,
+    chunk_count: u64,
     faults: Vec<PackFault>,
     has_vanished: bool,
     /// The pack's own directory, if it can be read.
@@ -76,7 +76,7 @@ struct PackResult {
 pub(crate) struct CheckProgress {
     /// Packs that were read, with their numbers of chunks and their faults. There may be no time left to find
     /// the faults again.
-    read: HashMap<PackName, (u64, Vec<PackFault>)>,
+    read_packs: HashMap<PackName, (u64, Vec<PackFault>)>,
     /// Packs that were listed, but gone when read.
     pub vanished: BTreeSet<PackName>,
     pub races: RaceDetector,
@@ -84,21 +84,21 @@ pub(crate) struct CheckProgress {
 
 impl CheckProgress {
     fn earlier_result(&self, pack: &PackRow) -> PackResult {
-        let (chunks, faults) = self.read.get(&pack.name).cloned().unwrap_or_default();
-        PackResult { chunks, faults, ..PackResult::new(pack) }
+        let (chunks, faults) = self.read_packs.get(&pack.name).cloned().unwrap_or_default();
+        PackResult { chunk_count: chunks, faults, ..PackResult::new(pack) }
     }
 
-    fn record(&mut self, read: &PackResult) {
-        if read.has_vanished {
-            self.vanished.insert(read.pack);
+    fn record(&mut self, result: &PackResult) {
+        if result.has_vanished {
+            self.vanished.insert(result.pack);
         } else {
-            self.read.insert(read.pack, (read.chunks, read.faults.clone()));
+            self.read_packs.insert(result.pack, (result.chunk_count, result.faults.clone()));
         }
     }
 }
 
 /// The subject of the check that reads packs.
-const PACKS: &str = "contents of packs";
+const PACKS_SUBJECT: &str = "contents of packs";
 
 const FALSE_INDEX_ADVICE: &str = "reads work around the wrong entries; if a key was stolen, remove it with `lifeboat key \
     remove`; the next `lifeboat prune` after this check cleans the index";
@@ -120,18 +120,18 @@ pub(crate) fn read_packs(
     let mut chosen = selection::choose_packs(context, options, listing, verified);
     chosen.retain(|pack| damage.pack_finding(&pack.name).is_none());
     if options.read_data == ReadData::Damaged {
-        let unopened =
-            if options.opens_packs { unopenable_packs(context, &chosen)? } else { BTreeSet::new() };
-        let known = &context.repository.damage().packs;
-        chosen.retain(|pack| known.contains_key(&pack.name) || unopened.contains(&pack.name));
+        let unopenable =
+            if options.checks_pack_headers { unopenable_packs(context, &chosen)? } else { BTreeSet::new() };
+        let known_damaged = &context.repository.damage().packs;
+        chosen.retain(|pack| known_damaged.contains_key(&pack.name) || unopenable.contains(&pack.name));
         if chosen.is_empty() {
             return Ok(VerifiedPacks::default());
         }
     }
-    let (attester, selected) = (PackAttester::new(context), chosen.len());
-    for (kind, what) in [(ChunkKind::Data, "contents of files"), (ChunkKind::Meta, "packs of trees")] {
+    let (attester, selected_count) = (PackAttester::new(context), chosen.len());
+    for (kind, subject) in [(ChunkKind::Data, "contents of files"), (ChunkKind::Meta, "packs of trees")] {
         if let Err(error) = context.repository.identities(kind) {
-            findings.not_checked(what, chain(&error));
+            findings.add_unchecked(subject, chain(&error));
             chosen.retain(|pack| pack.kind != kind);
         }
     }
@@ -139,9 +139,9 @@ pub(crate) fn read_packs(
     let names: Vec<PackName> = chosen.iter().map(|pack| pack.name).collect();
     let bytes = chosen.iter().map(|pack| pack.sealed_len).fold(0, u64::saturating_add);
     context.monitor.event(MonitorEvent::Total { files: chosen.len() as u64, bytes });
-    let sums = rows::index_checksums(context);
+    let checksums = rows::index_checksums(context);
     let mut intact_packs = VerifiedPacks::default();
-    for pack in chosen.extract_if(.., |pack| progress.read.contains_key(&pack.name)) {
+    for pack in chosen.extract_if(.., |pack| progress.read_packs.contains_key(&pack.name)) {
         let read = progress.earlier_result(&pack);
         if read.is_intact() {
             intact_packs.add(pack.name, context.now);
@@ -156,13 +156,13 @@ pub(crate) fn read_packs(
         1,
         || (),
         |(), at| {
-            if options.until.is_some_and(|until| Instant::now() >= until) {
+            if options.deadline.is_some_and(|until| Instant::now() >= until) {
                 return false;
             }
             let pack = &chosen[at];
             let result = context.check_interrupt().and_then(|()| {
-                let _held = budget.reserve(pack.sealed_len.saturating_mul(2));
-                read_pack(context, pack, listing, &sums)
+                let _reservation = budget.reserve(pack.sealed_len.saturating_mul(2));
+                read_pack(context, pack, listing, &checksums)
             });
             let intact_directory = result.as_ref().ok().and_then(PackResult::intact_directory);
             if let Some(directory) = intact_directory {
@@ -184,7 +184,7 @@ pub(crate) fn read_packs(
     attester.finish(context, findings);
     outcome?;
     let intact = names.iter().filter(|name| intact_packs.get(name).is_some()).count();
-    record_result(options, PackCounts { selected, readable: names.len(), intact }, findings);
+    record_result(options, PackCounts { selected: selected_count, readable: names.len(), intact }, findings);
     Ok(intact_packs)
 }
 
@@ -202,24 +202,24 @@ fn record_result(
     PackCounts { selected, readable, intact }: PackCounts,
     findings: &mut FindingCollector,
 ) {
-    let read = findings.counts.packs_read as usize;
-    let result = match read.saturating_sub(intact) {
+    let read_count = findings.counts.packs_read as usize;
+    let result = match read_count.saturating_sub(intact) {
         _ if selected == 0 => {
-            findings.remark(match options.read_data {
+            findings.add_remark(match options.read_data {
                 _ if options.max_age.is_some() => "no pack is due to be read".into(),
-                ReadData::Subset { n, m } => format!("part {n}/{m} has no pack to read"),
+                ReadData::Subset { part: n, part_count: m } => format!("part {n}/{m} has no pack to read"),
                 _ => "there is no pack to read".into(),
             });
             CheckResult::Passed
         }
         _ if readable == 0 => return,
-        _ if read == 0 => {
+        _ if read_count == 0 => {
             CheckResult::not_checked("time ran out before the first pack was read; increase --max-time")
         }
         0 => CheckResult::Passed,
-        count => CheckResult::failed(format!("{count} of the {read} packs read are not intact")),
+        count => CheckResult::failed(format!("{count} of the {read_count} packs read are not intact")),
     };
-    findings.record(CheckRecord::required(PACKS, result));
+    findings.record_check(CheckRecord::required(PACKS_SUBJECT, result));
 }
 
 /// The `packs` with a damaged header or directory, such as a pack that was overwritten. Skips packs that are in cold
@@ -227,7 +227,7 @@ fn record_result(
 fn unopenable_packs(context: &CheckContext<'_>, packs: &[PackRow]) -> Result<BTreeSet<PackName>, CheckError> {
     let repository = context.repository;
     context.monitor.event(MonitorEvent::Total { files: packs.len() as u64, bytes: 0 });
-    let found =
+    let damaged =
         parallel::try_map(repository.repository().client().concurrency(packs.len()), packs, |pack| {
             context.check_interrupt()?;
             context.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
@@ -240,13 +240,20 @@ fn unopenable_packs(context: &CheckContext<'_>, packs: &[PackRow]) -> Result<BTr
                 Err(error) => Err(CheckError::Read(error)),
             }
         })?;
-    Ok(found.into_iter().flatten().collect())
+    Ok(damaged.into_iter().flatten().collect())
 }
 
 impl PackResult {
     fn new(pack: &PackRow) -> Self {
         let (pack, bytes) = (pack.name, pack.sealed_len);
-        Self { pack, bytes, chunks: 0, faults: Vec::new(), has_vanished: false, directory: None }
+        Self {
+            pack,
+            byte_count: bytes,
+            chunk_count: 0,
+            faults: Vec::new(),
+            has_vanished: false,
+            directory: None,
+        }
     }
 
     fn intact_directory(&self) -> Option<&PackDirectory> {
@@ -270,8 +277,8 @@ pub(crate) fn report_known_damage(
         if damage.has_read(pack) || damage.pack_finding(pack).is_some() || !listing.packs.contains_key(pack) {
             continue;
         }
-        let what = "it was found damaged earlier, and was not read this time";
-        let id = findings.damage("pack-damaged", pack_key(pack), what, Remedy::Repair);
+        let message = "it was found damaged earlier, and was not read this time";
+        let id = findings.add_damage("pack-damaged", pack_key(pack), message, Remedy::Repair);
         findings.add_parts(id, bad.parts());
         damage.add_known(*pack, bad, id);
     }
@@ -285,21 +292,21 @@ fn skip_cold(
     findings: &mut FindingCollector,
 ) -> Result<(), CheckError> {
     let names: Vec<PackName> = chosen.iter().map(|pack| pack.name).collect();
-    let warmth = context.repository.warmth(&names)?;
-    let mut is_warm = warmth.iter().map(|warmth| *warmth == ArchiveStatus::Warm);
-    let before = chosen.len();
+    let archive_statuses = context.repository.archive_status(&names)?;
+    let mut is_warm = archive_statuses.iter().map(|warmth| *warmth == ArchiveStatus::Warm);
+    let count_before = chosen.len();
     let mut bytes = 0u64;
     chosen.retain(|pack| {
         let keep = is_warm.next().unwrap_or(true);
         bytes = bytes.saturating_add(if keep { 0 } else { pack.sealed_len });
         keep
     });
-    if chosen.len() < before {
-        let why = "they exist and have the right size, but their contents can only be read after \
+    if chosen.len() < count_before {
+        let reason = "they exist and have the right size, but their contents can only be read after \
             `lifeboat restore --warm-up`";
-        findings.record(CheckRecord {
-            subject: format!("{} packs ({bytes} bytes) in cold storage", before - chosen.len()),
-            result: CheckResult::not_checked(why),
+        findings.record_check(CheckRecord {
+            subject: format!("{} packs ({bytes} bytes) in cold storage", count_before - chosen.len()),
+            result: CheckResult::not_checked(reason),
             is_required: options.requires_all_selected(),
         });
     }
@@ -308,75 +315,75 @@ fn skip_cold(
 
 fn report_pack(
     context: &CheckContext<'_>,
-    read: PackResult,
+    result: PackResult,
     findings: &mut FindingCollector,
     damage: &mut DamageMap,
 ) {
     findings.counts.packs_read += 1;
-    findings.counts.pack_bytes_read += read.bytes;
-    findings.counts.chunks_read += read.chunks;
-    context.monitor.event(MonitorEvent::Advance { files: 1, bytes: read.bytes });
-    let key = pack_key(&read.pack);
-    let mut of_chunks = None;
-    if !read.faults.iter().any(|fault| matches!(fault, PackFault::Cold)) {
-        damage.mark_read(read.pack);
+    findings.counts.pack_bytes_read += result.byte_count;
+    findings.counts.chunks_read += result.chunk_count;
+    context.monitor.event(MonitorEvent::Advance { files: 1, bytes: result.byte_count });
+    let key = pack_key(&result.pack);
+    let mut chunk_finding = None;
+    if !result.faults.iter().any(|fault| matches!(fault, PackFault::Cold)) {
+        damage.mark_read(result.pack);
     }
-    if read
+    if result
         .faults
         .iter()
         .any(|fault| !matches!(fault, PackFault::Cold | PackFault::Index(_) | PackFault::SidecarMismatch))
     {
-        damage.mark_damaged(read.pack);
+        damage.mark_damaged(result.pack);
     }
-    let of_block = |fault: &PackFault| match fault {
+    let damaged_block_name = |fault: &PackFault| match fault {
         PackFault::Block(offset, _) => Some(part_of_block(*offset)),
         _ => None,
     };
-    let blocks: BTreeSet<String> = read.faults.iter().filter_map(of_block).collect();
-    for fault in read.faults {
+    let blocks: BTreeSet<String> = result.faults.iter().filter_map(damaged_block_name).collect();
+    for fault in result.faults {
         match fault {
-            PackFault::SidecarMismatch => findings.to_compare.extend(ObjectKey::new(&key)),
-            PackFault::Cold => findings.not_checked(&key, "it was moved to cold storage"),
+            PackFault::SidecarMismatch => findings.pending_sidecar_checks.extend(ObjectKey::new(&key)),
+            PackFault::Cold => findings.add_unchecked(&key, "it was moved to cold storage"),
             PackFault::Whole(code, what) => {
-                let id = findings.damage(code, key.clone(), what, Remedy::Repair);
-                findings.add_parts(id, [WHOLE.to_owned()]);
-                damage.add_pack(read.pack, id);
+                let id = findings.add_damage(code, key.clone(), what, Remedy::Repair);
+                findings.add_parts(id, [WHOLE_OBJECT.to_owned()]);
+                damage.add_pack(result.pack, id);
             }
-            PackFault::Part(code, what) => {
-                let id = findings.damage(code, key.clone(), what, Remedy::Repair);
+            PackFault::Partial(code, what) => {
+                let id = findings.add_damage(code, key.clone(), what, Remedy::Repair);
                 findings.add_parts(id, blocks.iter().cloned());
             }
             PackFault::Block(offset, what) => {
                 let what = format!("its block at {offset} is damaged: {what}");
-                let id = findings.damage("block-damaged", key.clone(), what, Remedy::Repair);
+                let id = findings.add_damage("block-damaged", key.clone(), what, Remedy::Repair);
                 findings.add_parts(id, [part_of_block(offset)]);
-                damage.add_block(read.pack, offset, id);
+                damage.add_block(result.pack, offset, id);
             }
             PackFault::Chunk(chunk) => {
-                let id = *of_chunks.get_or_insert_with(|| {
+                let id = *chunk_finding.get_or_insert_with(|| {
                     let what = "it has chunks that do not match their ids";
-                    findings.damage("chunk-mismatch", key.clone(), what, Remedy::Repair)
+                    findings.add_damage("chunk-mismatch", key.clone(), what, Remedy::Repair)
                 });
                 findings.add_parts(id, [part_of_chunk(&chunk)]);
-                damage.add_chunk(read.pack, chunk, id);
+                damage.add_chunk(result.pack, chunk, id);
             }
-            PackFault::Index(IndexMismatch { missing, spurious: invented }) => {
-                let (missing, wrong) = (missing as u64, invented.len() as u64);
+            PackFault::Index(IndexMismatch { missing_count: missing, spurious: invented }) => {
+                let (missing, spurious_count) = (missing as u64, invented.len() as u64);
                 let id = if missing > 0 {
                     let what = format!(
                         "the index lacks {} of this pack",
-                        format::counted(missing, "chunk", "chunks")
+                        format::pluralize(missing, "chunk", "chunks")
                     );
                     // This check has published the pack again, so the next one finds all its chunks.
-                    findings.damage("index-differs", key.clone(), what, Remedy::ReadData)
+                    findings.add_damage("index-differs", key.clone(), what, Remedy::ReadData)
                 } else {
                     let what = format!(
                         "the index lists {} that this pack lacks, or stores at another position",
-                        format::counted(wrong, "chunk", "chunks")
+                        format::pluralize(spurious_count, "chunk", "chunks")
                     );
-                    findings.warning("index-lies", key.clone(), what, FALSE_INDEX_ADVICE)
+                    findings.add_warning("index-lies", key.clone(), what, FALSE_INDEX_ADVICE)
                 };
-                invented.into_iter().for_each(|chunk| damage.add_chunk(read.pack, chunk, id));
+                invented.into_iter().for_each(|chunk| damage.add_chunk(result.pack, chunk, id));
             }
         }
     }
@@ -391,60 +398,64 @@ fn read_pack(
     context: &CheckContext<'_>,
     pack: &PackRow,
     listing: &ObjectListing,
-    sums: &RowChecksums,
+    checksums: &RowChecksums,
 ) -> Result<PackResult, CheckError> {
-    let mut read = PackResult::new(pack);
+    let mut result = PackResult::new(pack);
     let key = pack_key(&pack.name);
-    context.monitor.event(MonitorEvent::Current(&key));
-    let whole = |code, what: String| PackFault::Whole(code, what);
+    context.monitor.event(MonitorEvent::CurrentItem(&key));
+    let whole_pack_fault = |code, what: String| PackFault::Whole(code, what);
     let identities = match context.repository.identities(pack.kind) {
         Ok(identities) => identities,
         Err(error) => return Err(CheckError::Read(error.into())),
     };
     let object_key = ObjectKey::new(key)?;
     let has_sidecar = listing.sidecars.get(&object_key).is_some_and(|sizes| sizes.sidecar.is_some());
-    let opened = open_pack(context, pack, (&object_key, identities), has_sidecar, &mut read);
+    let opened = open_pack(context, pack, (&object_key, identities), has_sidecar, &mut result);
     let plain = match opened {
         Err(PackOpenError::Store(error)) if error.is_unreadable() => {
-            read.faults
-                .push(whole("pack-damaged", format!("the disk cannot read all of it: {}", chain(&error))));
-            find_damaged_blocks(context, pack, &mut read);
-            return Ok(read);
+            result.faults.push(whole_pack_fault(
+                "pack-damaged",
+                format!("the disk cannot read all of it: {}", chain(&error)),
+            ));
+            find_damaged_blocks(context, pack, &mut result);
+            return Ok(result);
         }
         Ok(plain) => plain,
         Err(PackOpenError::Store(error)) if error.kind() == ErrorKind::Damage => {
-            read.has_vanished = matches!(error, StoreError::NotFound { .. });
-            read.faults.push(whole("pack-missing", error.to_string()));
-            return Ok(read);
+            result.has_vanished = matches!(error, StoreError::NotFound { .. });
+            result.faults.push(whole_pack_fault("pack-missing", error.to_string()));
+            return Ok(result);
         }
         // The pack was moved to cold storage since the last query.
         Err(PackOpenError::Store(StoreError::Cold { .. })) => {
-            read.bytes = 0;
-            read.faults.push(PackFault::Cold);
-            return Ok(read);
+            result.byte_count = 0;
+            result.faults.push(PackFault::Cold);
+            return Ok(result);
         }
         Err(PackOpenError::Store(error)) => return Err(error.into()),
         Err(PackOpenError::Damaged(error)) => {
-            read.faults.push(whole("pack-damaged", format!("it does not decrypt: {}", chain(&error))));
+            result
+                .faults
+                .push(whole_pack_fault("pack-damaged", format!("it does not decrypt: {}", chain(&error))));
             // Blocks before and after the damaged part may still be intact.
-            find_damaged_blocks(context, pack, &mut read);
-            return Ok(read);
+            find_damaged_blocks(context, pack, &mut result);
+            return Ok(result);
         }
     };
     match directory_of(&plain) {
         Ok(directory) if directory.kind != pack.kind => {
-            read.faults.push(whole("pack-swapped", "it has the wrong kind of chunks".into()));
+            result.faults.push(whole_pack_fault("pack-swapped", "it has the wrong kind of chunks".into()));
         }
         Ok(directory) => {
-            if let Some(difference) = rows::compare(context, &pack.name, &directory, sums) {
-                read.faults.push(PackFault::Index(difference));
+            if let Some(difference) = rows::compare(context, &pack.name, &directory, checksums) {
+                result.faults.push(PackFault::Index(difference));
             }
-            check_blocks(context, &directory, &plain, &mut read)?;
-            read.directory = Some(directory);
+            check_blocks(context, &directory, &plain, &mut result)?;
+            result.directory = Some(directory);
         }
-        Err(what) => read.faults.push(whole("pack-damaged", what)),
+        Err(what) => result.faults.push(whole_pack_fault("pack-damaged", what)),
     }
-    Ok(read)
+    Ok(result)
 }
 
 /// The plaintext of a pack: as stored, from another replica, or reconstructed from its sidecar.
@@ -453,12 +464,12 @@ fn open_pack(
     pack: &PackRow,
     (key, identities): (&ObjectKey, &[Identity]),
     has_sidecar: bool,
-    read: &mut PackResult,
+    result: &mut PackResult,
 ) -> Result<Vec<u8>, PackOpenError> {
     let client = context.repository.repository().client();
     let open = |object: Bytes| sealed::open_owned(identities, object.into()).map_err(PackOpenError::Damaged);
     let reconstruct = || open(context.repository.fetch_repaired(pack)?).ok();
-    let fits = |object: &Bytes| {
+    let matches_sidecar = |object: &Bytes| {
         let sidecar = client.get_sidecar(key, pack.sealed_len).ok().flatten();
         sidecar.as_ref().and_then(Sidecar::parse).is_some_and(|sidecar| sidecar.matches_object(object))
     };
@@ -466,8 +477,8 @@ fn open_pack(
         |error| matches!(error, PackOpenError::Damaged(_)),
         || {
             let object = client.get_bounded(key, limits::PACK_MAX_BYTES).map_err(PackOpenError::Store)?;
-            read.faults.extend(
-                (has_sidecar && read.faults.is_empty() && !fits(&object))
+            result.faults.extend(
+                (has_sidecar && result.faults.is_empty() && !matches_sidecar(&object))
                     .then_some(PackFault::SidecarMismatch),
             );
             open(object)
@@ -494,13 +505,13 @@ fn repair_from_replicas(
     key: &ObjectKey,
     identities: &[Identity],
 ) -> Option<Vec<u8>> {
-    let whole = |body: &Bytes| {
+    let open_if_intact = |body: &Bytes| {
         let plain = sealed::open(identities, body).ok().filter(|_| body.len() as u64 == pack.sealed_len)?;
         directory_of(&plain).is_ok().then_some(plain)
     };
     let client = context.repository.repository().client();
-    let rescued = client.repair_copies(key, pack.sealed_len, &|body| whole(body).is_some())?;
-    whole(&rescued.body).filter(|_| rescued.is_everywhere)
+    let repaired = client.repair_copies(key, pack.sealed_len, &|body| open_if_intact(body).is_some())?;
+    open_if_intact(&repaired.body).filter(|_| repaired.is_on_all_replicas)
 }
 
 /// Reads the directory in a pack's plaintext.
@@ -519,7 +530,7 @@ fn check_blocks(
     context: &CheckContext<'_>,
     directory: &PackDirectory,
     plain: &[u8],
-    read: &mut PackResult,
+    result: &mut PackResult,
 ) -> Result<(), CheckError> {
     let mut decompressor = new_decompressor()?;
     let mut raw = Vec::new();
@@ -529,8 +540,8 @@ fn check_blocks(
         // `PackDirectory::decode` has checked that the blocks fill the pack up to the directory.
         let frame = &plain[start..start + block.frame_len as usize];
         match decompressor.decompress_into(frame, block.raw_len as usize, &mut raw) {
-            Ok(()) => check_chunks(context, directory.kind, block, &raw, read),
-            Err(error) => read.faults.push(PackFault::Block(block.offset, chain(&error))),
+            Ok(()) => check_chunks(context, directory.kind, block, &raw, result),
+            Err(error) => result.faults.push(PackFault::Block(block.offset, chain(&error))),
         }
     }
     Ok(())
@@ -545,32 +556,35 @@ fn check_chunks(
     kind: ChunkKind,
     block: &PackBlock,
     raw: &[u8],
-    read: &mut PackResult,
+    result: &mut PackResult,
 ) {
     let mut start = 0;
     for (id, len) in &block.chunks {
         let end = start + *len as usize;
         if !context.repository.verify(kind, id, &raw[start..end]) {
-            read.faults.push(PackFault::Chunk(*id));
+            result.faults.push(PackFault::Chunk(*id));
         }
-        read.chunks += 1;
+        result.chunk_count += 1;
         start = end;
     }
 }
 
 /// Finds the intact blocks of a damaged pack, so that not everything in it counts as lost.
-fn find_damaged_blocks(context: &CheckContext<'_>, pack: &PackRow, read: &mut PackResult) {
+fn find_damaged_blocks(context: &CheckContext<'_>, pack: &PackRow, result: &mut PackResult) {
     let repository = context.repository;
-    let mut bad: Vec<(u32, String)> = Vec::new();
+    let mut damaged_blocks: Vec<(u32, String)> = Vec::new();
     for location in block_locations(context, pack) {
         if let Err(error) = repository.read_block(&location) {
-            bad.push((location.block_offset, chain(&error)));
+            damaged_blocks.push((location.block_offset, chain(&error)));
         }
     }
-    let Some(PackFault::Whole(code, what)) = read.faults.pop() else { return };
+    let Some(PackFault::Whole(code, what)) = result.faults.pop() else { return };
     // The pack is reported in any case: the damage may be in the padding or the directory.
-    read.faults.push(PackFault::Part(code, format!("{what} ({} of its blocks are damaged)", bad.len())));
-    read.faults.extend(bad.into_iter().map(|(offset, what)| PackFault::Block(offset, what)));
+    result.faults.push(PackFault::Partial(
+        code,
+        format!("{what} ({} of its blocks are damaged)", damaged_blocks.len()),
+    ));
+    result.faults.extend(damaged_blocks.into_iter().map(|(offset, what)| PackFault::Block(offset, what)));
 }
 
 /// The blocks of a pack from its own directory, or from the index if the directory is damaged.

@@ -27,16 +27,16 @@ pub(crate) struct RaceDetector {
 }
 
 impl RaceDetector {
-    /// True if one of `found` is new, and the repository's listing digest is no longer `contents`.
-    pub(crate) fn need_another_pass(
+    /// True if one of `damaged_objects` is new, and the repository's listing digest is no longer `contents`.
+    pub(crate) fn needs_another_pass(
         &mut self,
         context: &CheckContext<'_>,
         contents: [u8; 32],
-        found: impl Iterator<Item = String>,
+        damaged_objects: impl Iterator<Item = String>,
     ) -> Result<bool, CheckError> {
-        let before = self.seen.len();
-        self.seen.extend(found);
-        if self.seen.len() == before || self.retries == RETRIES_MAX {
+        let count_before = self.seen.len();
+        self.seen.extend(damaged_objects);
+        if self.seen.len() == count_before || self.retries == RETRIES_MAX {
             return Ok(false);
         }
         self.retries += 1;

@@ -18,7 +18,7 @@ use crate::store::kind::ObjectKind;
 use crate::sys::parallel;
 
 /// Number of concurrent reads: on a remote store each record costs a round trip.
-const READERS: usize = 16;
+const CONCURRENT_READS: usize = 16;
 /// Records that checks leave for later checks. The next check can recreate them.
 const NOTES_PREFIX: &str = "checks/";
 
@@ -38,19 +38,19 @@ pub(crate) fn check_records(
         let published = keys.iter().map(ObjectKey::as_str).filter(|key| key.starts_with(RUNBOOKS_PREFIX));
         check_previously_seen(&repository.history_dir(), &published.collect(), findings);
     }
-    let read = parallel::map(READERS, &keys, |key| {
+    let errors = parallel::map(CONCURRENT_READS, &keys, |key| {
         if context.interrupt.is_set() {
             return Err(CheckError::Interrupted);
         }
         Ok(evidence::get::<serde_json::Value>(client, keyring, key).err())
     });
-    for (key, error) in keys.iter().zip(read) {
+    for (key, error) in keys.iter().zip(errors) {
         let Some(error) = error? else { continue };
-        let what = chain(&error);
+        let message = chain(&error);
         let is_damage = match error {
             EvidenceError::Store { source, .. } => match *source {
                 StoreError::Denied { .. } | StoreError::Cold { .. } => {
-                    findings.not_checked_optional("the record of a run or drill", what);
+                    findings.add_unchecked_optional("the record of a run or drill", message);
                     continue;
                 }
                 error if error.affects_one_object() => true,
@@ -65,9 +65,9 @@ pub(crate) fn check_records(
                 .strip_prefix(ObjectKind::Evidence.prefix())
                 .is_some_and(|rest| rest.starts_with(NOTES_PREFIX))
         {
-            findings.unneeded_damage("record-damaged", key.as_str(), what);
+            findings.add_unneeded_damage("record-damaged", key.as_str(), message);
         } else if is_damage {
-            findings.damage("record-damaged", key.as_str(), what, Remedy::accept(key.as_str()));
+            findings.add_damage("record-damaged", key.as_str(), message, Remedy::accept(key.as_str()));
         }
     }
     if reads_evidence { check_host_notes(context, findings) } else { Ok(()) }
@@ -80,11 +80,11 @@ fn check_host_notes(context: &CheckContext<'_>, findings: &mut FindingCollector)
     match notes::read(repository.client(), repository.keyring(), &keys) {
         Ok(read) => {
             let advice = "the note is ignored, and `lifeboat prune` deletes it; check `lifeboat host list`";
-            for (key, what) in read.invalid {
-                findings.warning("host-note-invalid", key.as_str(), what, advice);
+            for (key, message) in read.invalid {
+                findings.add_warning("host-note-invalid", key.as_str(), message, advice);
             }
         }
-        Err(error) => findings.not_checked_optional("host notes", chain(&error)),
+        Err(error) => findings.add_unchecked_optional("host notes", chain(&error)),
     }
     Ok(())
 }
@@ -92,7 +92,7 @@ fn check_host_notes(context: &CheckContext<'_>, findings: &mut FindingCollector)
 /// Reports records that this machine has seen in the repository before, and that are missing now.
 fn check_previously_seen(history_dir: &Path, published: &BTreeSet<&str>, findings: &mut FindingCollector) {
     for key in seen_published::load(history_dir).iter().filter(|key| !published.contains(key.as_str())) {
-        findings.damage(
+        findings.add_damage(
             "record-missing",
             key.as_str(),
             "this machine saw the record earlier, but it is now missing",

@@ -20,11 +20,11 @@ use crate::sys::process;
 /// Verifies and re-indexes `packs`, skipping damaged and cold ones. Returns the number re-indexed, or 0 if
 /// publishing fails, as it does in a read-only repository.
 pub(crate) fn reindex(context: &CheckContext<'_>, packs: &[PackName]) -> Result<usize, CheckError> {
-    let known: HashMap<PackName, PackRow> =
+    let rows_by_name: HashMap<PackName, PackRow> =
         context.repository.index().packs().into_iter().map(|pack| (pack.name, pack)).collect();
     let mut rows = SegmentRows::default();
     let mut count = 0;
-    for pack in packs.iter().filter_map(|name| known.get(name)) {
+    for pack in packs.iter().filter_map(|name| rows_by_name.get(name)) {
         context.check_interrupt()?;
         if !add_if_intact(context, pack, &mut rows)? {
             continue;

@@ -35,22 +35,22 @@ pub(crate) fn check_replication(
     match needs::classify_now(repository, &under_replicated, context.interrupt) {
         // List again, because a backup may still have been writing these objects.
         Ok(classified) => classified
-            .with(ObjectNeed::Needed)
+            .keys_with(ObjectNeed::Needed)
             .intersection(&under_replicated_objects(client)?)
             .for_each(|key| {
-                let (what, remedy) = ("too few replicas have it", Remedy::Sync { replica: None });
-                match code(ObjectKind::of(key)) {
-                    Some(code) => findings.damage(code, key, what, remedy),
-                    None => findings.warning("record-thin", key, what, &remedy.advice(None)),
+                let (message, remedy) = ("too few replicas have it", Remedy::Sync { replica: None });
+                match finding_code(ObjectKind::of(key)) {
+                    Some(code) => findings.add_damage(code, key, message, remedy),
+                    None => findings.add_warning("record-thin", key, message, &remedy.advice(None)),
                 };
             }),
-        Err(error) => findings.not_checked_optional("objects on too few replicas", chain(&error)),
+        Err(error) => findings.add_unchecked_optional("objects on too few replicas", chain(&error)),
     }
     Ok(())
 }
 
 /// The code of the damage; `None` if every snapshot can be restored without the object.
-fn code(kind: ObjectKind) -> Option<&'static str> {
+fn finding_code(kind: ObjectKind) -> Option<&'static str> {
     match kind {
         ObjectKind::Pack => Some("pack-thin"),
         ObjectKind::Log => Some("wal-thin"),

@@ -26,7 +26,7 @@ const UNPROVEN: &str = "too few replicas responded to determine whether anything
 /// Maximum snapshots and paths listed per finding; the rest are only counted.
 const LISTED_MAX: usize = 20;
 /// Maximum lost files listed; the rest are only counted.
-const LOST_MAX: usize = 1000;
+const LOST_FILES_MAX: usize = 1000;
 /// Maximum findings kept; the rest are only counted.
 const FINDINGS_MAX: usize = 10_000;
 
@@ -105,11 +105,11 @@ impl CheckFinding {
         if self.parts.is_empty() { [self.what.clone()].into() } else { self.parts.clone() }
     }
 
-    fn is_accepted(&self, known: &KnownDamage) -> bool {
+    fn is_accepted(&self, known_damage: &KnownDamage) -> bool {
         if self.parts.is_empty() {
-            known.has_accepted_description(&self.acceptance_key(), &self.what)
+            known_damage.has_accepted_description(&self.acceptance_key(), &self.what)
         } else {
-            known.has_accepted(&self.acceptance_key(), &self.parts)
+            known_damage.has_accepted(&self.acceptance_key(), &self.parts)
         }
     }
 }
@@ -197,23 +197,24 @@ pub struct PackVerification {
 impl CheckReport {
     /// Accepts the present damage of `object`; returns false if there is none.
     pub fn accept(&mut self, object: &str) -> bool {
-        let mut is_any = false;
-        let follows = |key: &String| self.successors.iter().any(|(lost, next)| lost == object && next == key);
+        let mut has_match = false;
+        let is_successor =
+            |key: &String| self.successors.iter().any(|(lost, next)| lost == object && next == key);
         let remedy = Remedy::accept(object);
-        let is_meant = |one: &&CheckFinding| {
+        let matches_object = |one: &&CheckFinding| {
             let is_below = object.ends_with('/') && one.object.starts_with(object);
             one.object == object
                 || one.remedy == remedy
-                || one.code == "chain-gap" && follows(&one.object)
+                || one.code == "chain-gap" && is_successor(&one.object)
                 || one.code == "snapshot-unlisted" && is_below
         };
-        for finding in self.findings.iter().filter(is_meant) {
+        for finding in self.findings.iter().filter(matches_object) {
             let parts = self.known.accepted.entry(finding.acceptance_key()).or_default();
             parts.extend(finding.damaged_parts());
             parts.extend(finding.witnesses.iter().cloned());
-            is_any = true;
+            has_match = true;
         }
-        is_any
+        has_match
     }
 
     /// Marks the findings that somebody has accepted.
@@ -233,8 +234,8 @@ impl CheckReport {
 
     /// The first remedy to apply for the findings that have not been accepted.
     pub fn remedy(&self) -> Remedy {
-        let open = self.findings.iter().filter(|one| one.severity != CheckSeverity::Accepted);
-        Remedy::first(open.map(|one| one.remedy.clone()))
+        let unaccepted = self.findings.iter().filter(|one| one.severity != CheckSeverity::Accepted);
+        Remedy::most_urgent(unaccepted.map(|one| one.remedy.clone()))
     }
 
     /// True if all damage was found by reading pack contents, in this run or an earlier one.
@@ -253,7 +254,7 @@ impl CheckReport {
             (self.lost_file_count, "file has lost data", "files have lost data"),
         ];
         let lost = parts.iter().filter(|(count, ..)| *count > 0);
-        let lost: Vec<String> = lost.map(|(count, one, many)| format::counted(*count, one, many)).collect();
+        let lost: Vec<String> = lost.map(|(count, one, many)| format::pluralize(*count, one, many)).collect();
         if self.findings.iter().any(|one| one.code == "no-snapshot") {
             return "nothing can be restored".into();
         }
@@ -268,7 +269,7 @@ impl CheckReport {
     /// The parts that were not checked, each with the reason.
     pub fn unchecked(&self) -> Vec<String> {
         let text =
-            |check: &CheckRecord| format!("{}: {}", check.subject, check.result.why().unwrap_or_default());
+            |check: &CheckRecord| format!("{}: {}", check.subject, check.result.reason().unwrap_or_default());
         self.checks.iter().filter(|check| check.is_not_checked()).map(text).collect()
     }
 
@@ -303,7 +304,7 @@ pub struct ReadCoverage {
 
 #[derive(Debug, Default)]
 pub(crate) struct FindingCollector {
-    list: Vec<CheckFinding>,
+    findings: Vec<CheckFinding>,
     last_snapshot: Vec<Option<String>>,
     damage_count: u64,
     warning_count: u64,
@@ -316,11 +317,11 @@ pub(crate) struct FindingCollector {
     /// See [`CheckReport::successors`].
     pub successors: Vec<(String, String)>,
     /// Snapshots that any finding affects.
-    affected: BTreeSet<SnapshotId>,
+    affected_snapshots: BTreeSet<SnapshotId>,
     /// Findings about locations that hold the only readable copy of a needed chunk.
     salvaged: HashSet<FindingId>,
     /// Packs and WAL files that are still to be compared with their sidecars.
-    pub to_compare: HashSet<ObjectKey>,
+    pub pending_sidecar_checks: HashSet<ObjectKey>,
     /// Whether the key's role cannot read snapshots.
     pub lacks_key: bool,
     /// See [`CheckReport::withheld`].
@@ -329,36 +330,41 @@ pub(crate) struct FindingCollector {
 }
 
 impl FindingCollector {
-    pub(crate) fn damage(
+    pub(crate) fn add_damage(
         &mut self,
         code: &'static str,
         object: impl Into<String>,
-        what: impl Into<String>,
+        message: impl Into<String>,
         remedy: Remedy,
     ) -> FindingId {
         self.damage_count += 1;
-        self.add(CheckSeverity::Damage, code, object.into(), what.into(), remedy.advice(None), remedy)
+        self.add(CheckSeverity::Damage, code, object.into(), message.into(), remedy.advice(None), remedy)
     }
 
     /// Reports a damaged object that nothing needs.
-    pub(crate) fn unneeded_damage(&mut self, code: &'static str, object: &str, what: String) -> FindingId {
-        let id = self.damage(code, object, what, Remedy::Repair);
-        if let Some(finding) = self.list.get_mut(id as usize).filter(|finding| finding.object == object) {
+    pub(crate) fn add_unneeded_damage(
+        &mut self,
+        code: &'static str,
+        object: &str,
+        message: String,
+    ) -> FindingId {
+        let id = self.add_damage(code, object, message, Remedy::Repair);
+        if let Some(finding) = self.findings.get_mut(id as usize).filter(|finding| finding.object == object) {
             finding.is_useless = true;
         }
         id
     }
 
     /// Reports something that is worth knowing, and needs no remedy.
-    pub(crate) fn warning(
+    pub(crate) fn add_warning(
         &mut self,
         code: &'static str,
         object: impl Into<String>,
-        what: impl Into<String>,
+        message: impl Into<String>,
         advice: &str,
     ) -> FindingId {
         self.warning_count += 1;
-        self.add(CheckSeverity::Warning, code, object.into(), what.into(), advice.into(), Remedy::None)
+        self.add(CheckSeverity::Warning, code, object.into(), message.into(), advice.into(), Remedy::None)
     }
 
     fn add(
@@ -370,13 +376,13 @@ impl FindingCollector {
         advice: String,
         remedy: Remedy,
     ) -> FindingId {
-        if self.list.len() >= FINDINGS_MAX {
+        if self.findings.len() >= FINDINGS_MAX {
             // Past the limit, a finding is only counted; its consequences go to the last listed finding.
             return FINDINGS_MAX as u32 - 1;
         }
         let consequence = Consequence::default();
         let (parts, witnesses) = (BTreeSet::new(), BTreeSet::new());
-        self.list.push(CheckFinding {
+        self.findings.push(CheckFinding {
             severity,
             code,
             object,
@@ -390,32 +396,32 @@ impl FindingCollector {
             witnesses,
         });
         self.last_snapshot.push(None);
-        self.list.len() as u32 - 1
+        self.findings.len() as u32 - 1
     }
 
     pub(crate) fn explain(&mut self, finding: FindingId, text: impl Into<String>) {
-        if let Some(finding) = self.list.get_mut(finding as usize) {
+        if let Some(finding) = self.findings.get_mut(finding as usize) {
             finding.consequence.text = text.into();
         }
     }
 
     /// Records which parts of the object `finding` covers. Each part needs a unique name.
     pub(crate) fn add_parts(&mut self, finding: FindingId, parts: impl IntoIterator<Item = String>) {
-        if let Some(finding) = self.list.get_mut(finding as usize) {
+        if let Some(finding) = self.findings.get_mut(finding as usize) {
             finding.parts.extend(parts);
         }
     }
 
     /// Adds notes to be saved if `finding` is accepted.
     pub(crate) fn add_witnesses(&mut self, finding: FindingId, witnesses: impl IntoIterator<Item = String>) {
-        if let Some(finding) = self.list.get_mut(finding as usize) {
+        if let Some(finding) = self.findings.get_mut(finding as usize) {
             finding.witnesses.extend(witnesses);
         }
     }
 
     /// The findings that somebody has accepted.
     pub(crate) fn accepted(&self, known: &KnownDamage) -> HashSet<FindingId> {
-        let accepted = self.list.iter().enumerate().filter(|(_, finding)| finding.is_accepted(known));
+        let accepted = self.findings.iter().enumerate().filter(|(_, finding)| finding.is_accepted(known));
         accepted.map(|(at, _)| at as FindingId).collect()
     }
 
@@ -426,8 +432,8 @@ impl FindingCollector {
             return;
         }
         *last = Some(snapshot.to_owned());
-        self.affected.extend(SnapshotId::parse(snapshot));
-        let consequence = &mut self.list[finding as usize].consequence;
+        self.affected_snapshots.extend(SnapshotId::parse(snapshot));
+        let consequence = &mut self.findings[finding as usize].consequence;
         consequence.snapshot_count += 1;
         if consequence.snapshots.len() < LISTED_MAX {
             consequence.snapshots.push(snapshot.to_owned());
@@ -436,14 +442,14 @@ impl FindingCollector {
 
     /// Records which `snapshots` are damaged, and clears the acceptance for lost records that have reappeared.
     /// A stale acceptance would hide the next loss.
-    pub(crate) fn update_known(&self, known: &mut KnownDamage, snapshots: &[Snapshot]) {
+    pub(crate) fn update_known_damage(&self, known: &mut KnownDamage, snapshots: &[Snapshot]) {
         known.snapshots =
-            snapshots.iter().map(|one| one.id).filter(|id| self.affected.contains(id)).collect();
-        let found: HashSet<String> = self.list.iter().map(CheckFinding::acceptance_key).collect();
-        let is_of_record = |key: &str| {
+            snapshots.iter().map(|one| one.id).filter(|id| self.affected_snapshots.contains(id)).collect();
+        let current_keys: HashSet<String> = self.findings.iter().map(CheckFinding::acceptance_key).collect();
+        let is_snapshot_record_key = |key: &str| {
             ["snapshot-missing ", "snapshot-unlisted ", "chain-gap "].iter().any(|code| key.starts_with(code))
         };
-        known.accepted.retain(|key, _| !is_of_record(key) || found.contains(key));
+        known.accepted.retain(|key, _| !is_snapshot_record_key(key) || current_keys.contains(key));
     }
 
     /// Records that `snapshot` is completely lost because of `finding`.
@@ -455,50 +461,50 @@ impl FindingCollector {
 
     /// Records that the entry at `path` is wholly or partly lost because of `finding`.
     pub(crate) fn add_affected_path(&mut self, finding: FindingId, path: &str) {
-        let Some(found) = self.list.get_mut(finding as usize) else { return };
-        found.consequence.path_count += 1;
-        if found.consequence.paths.len() < LISTED_MAX {
-            found.consequence.paths.push(path.to_owned());
+        let Some(entry) = self.findings.get_mut(finding as usize) else { return };
+        entry.consequence.path_count += 1;
+        if entry.consequence.paths.len() < LISTED_MAX {
+            entry.consequence.paths.push(path.to_owned());
         }
     }
 
     /// Records that a snapshot needs a chunk that can only be salvaged from the location of `finding`.
-    pub(crate) fn needs_salvage(&mut self, finding: FindingId) {
+    pub(crate) fn mark_needs_salvage(&mut self, finding: FindingId) {
         self.salvaged.insert(finding);
     }
 
     /// Adds a file that cannot be restored completely.
     pub(crate) fn add_lost_file(&mut self, snapshot: &str, path: &str, finding: FindingId) {
         self.lost_file_count += 1;
-        if self.lost_files.len() < LOST_MAX {
+        if self.lost_files.len() < LOST_FILES_MAX {
             let why = self
-                .list
+                .findings
                 .get(finding as usize)
                 .map_or_else(String::new, |finding| format!("{}: {}", finding.object, finding.what));
             self.lost_files.push(LostFile { snapshot: snapshot.into(), path: path.into(), why });
         }
     }
 
-    pub(crate) fn remark(&mut self, text: String) {
+    pub(crate) fn add_remark(&mut self, text: String) {
         self.remarks.push(text);
     }
 
-    pub(crate) fn record(&mut self, check: CheckRecord) {
+    pub(crate) fn record_check(&mut self, check: CheckRecord) {
         self.checks.push(check);
     }
 
     /// Adds a part that could not be checked, although it was asked for.
-    pub(crate) fn not_checked(&mut self, subject: &str, why: impl Into<String>) {
-        self.record(CheckRecord::required(subject, CheckResult::not_checked(why)));
+    pub(crate) fn add_unchecked(&mut self, subject: &str, reason: impl Into<String>) {
+        self.record_check(CheckRecord::required(subject, CheckResult::not_checked(reason)));
     }
 
     /// Adds a part that could not be checked, and that no restore needs.
-    pub(crate) fn not_checked_optional(&mut self, subject: &str, why: impl Into<String>) {
-        self.record(CheckRecord::optional(subject, CheckResult::not_checked(why)));
+    pub(crate) fn add_unchecked_optional(&mut self, subject: &str, reason: impl Into<String>) {
+        self.record_check(CheckRecord::optional(subject, CheckResult::not_checked(reason)));
     }
 
     pub(crate) fn damaged_objects(&self) -> impl Iterator<Item = String> {
-        self.list
+        self.findings
             .iter()
             .filter(|finding| finding.severity == CheckSeverity::Damage)
             .map(|finding| finding.object.clone())
@@ -506,37 +512,39 @@ impl FindingCollector {
 
     /// Downgrades harmless damage to warnings; call after checking all trees. Applies to missing or `known`
     /// damaged packs whose contents were stored again. Also applies to segments, unless the index lacks
-    /// entries that snapshots need (`lacks_index`).
+    /// entries that snapshots need (`is_index_incomplete`).
     pub(crate) fn downgrade_harmless(
         &mut self,
         known: &KnownDamage,
-        used: &HashSet<PackName>,
-        lacks_index: bool,
+        used_packs: &HashSet<PackName>,
+        is_index_incomplete: bool,
     ) {
-        let lacks_index = lacks_index || self.list.iter().any(|finding| finding.code == "chunk-missing");
-        let costly = self.list.iter().filter(|finding| finding.consequence.snapshot_count > 0);
-        let costly: HashSet<String> = costly.map(|finding| finding.object.clone()).collect();
-        let salvaged = self.salvaged.iter().filter_map(|finding| self.list.get(*finding as usize));
+        let is_index_incomplete =
+            is_index_incomplete || self.findings.iter().any(|finding| finding.code == "chunk-missing");
+        let harmful = self.findings.iter().filter(|finding| finding.consequence.snapshot_count > 0);
+        let harmful_objects: HashSet<String> = harmful.map(|finding| finding.object.clone()).collect();
+        let salvaged = self.salvaged.iter().filter_map(|finding| self.findings.get(*finding as usize));
         let salvaged: HashSet<String> = salvaged.map(|finding| finding.object.clone()).collect();
-        for finding in &mut self.list {
-            if salvaged.contains(&finding.object) && !costly.contains(&finding.object) {
+        for finding in &mut self.findings {
+            if salvaged.contains(&finding.object) && !harmful_objects.contains(&finding.object) {
                 finding.consequence.text = SALVAGEABLE.into();
                 continue;
             }
             let is_known = || pack_name(&finding.object).is_some_and(|name| known.packs.contains_key(&name));
-            let is_over = match finding.code {
+            let may_downgrade = match finding.code {
                 "pack-missing" => true,
                 // Readers may cope with the wrong length, but `prune` does not.
-                "pack-size" => pack_name(&finding.object).is_some_and(|name| !used.contains(&name)),
+                "pack-size" => pack_name(&finding.object).is_some_and(|name| !used_packs.contains(&name)),
                 "pack-damaged" | "pack-swapped" | "block-damaged" | "chunk-mismatch" => is_known(),
-                "segment-damaged" | "segment-chain" | "snapshot-segments" => !lacks_index,
+                "segment-damaged" | "segment-chain" | "snapshot-segments" => !is_index_incomplete,
                 _ => false,
             };
             let consequence = &mut finding.consequence;
-            let costs = consequence.snapshot_count + consequence.path_count;
-            if finding.severity == CheckSeverity::Damage && is_over && costs == 0 {
+            let affected_count = consequence.snapshot_count + consequence.path_count;
+            if finding.severity == CheckSeverity::Damage && may_downgrade && affected_count == 0 {
                 finding.severity = CheckSeverity::Warning;
-                consequence.text = if costly.contains(&finding.object) { "" } else { NO_LOSS }.into();
+                consequence.text =
+                    if harmful_objects.contains(&finding.object) { "" } else { NO_LOSS }.into();
                 // `prune` refuses a segment that it cannot read, even if nothing needs it.
                 if !finding.is_useless {
                     finding.set_remedy(Remedy::None);
@@ -549,8 +557,8 @@ impl FindingCollector {
 
     /// Adjusts the findings while `replica` is unreachable: it may have what the others lack, so no remedy discards
     /// anything until it is back. If `is_unsure`, too few replicas responded to report anything as missing.
-    pub(crate) fn allow_for_offline_replica(&mut self, replica: &str, is_unsure: bool) {
-        for finding in self.list.iter_mut().filter(|finding| finding.severity == CheckSeverity::Damage) {
+    pub(crate) fn adjust_for_offline_replica(&mut self, replica: &str, is_unsure: bool) {
+        for finding in self.findings.iter_mut().filter(|finding| finding.severity == CheckSeverity::Damage) {
             let is_unproven = is_unsure && finding.is_missing_object();
             if is_unproven || finding.remedy.needs_decision() {
                 finding.set_remedy(Remedy::Sync { replica: Some(replica.into()) });
@@ -574,7 +582,7 @@ impl FindingCollector {
         CheckReport {
             schema: CHECK_SCHEMA,
             mendable_count: self.repairable_objects().count() as u64,
-            findings: self.list,
+            findings: self.findings,
             damage_count: self.damage_count,
             warning_count: self.warning_count,
             remarks: self.remarks,

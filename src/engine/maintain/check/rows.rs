@@ -16,7 +16,7 @@ pub(crate) type RowChecksums = HashMap<PackName, (u64, u64)>;
 #[derive(Clone, Debug)]
 pub(crate) struct IndexMismatch {
     /// Number of the pack's chunks that the index omits or lists at the wrong position.
-    pub missing: usize,
+    pub missing_count: usize,
     /// Chunks that the index lists for the pack, but the pack does not contain.
     pub spurious: Vec<ChunkId>,
 }
@@ -49,37 +49,40 @@ pub(crate) fn compare(
     sums: &RowChecksums,
 ) -> Option<IndexMismatch> {
     let (mut count, mut sum) = (0u64, 0u64);
-    let mut held: HashSet<(ChunkId, u32, u32, u32)> = HashSet::new();
+    let mut pack_rows: HashSet<(ChunkId, u32, u32, u32)> = HashSet::new();
     for block in &directory.blocks {
         let mut offset = 0u32;
         for (id, len) in &block.chunks {
             count += 1;
             sum = sum.wrapping_add(row_hash(id, block.offset, offset, *len));
-            held.insert((*id, block.offset, offset, *len));
+            pack_rows.insert((*id, block.offset, offset, *len));
             // `PackDirectory::decode` has checked that the lengths add up to the block's.
             offset = offset.saturating_add(*len);
         }
     }
-    let (indexed, indexed_sum) = sums.get(pack).copied().unwrap_or_default();
+    let (indexed_count, indexed_sum) = sums.get(pack).copied().unwrap_or_default();
     // Several segments may describe the same pack, each completely.
-    let times = indexed.checked_div(count).unwrap_or(1);
-    if times > 0 && indexed == count * times && indexed_sum == sum.wrapping_mul(times) {
+    let copy_count = indexed_count.checked_div(count).unwrap_or(1);
+    if copy_count > 0 && indexed_count == count * copy_count && indexed_sum == sum.wrapping_mul(copy_count) {
         return None;
     }
-    let (mut seen, mut wrong) = (HashSet::new(), HashSet::new());
+    let (mut seen, mut spurious) = (HashSet::new(), HashSet::new());
     context.repository.index().for_each(|id, location| {
         let row = (*id, location.block_offset, location.offset, location.len);
         if location.pack == *pack {
-            if held.contains(&row) {
+            if pack_rows.contains(&row) {
                 seen.insert(row)
             } else {
-                wrong.insert(*id)
+                spurious.insert(*id)
             };
         }
     });
     // A chunk listed at the wrong position is not spurious: the pack does contain it.
-    for (id, ..) in &held {
-        wrong.remove(id);
+    for (id, ..) in &pack_rows {
+        spurious.remove(id);
     }
-    Some(IndexMismatch { missing: held.len() - seen.len(), spurious: wrong.into_iter().collect() })
+    Some(IndexMismatch {
+        missing_count: pack_rows.len() - seen.len(),
+        spurious: spurious.into_iter().collect(),
+    })
 }

@@ -38,7 +38,7 @@ pub(crate) type SessionSegments = HashMap<SnapshotId, Vec<SegmentLink>>;
 pub(crate) struct PublishedSegments {
     pub sessions: SessionSegments,
     /// Packs that these segments describe. Excludes packs known only to this machine's cache.
-    pub described: HashSet<PackName>,
+    pub described_packs: HashSet<PackName>,
     /// True if maintainers have merged and deleted segments. A segment may then be missing, as long as every
     /// chunk can be found.
     pub is_merged: bool,
@@ -51,20 +51,21 @@ pub(crate) fn check_segments(
 ) -> Result<PublishedSegments, CheckError> {
     let (mut sessions, mut described) = (SessionSegments::new(), HashSet::new());
     let mut is_cache_valid = true;
-    let mut cached: HashMap<PackName, u64> = HashMap::new();
+    let mut cached_checksums: HashMap<PackName, u64> = HashMap::new();
     context
         .repository
         .index()
-        .for_each(|id, location| add_row(cached.entry(location.pack).or_default(), id, location));
+        .for_each(|id, location| add_row(cached_checksums.entry(location.pack).or_default(), id, location));
     let mut is_merged = listing.gc_state.epoch.settled > 0;
     let bytes = listing.segments.iter().map(|(_, size)| size).sum();
     context.monitor.event(MonitorEvent::Total { files: listing.segments.len() as u64, bytes });
     for (name, size) in &listing.segments {
         context.check_interrupt()?;
         let key = segment_key(name);
-        context.monitor.event(MonitorEvent::Current(&key));
+        context.monitor.event(MonitorEvent::CurrentItem(&key));
         if let Some((segment, hash)) = read_segment(context, &key, findings)? {
-            is_cache_valid &= compare_with_cache(context, (listing, &cached), &key, &segment, findings)?;
+            is_cache_valid &=
+                compare_with_cache(context, (listing, &cached_checksums), &key, &segment, findings)?;
             described.extend(segment.rows.packs.iter().map(|pack| pack.name));
             let header = &segment.header;
             if header.publisher.is_some() {
@@ -79,7 +80,7 @@ pub(crate) fn check_segments(
     }
     if !is_cache_valid {
         context.repository.index().rebuild().map_err(|error| CheckError::Read(error.into()))?;
-        findings.remark("the local index cache was wrong and was rebuilt".into());
+        findings.add_remark("the local index cache was wrong and was rebuilt".into());
     }
     for links in sessions.values_mut() {
         links.sort_by_key(|link| (link.number, link.name));
@@ -87,7 +88,7 @@ pub(crate) fn check_segments(
             check_chain(links, findings);
         }
     }
-    Ok(PublishedSegments { sessions, described, is_merged })
+    Ok(PublishedSegments { sessions, described_packs: described, is_merged })
 }
 
 fn read_segment(
@@ -96,8 +97,8 @@ fn read_segment(
     findings: &mut FindingCollector,
 ) -> Result<Option<(Segment, ObjectHash)>, CheckError> {
     let repository = context.repository.repository();
-    let mut damaged = |what: String| {
-        let id = findings.unneeded_damage("segment-damaged", key, what);
+    let mut report_damage = |what: String| {
+        let id = findings.add_unneeded_damage("segment-damaged", key, what);
         findings.explain(id, "packs that only this segment describes must be searched one by one");
     };
     let object_key = ObjectKey::new(key)?;
@@ -112,10 +113,10 @@ fn read_segment(
         // Garbage collection has merged and removed the segment since the listing.
         Err(VerifiedReadError::Store(StoreError::NotFound { .. })) => {}
         Err(VerifiedReadError::Store(error)) if error.kind() == ErrorKind::Damage => {
-            damaged(error.to_string());
+            report_damage(error.to_string());
         }
         Err(VerifiedReadError::Store(error)) => return Err(error.into()),
-        Err(VerifiedReadError::Damaged(what)) => damaged(what),
+        Err(VerifiedReadError::Damaged(what)) => report_damage(what),
     }
     Ok(None)
 }
@@ -135,11 +136,11 @@ fn compare_with_cache(
     let location_of = |chunk: &ChunkRow| {
         ChunkLocation::join(&rows.packs[pack_of(chunk)], &rows.blocks[chunk.block as usize], chunk)
     };
-    let (mut impossible, mut is_valid, mut sums) = (0u64, true, vec![0; rows.packs.len()]);
+    let (mut invalid_row_count, mut is_valid, mut sums) = (0u64, true, vec![0; rows.packs.len()]);
     for chunk in &rows.chunks {
         match location_of(chunk) {
             Some(location) => add_row(&mut sums[pack_of(chunk)], &chunk.id, &location),
-            None => impossible += 1,
+            None => invalid_row_count += 1,
         }
     }
     // Look-ups skip missing packs. The sums also differ if several segments describe a pack.
@@ -155,9 +156,9 @@ fn compare_with_cache(
                 .contains(&location);
         }
     }
-    if impossible > 0 {
-        let what = format!("{impossible} of its rows contradict each other");
-        findings.damage("segment-damaged", key, what, Remedy::Repair);
+    if invalid_row_count > 0 {
+        let message = format!("{invalid_row_count} of its rows contradict each other");
+        findings.add_damage("segment-damaged", key, message, Remedy::Repair);
     }
     Ok(is_valid)
 }
@@ -175,16 +176,16 @@ fn check_chain(links: &[SegmentLink], findings: &mut FindingCollector) {
     for link in links {
         let key = segment_key(&link.name);
         if link.number != expected.0 {
-            let what = if link.number < expected.0 {
+            let message = if link.number < expected.0 {
                 format!("its session has two segments of number {}", link.number)
             } else {
                 format!("the segments {} to {} of its session are missing", expected.0, link.number - 1)
             };
-            let id = findings.damage("segment-chain", key, what, Remedy::Repair);
+            let id = findings.add_damage("segment-chain", key, message, Remedy::Repair);
             findings.explain(id, "packs that only these segments described must be searched one by one");
         } else if link.previous != expected.1 {
-            let what = "it does not follow the preceding segment of its session";
-            findings.damage("segment-chain", key, what, Remedy::Repair);
+            let message = "it does not follow the preceding segment of its session";
+            findings.add_damage("segment-chain", key, message, Remedy::Repair);
         }
         expected = (link.number.saturating_add(1), Some(link.hash));
     }

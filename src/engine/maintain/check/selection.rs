@@ -41,8 +41,8 @@ pub(crate) fn measure_coverage(
     listing: &ObjectListing,
     verified: &VerifiedPacks,
 ) -> ReadCoverage {
-    let part = if options.is_shard { options.read_data } else { ReadData::All };
-    let mut packs = packs_in_use(context, listing, part);
+    let selection = if options.is_shard { options.read_data } else { ReadData::All };
+    let mut packs = packs_in_use(context, listing, selection);
     // A damaged pack never counts as read. Once its data is stored again, it only waits for a prune.
     packs.retain(|pack| !context.repository.damage().packs.contains_key(&pack.name));
     let times: Vec<Option<Timestamp>> =
@@ -58,7 +58,7 @@ pub(crate) fn measure_coverage(
 }
 
 /// Packs that are stored, in the index, and not about to be deleted.
-fn packs_in_use(context: &CheckContext<'_>, listing: &ObjectListing, part: ReadData) -> Vec<PackRow> {
+fn packs_in_use(context: &CheckContext<'_>, listing: &ObjectListing, selection: ReadData) -> Vec<PackRow> {
     let mut packs = context.repository.index().packs();
     packs.retain(|pack| {
         listing.packs.get(&pack.name) == Some(&pack.sealed_len)
@@ -67,32 +67,32 @@ fn packs_in_use(context: &CheckContext<'_>, listing: &ObjectListing, part: ReadD
     // If segments disagree about a pack's kind, go by its name, in which honest writers encode the kind.
     packs.sort_by_key(|pack| (pack.name, is_meta_name(&pack.name) != (pack.kind == ChunkKind::Meta)));
     packs.dedup_by_key(|pack| pack.name);
-    select(part, packs, |pack| (pack.name, pack.sealed_len))
+    select(selection, packs, |pack| (pack.name, pack.sealed_len))
 }
 
 fn last_read(context: &CheckContext<'_>, verified: &VerifiedPacks, pack: &PackName) -> Option<Timestamp> {
     verified.get(pack).filter(|time| time.seconds <= context.now.seconds + CLOCK_SKEW_MAX_SECONDS)
 }
 
-fn is_due(context: &CheckContext<'_>, last: Option<Timestamp>, max_age: Duration) -> bool {
+fn is_due(context: &CheckContext<'_>, last_read_time: Option<Timestamp>, max_age: Duration) -> bool {
     let max_age = i64::try_from(max_age.as_secs()).unwrap_or(i64::MAX);
-    last.is_none_or(|time| time.seconds < context.now.seconds.saturating_sub(max_age))
+    last_read_time.is_none_or(|time| time.seconds < context.now.seconds.saturating_sub(max_age))
 }
 
-/// The `objects` that `part` asks for. `describe` gives the name and the size in bytes of each.
+/// The `objects` that `selection` asks for. `describe` gives the name and the size in bytes of each.
 ///
 /// A percentage is a minimum for both count and bytes: otherwise it could select nothing, or only small objects.
 pub(super) fn select<T>(
-    part: ReadData,
+    selection: ReadData,
     mut objects: Vec<T>,
     describe: impl Fn(&T) -> (PackName, u64),
 ) -> Vec<T> {
-    let ReadData::Percent { percent, seed } = part else {
-        objects.retain(|object| is_selected(part, &describe(object).0));
+    let ReadData::Percent { percent, seed } = selection else {
+        objects.retain(|object| is_selected(selection, &describe(object).0));
         return objects;
     };
     objects.sort_by_cached_key(|object| rank(&describe(object).0, seed));
-    let share = |whole: f64| whole * percent / 100.0;
+    let share = |total: f64| total * percent / 100.0;
     let size = |object: &T| describe(object).1 as f64;
     let (count_min, bytes_min) = (share(objects.len() as f64), share(objects.iter().map(size).sum()));
     let (mut count, mut bytes) = (0.0, 0.0);
@@ -104,12 +104,14 @@ pub(super) fn select<T>(
     objects
 }
 
-/// Whether `part` selects the object `name`, regardless of other objects. A percentage is then a probability.
-pub(super) fn is_selected(part: ReadData, name: &PackName) -> bool {
-    match part {
+/// Whether `selection` selects the object `name`, regardless of other objects. A percentage is then a probability.
+pub(super) fn is_selected(selection: ReadData, name: &PackName) -> bool {
+    match selection {
         ReadData::None => false,
         ReadData::All | ReadData::Damaged => true,
-        ReadData::Subset { n, m } => rank(name, 0) % u64::from(m.max(1)) == u64::from(n.saturating_sub(1)),
+        ReadData::Subset { part: n, part_count: m } => {
+            rank(name, 0) % u64::from(m.max(1)) == u64::from(n.saturating_sub(1))
+        }
         ReadData::Percent { percent, seed } => (rank(name, seed) as f64) < percent / 100.0 * u64::MAX as f64,
     }
 }
@@ -139,7 +141,8 @@ mod tests {
     #[test]
     fn the_subsets_are_all_of_the_packs_and_none_twice() {
         for name in names() {
-            let hits = (1..=7).filter(|n| is_selected(ReadData::Subset { n: *n, m: 7 }, &name)).count();
+            let hits =
+                (1..=7).filter(|n| is_selected(ReadData::Subset { part: *n, part_count: 7 }, &name)).count();
             assert_eq!(hits, 1);
         }
     }

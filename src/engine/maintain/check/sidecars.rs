@@ -25,54 +25,55 @@ pub(crate) fn check_sidecars(
     context: &CheckContext<'_>,
     options: &CheckOptions,
     listing: &ObjectListing,
-    used: Option<&HashSet<PackName>>,
+    used_packs: Option<&HashSet<PackName>>,
     findings: &mut FindingCollector,
 ) -> Result<RepairLog, CheckError> {
     let inspector = SidecarInspector::new(context.repository);
     let mut repairs =
         if context.is_historical { RepairLog::default() } else { context.repository.damage().mended.clone() };
-    repairs.merge(&options.wear);
-    let waiting: BTreeSet<ObjectKey> =
+    repairs.merge(&options.repair_log);
+    let unrepaired: BTreeSet<ObjectKey> =
         repairs.unrepaired().filter(|_| !options.is_shard).flat_map(ObjectKey::new).collect();
     let object_of = |key: &ObjectKey| sidecar::object_of(key).unwrap_or_else(|| key.clone());
-    let mut suspects = context.repository.repository().client().repair_tracker().repaired();
-    suspects.extend(waiting.iter().map(object_of));
+    let mut suspects = context.repository.repository().client().repair_tracker().repaired_keys();
+    suspects.extend(unrepaired.iter().map(object_of));
 
-    let mut due = Vec::new();
+    let mut to_inspect = Vec::new();
     for (key, sizes) in &listing.sidecars {
-        let is_unused = pack_name(key.as_str()).zip(used).is_some_and(|(name, used)| !used.contains(&name));
+        let is_unused =
+            pack_name(key.as_str()).zip(used_packs).is_some_and(|(name, used)| !used.contains(&name));
         if is_unused && sizes.object.is_none() {
             // A concurrent prune can delete a backup's packs before the backup adds their sidecars. This is an ordinary
             // missing pack, which `FindingCollector::downgrade_harmless` makes a warning.
             if suspects.contains(key) && !findings.mentions(key.as_str()) {
-                findings.damage("pack-missing", key.as_str(), "it is not in the store", Remedy::Repair);
+                findings.add_damage("pack-missing", key.as_str(), "it is not in the store", Remedy::Repair);
             }
         } else if suspects.contains(key)
             || sizes.sidecar == Some(0)
             || sizes.object == Some(0) && sizes.sidecar.is_some()
         {
-            due.push((key, true));
+            to_inspect.push((key, true));
         } else if sizes.object.and(sizes.sidecar).is_some()
-            && (findings.to_compare.contains(key) || is_read(options, key))
+            && (findings.pending_sidecar_checks.contains(key) || should_read(options, key))
         {
-            due.push((key, findings.to_compare.contains(key)));
+            to_inspect.push((key, findings.pending_sidecar_checks.contains(key)));
         }
     }
     let mut unresolved = BTreeSet::new();
-    for (key, condition) in examine_all(context, options, &inspector, &due)? {
-        if matches!(condition, SidecarState::Mismatch | SidecarState::Unverified | SidecarState::Lost) {
+    for (key, state) in inspect_all(context, options, &inspector, &to_inspect)? {
+        if matches!(state, SidecarState::Mismatch | SidecarState::Unverified | SidecarState::Lost) {
             unresolved.insert(key.clone());
         }
-        if matches!(condition, SidecarState::Lost) && findings.mentions(key.as_str()) {
+        if matches!(state, SidecarState::Lost) && findings.mentions(key.as_str()) {
             repairs.retain(|name, _| name != key.as_str());
         }
-        report(key, &condition, listing.sidecars[key].object.is_some(), suspects.contains(key), findings);
+        report_state(key, &state, listing.sidecars[key].object.is_some(), suspects.contains(key), findings);
     }
     let repairable: BTreeSet<&str> = findings.repairable_objects().collect();
     let is_resolved =
         |key: &&ObjectKey| !repairable.contains(key.as_str()) && !unresolved.contains(&object_of(key));
-    waiting.iter().filter(is_resolved).for_each(|key| repairs.record_repaired(key.as_str(), context.now));
-    let replaced = context.repository.repository().client().repair_tracker().replaced();
+    unrepaired.iter().filter(is_resolved).for_each(|key| repairs.record_repaired(key.as_str(), context.now));
+    let replaced = context.repository.repository().client().repair_tracker().replaced_keys();
     replaced.iter().for_each(|key| repairs.record_repaired(key.as_str(), context.now));
     repairable.iter().for_each(|key| repairs.record_damaged(key, context.now));
     repairs.expire(context.now);
@@ -86,7 +87,7 @@ pub(crate) fn check_sidecars(
 
 /// Whether the small object `key` is among those that `options` ask to read. Packs and WAL files are selected
 /// separately.
-fn is_read(options: &CheckOptions, key: &ObjectKey) -> bool {
+fn should_read(options: &CheckOptions, key: &ObjectKey) -> bool {
     let hash = blake3::hash(key.as_str().as_bytes());
     !key.kind().properties().is_bulk
         && options.read_data != ReadData::Damaged
@@ -95,61 +96,70 @@ fn is_read(options: &CheckOptions, key: &ObjectKey) -> bool {
 
 /// The states of the objects that are `due`, without their contents. Objects not marked as urgent are skipped after
 /// the deadline.
-fn examine_all<'k>(
+fn inspect_all<'k>(
     context: &CheckContext<'_>,
     options: &CheckOptions,
     inspector: &SidecarInspector<'_>,
     due: &[(&'k ObjectKey, bool)],
 ) -> Result<Vec<(&'k ObjectKey, SidecarState)>, CheckError> {
-    let examine = |(key, is_urgent): &&(&'k ObjectKey, bool)| {
+    let inspect = |(key, is_urgent): &&(&'k ObjectKey, bool)| {
         context.check_interrupt()?;
-        let is_late = !is_urgent && options.until.is_some_and(|until| Instant::now() >= until);
-        let mut condition = if is_late { SidecarState::Unverified } else { inspector.inspect(key)? };
+        let is_late = !is_urgent && options.deadline.is_some_and(|until| Instant::now() >= until);
+        let mut state = if is_late { SidecarState::Unverified } else { inspector.inspect(key)? };
         if let SidecarState::Unprotected(body)
         | SidecarState::SidecarDamaged(body)
-        | SidecarState::Repairable(body) = &mut condition
+        | SidecarState::Repairable(body) = &mut state
         {
             drop(std::mem::take(body));
         }
-        Ok::<_, CheckError>((*key, condition))
+        Ok::<_, CheckError>((*key, state))
     };
     let (large, small): (Vec<_>, Vec<_>) = due.iter().partition(|(key, _)| key.kind().properties().is_bulk);
-    let mut found = parallel::try_map(
+    let mut states = parallel::try_map(
         context.repository.repository().client().concurrency(small.len()),
         &small,
-        examine,
+        inspect,
     )?;
-    found.extend(parallel::try_map(1, &large, examine)?);
-    Ok(found)
+    states.extend(parallel::try_map(1, &large, inspect)?);
+    Ok(states)
 }
 
-fn report(
+fn report_state(
     key: &ObjectKey,
-    condition: &SidecarState,
+    state: &SidecarState,
     is_stored: bool,
     is_suspect: bool,
     findings: &mut FindingCollector,
 ) {
     let name = key.as_str();
-    match condition {
+    match state {
         SidecarState::Repairable(_) if is_stored => {
-            findings.repairable("mendable", name, "it is damaged; its parity or redundant copy is used instead");
+            findings.add_repairable(
+                "mendable",
+                name,
+                "it is damaged; its parity or redundant copy is used instead",
+            );
         }
         // A record is of no use without its data.
         SidecarState::Repairable(_) if findings.has_lost_snapshot(key.split().1) => {}
         SidecarState::Repairable(_) => {
-            findings.repairable("mendable", name, "it is missing; its redundant copy is used instead")
+            findings.add_repairable("mendable", name, "it is missing; its redundant copy is used instead")
         }
         SidecarState::SidecarDamaged(_) => {
-            let what = "this parity or redundant copy is damaged; the object itself is intact";
-            findings.repairable("parity-damaged", &format!("{}{key}", sidecar::PREFIX), what);
+            let message = "this parity or redundant copy is damaged; the object itself is intact";
+            findings.add_repairable("parity-damaged", &format!("{}{key}", sidecar::PREFIX), message);
         }
         SidecarState::Mismatch if is_suspect && !findings.mentions(name) => {
-            let what = "it differs from its parity; only a restorer's key can repair it";
-            findings.damage("parity-differs", name, what, Remedy::Repair);
+            let message = "it differs from its parity; only a restorer's key can repair it";
+            findings.add_damage("parity-differs", name, message, Remedy::Repair);
         }
         SidecarState::Lost if key.kind().properties().is_bulk && !findings.mentions(name) => {
-            findings.damage("parity-exceeded", name, "it is damaged, and cannot be repaired", Remedy::ReadData);
+            findings.add_damage(
+                "parity-exceeded",
+                name,
+                "it is damaged, and cannot be repaired",
+                Remedy::ReadData,
+            );
         }
         _ => {}
     }

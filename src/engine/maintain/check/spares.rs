@@ -20,25 +20,26 @@ pub(crate) fn check_spares(
 ) -> Result<(), CheckError> {
     let states = pairs::inspect(context.repository.repository(), listed).map_err(SnapshotError::from)?;
     context.check_interrupt()?;
-    let (mut without_copy, mut unread) = (0, Vec::new());
+    let (mut without_copy_count, mut unread) = (0, Vec::new());
     for (key, state) in states {
-        let (name, code) = (key.as_str(), code(key.as_str()));
+        let (name, code) = (key.as_str(), finding_code(key.as_str()));
         match state {
             PairState::Intact | PairState::Leftover => {}
-            PairState::Repairable(SparePairState::NoSpare(_)) => without_copy += 1,
+            PairState::Repairable(SparePairState::NoSpare(_)) => without_copy_count += 1,
             PairState::Repairable(SparePairState::SpareDamaged(_)) => {
-                let what = "this redundant copy is damaged; the object itself is intact";
-                findings.repairable(code, spare_key(&key)?.as_str(), what);
+                let message = "this redundant copy is damaged; the object itself is intact";
+                findings.add_repairable(code, spare_key(&key)?.as_str(), message);
             }
             PairState::Repairable(SparePairState::Missing(_)) => {
-                findings.repairable(code, name, "it is missing; its redundant copy is used instead");
+                findings.add_repairable(code, name, "it is missing; its redundant copy is used instead");
             }
             PairState::Repairable(_) => {
-                findings.repairable(code, name, "it is damaged; its redundant copy is used instead");
+                findings.add_repairable(code, name, "it is damaged; its redundant copy is used instead");
             }
-            PairState::SlotGone(slot) => {
-                let what = "this key slot was deleted or lost, and opens nothing; its redundant copy remains";
-                findings.damage("slot-removed", name, what, Remedy::RestoreSlot { slot });
+            PairState::SlotMissing(slot) => {
+                let message =
+                    "this key slot was deleted or lost, and opens nothing; its redundant copy remains";
+                findings.add_damage("slot-removed", name, message, Remedy::RestoreSlot { slot });
             }
             PairState::Lost(loss) => {
                 let remedy = match loss {
@@ -47,7 +48,7 @@ pub(crate) fn check_spares(
                     PairLoss::Slot(slot) => Remedy::ReplaceKey { slot },
                     PairLoss::Generations => Remedy::accept(name),
                 };
-                findings.damage(code, name, "it is damaged, and there is no intact copy", remedy);
+                findings.add_damage(code, name, "it is damaged, and there is no intact copy", remedy);
             }
             PairState::Unreadable(error) => unread.push(format!("{name}: {}", chain(&error))),
         }
@@ -58,16 +59,16 @@ pub(crate) fn check_spares(
             1 => String::new(),
             count => format!(", and {} more", format::count(count as u64 - 1)),
         };
-        findings.not_checked_optional("objects and their redundant copies", format!("{first}{more}"));
+        findings.add_unchecked_optional("objects and their redundant copies", format!("{first}{more}"));
     }
-    if without_copy > 0 {
-        let count = format::counted(without_copy, "object has", "objects have");
-        findings.remark(format!("{count} no redundant copy; run `lifeboat repair` to create the copies"));
+    if without_copy_count > 0 {
+        let count = format::pluralize(without_copy_count, "object has", "objects have");
+        findings.add_remark(format!("{count} no redundant copy; run `lifeboat repair` to create the copies"));
     }
     Ok(())
 }
 
-fn code(key: &str) -> &'static str {
+fn finding_code(key: &str) -> &'static str {
     let kinds = [
         (ObjectKind::Config, "config-damaged"),
         (ObjectKind::Epoch, "epoch-damaged"),

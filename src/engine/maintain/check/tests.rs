@@ -408,7 +408,7 @@ fn packs_that_replace_a_vanished_pack_are_read_and_no_pack_is_read_twice() {
     struct Pruner(Mutex<(Fixture, Vec<String>)>);
     impl Monitor for Pruner {
         fn event(&self, event: MonitorEvent<'_>) {
-            let MonitorEvent::Current(key) = event else { return };
+            let MonitorEvent::CurrentItem(key) = event else { return };
             let (fixture, read) = &mut *self.0.lock().unwrap();
             if key.starts_with("packs/") {
                 if read.is_empty() {
@@ -437,7 +437,7 @@ fn damage_is_not_forgotten_when_a_vanished_pack_makes_a_check_start_over() {
     struct Pruner(Fixture, Mutex<Vec<(ObjectKey, bytes::Bytes)>>);
     impl Monitor for Pruner {
         fn event(&self, event: MonitorEvent<'_>) {
-            let (MonitorEvent::Current(key), Pruner(fixture, read)) = (event, self) else { return };
+            let (MonitorEvent::CurrentItem(key), Pruner(fixture, read)) = (event, self) else { return };
             let Some(key) = ObjectKey::new(key).ok().filter(|_| key.starts_with("packs/")) else { return };
             let mut read = read.lock().unwrap();
             read.push((key.clone(), fixture.get(&key)));

@@ -39,19 +39,19 @@ struct TreeChecker<'a, 'f> {
     findings: &'f mut FindingCollector,
     lost: LostChunks,
     damage: &'f mut DamageMap,
-    seen: HashSet<TreeKey>,
+    seen_trees: HashSet<TreeKey>,
     /// Damaged trees, with their findings.
     damaged_trees: HashMap<TreeKey, Vec<FindingId>>,
     /// Trees that cannot be read, with the finding.
     lost_trees: HashMap<TreeKey, FindingId>,
-    missing: Option<FindingId>,
-    by_pack: HashMap<PackName, FindingId>,
+    missing_chunk_finding: Option<FindingId>,
+    pack_findings: HashMap<PackName, FindingId>,
     /// Packs that snapshots need.
-    used: HashSet<PackName>,
-    last_used: Option<PackName>,
+    used_packs: HashSet<PackName>,
+    last_used_pack: Option<PackName>,
     /// Why a chunk could not be looked up.
     failure: Option<ReadError>,
-    snapshot: String,
+    snapshot_id: String,
 }
 
 /// Walks the trees of all `snapshots`; returns the packs that they need.
@@ -63,58 +63,58 @@ pub(crate) fn check_trees(
 ) -> Result<HashSet<PackName>, CheckError> {
     if !damage.is_empty() {
         // A pack that is not in the index may have an intact copy.
-        context.repository.search().map_err(CheckError::Read)?;
+        context.repository.index_unindexed_packs().map_err(CheckError::Read)?;
     }
     let accepted = findings.accepted(context.repository.damage());
     let lost = damage.lost_chunks(context, &accepted)?;
-    let mut walk = TreeChecker {
+    let mut checker = TreeChecker {
         context,
         findings,
         lost,
         damage,
-        seen: HashSet::new(),
+        seen_trees: HashSet::new(),
         damaged_trees: HashMap::new(),
         lost_trees: HashMap::new(),
-        missing: None,
-        by_pack: HashMap::new(),
-        used: HashSet::new(),
-        last_used: None,
+        missing_chunk_finding: None,
+        pack_findings: HashMap::new(),
+        used_packs: HashSet::new(),
+        last_used_pack: None,
         failure: None,
-        snapshot: String::new(),
+        snapshot_id: String::new(),
     };
     let files = snapshots.len() as u64;
     context.monitor.event(MonitorEvent::Total { files, bytes: 0 });
     for snapshot in snapshots {
-        context.monitor.event(MonitorEvent::Current(&snapshot.id.short()));
-        walk.snapshot = snapshot.id.to_string();
-        walk.snapshot(snapshot)?;
+        context.monitor.event(MonitorEvent::CurrentItem(&snapshot.id.short()));
+        checker.snapshot_id = snapshot.id.to_string();
+        checker.check_snapshot(snapshot)?;
         context.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
     }
-    walk.failure.map_or(Ok(walk.used), |error| Err(CheckError::Read(error)))
+    checker.failure.map_or(Ok(checker.used_packs), |error| Err(CheckError::Read(error)))
 }
 
 impl TreeChecker<'_, '_> {
-    fn snapshot(&mut self, snapshot: &Snapshot) -> Result<(), CheckError> {
+    fn check_snapshot(&mut self, snapshot: &Snapshot) -> Result<(), CheckError> {
         let Some(root) = snapshot.root.decode() else {
             // `snapshot::decode` rejects such a record, but it is reported here as well.
             let key = snapshot_key(&snapshot.host, &snapshot.id);
             let finding =
-                self.findings.damage("snapshot-damaged", key, "it has no root tree", Remedy::Repair);
-            self.findings.add_lost_snapshot(finding, &self.snapshot);
+                self.findings.add_damage("snapshot-damaged", key, "it has no root tree", Remedy::Repair);
+            self.findings.add_lost_snapshot(finding, &self.snapshot_id);
             return Ok(());
         };
         let mut path = Vec::new();
-        let mut levels: Vec<DirFrame> = Vec::new();
+        let mut stack: Vec<DirFrame> = Vec::new();
         let mut causes = Vec::new();
-        self.enter(&root, &path, &mut levels, &mut causes)?;
+        self.enter(&root, &path, &mut stack, &mut causes)?;
         if let Some(finding) = self.lost_trees.get(&root.key(b"")) {
-            self.findings.add_lost_snapshot(*finding, &self.snapshot);
+            self.findings.add_lost_snapshot(*finding, &self.snapshot_id);
         }
-        while let Some(level) = levels.last_mut() {
+        while let Some(level) = stack.last_mut() {
             path.truncate(level.path_len);
             let Some(entry) = level.entries.next() else {
-                if let Some(level) = levels.pop() {
-                    let parent_causes = levels.last_mut().map_or(&mut causes, |level| &mut level.causes);
+                if let Some(level) = stack.pop() {
+                    let parent_causes = stack.last_mut().map_or(&mut causes, |level| &mut level.causes);
                     self.leave(level, parent_causes);
                 }
                 continue;
@@ -125,9 +125,9 @@ impl TreeChecker<'_, '_> {
             match entry.kind {
                 EntryKind::Dir => {
                     let mut causes = std::mem::take(&mut level.causes);
-                    let depth = levels.len();
-                    self.enter(&entry.chunks, &path, &mut levels, &mut causes)?;
-                    levels[depth - 1].causes = causes;
+                    let depth = stack.len();
+                    self.enter(&entry.chunks, &path, &mut stack, &mut causes)?;
+                    stack[depth - 1].causes = causes;
                 }
                 EntryKind::File => {
                     let mut causes = std::mem::take(&mut level.causes);
@@ -145,27 +145,27 @@ impl TreeChecker<'_, '_> {
         &mut self,
         list: &ChunkList,
         path: &[u8],
-        levels: &mut Vec<DirFrame>,
+        stack: &mut Vec<DirFrame>,
         parent_causes: &mut Vec<FindingId>,
     ) -> Result<(), CheckError> {
         let key = list.key(b"");
-        if !self.seen.insert(key) {
-            let known = self.damaged_trees.get(&key).cloned().unwrap_or_default();
-            known.into_iter().for_each(|finding| self.record_affected(finding, parent_causes));
+        if !self.seen_trees.insert(key) {
+            let known_causes = self.damaged_trees.get(&key).cloned().unwrap_or_default();
+            known_causes.into_iter().for_each(|finding| self.record_affected(finding, parent_causes));
             return Ok(());
         }
-        if levels.len() >= limits::TREE_DEPTH_MAX {
+        if stack.len() >= limits::TREE_DEPTH_MAX {
             return self.report_invalid_tree(key, path, "it is nested too deeply".into(), parent_causes);
         }
         match self.context.repository.read_tree(list) {
             Ok(entries) => {
                 self.findings.counts.trees += 1;
-                let ids = self.context.repository.resolve(list).map_err(CheckError::Read)?;
+                let ids = self.context.repository.resolve_chunk_list(list).map_err(CheckError::Read)?;
                 for id in ids.iter().chain(&list.ids) {
                     self.locate(ChunkKind::Meta, id);
                 }
                 let entries = entries.into_iter();
-                levels.push(DirFrame { entries, path_len: path.len(), key, causes: Vec::new() });
+                stack.push(DirFrame { entries, path_len: path.len(), key, causes: Vec::new() });
                 Ok(())
             }
             Err(error) if error.kind() == ErrorKind::Damage => {
@@ -186,11 +186,11 @@ impl TreeChecker<'_, '_> {
         &mut self,
         key: TreeKey,
         path: &[u8],
-        what: String,
+        message: String,
         parent_causes: &mut Vec<FindingId>,
     ) -> Result<(), CheckError> {
-        let object = format!("snapshot {} {}", self.snapshot, show(path));
-        let finding = self.findings.damage("tree-damaged", object, what, Remedy::Repair);
+        let object = format!("snapshot {} {}", self.snapshot_id, show(path));
+        let finding = self.findings.add_damage("tree-damaged", object, message, Remedy::Repair);
         self.record_lost_tree(key, path, finding, parent_causes);
         Ok(())
     }
@@ -209,17 +209,17 @@ impl TreeChecker<'_, '_> {
         self.record_affected(finding, parent_causes);
     }
 
-    fn leave(&mut self, level: DirFrame, parent_causes: &mut Vec<FindingId>) {
-        if level.causes.is_empty() {
+    fn leave(&mut self, frame: DirFrame, parent_causes: &mut Vec<FindingId>) {
+        if frame.causes.is_empty() {
             return;
         }
-        level.causes.iter().for_each(|finding| push_cause(parent_causes, *finding));
-        self.damaged_trees.insert(level.key, level.causes);
+        frame.causes.iter().for_each(|finding| push_cause(parent_causes, *finding));
+        self.damaged_trees.insert(frame.key, frame.causes);
     }
 
     /// Records that `finding` affects the current snapshot, and adds it to the directory's `causes`.
     fn record_affected(&mut self, finding: FindingId, causes: &mut Vec<FindingId>) {
-        self.findings.add_affected_snapshot(finding, &self.snapshot);
+        self.findings.add_affected_snapshot(finding, &self.snapshot_id);
         push_cause(causes, finding);
     }
 
@@ -231,10 +231,10 @@ impl TreeChecker<'_, '_> {
     ) -> Result<(), CheckError> {
         self.findings.counts.files += 1;
         let mut bytes = 0u64;
-        let mut unknown_len = false;
-        let mut of_file: Vec<FindingId> = Vec::new();
+        let mut is_len_unknown = false;
+        let mut file_findings: Vec<FindingId> = Vec::new();
         let repository = self.context.repository;
-        let listed = repository.each_id(
+        let result = repository.for_each_id(
             &entry.chunks,
             |error| error,
             |id| {
@@ -242,13 +242,13 @@ impl TreeChecker<'_, '_> {
                 match self.locate(ChunkKind::Data, &id) {
                     Some(location) => bytes = bytes.saturating_add(u64::from(location.len)),
                     None => {
-                        unknown_len = true;
-                        let finding = self.lost.get(&id).unwrap_or_else(|| self.missing(&id));
-                        push_cause(&mut of_file, finding);
+                        is_len_unknown = true;
+                        let finding = self.lost.get(&id).unwrap_or_else(|| self.report_missing_chunk(&id));
+                        push_cause(&mut file_findings, finding);
                     }
                 }
                 if let Some(finding) = self.lost.get(&id) {
-                    push_cause(&mut of_file, finding);
+                    push_cause(&mut file_findings, finding);
                 }
                 Ok(())
             },
@@ -256,26 +256,26 @@ impl TreeChecker<'_, '_> {
         if let Some(error) = self.failure.take() {
             return Err(CheckError::Read(error));
         }
-        match listed {
+        match result {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::Damage => {
-                unknown_len = true;
+                is_len_unknown = true;
                 let finding = self.finding_for_tree(&entry.chunks, &error);
-                push_cause(&mut of_file, finding);
+                push_cause(&mut file_findings, finding);
             }
             Err(error) => return Err(CheckError::Read(error)),
         }
-        if !unknown_len && bytes != entry.content_bytes() {
-            let object = format!("snapshot {} {}", self.snapshot, show(path));
-            let what = format!("its chunks have {bytes} bytes instead of {}", entry.content_bytes());
-            let finding = self.findings.damage("file-length", object, what, Remedy::Repair);
-            push_cause(&mut of_file, finding);
+        if !is_len_unknown && bytes != entry.content_bytes() {
+            let object = format!("snapshot {} {}", self.snapshot_id, show(path));
+            let message = format!("its chunks have {bytes} bytes instead of {}", entry.content_bytes());
+            let finding = self.findings.add_damage("file-length", object, message, Remedy::Repair);
+            push_cause(&mut file_findings, finding);
         }
-        if let Some(first) = of_file.first() {
-            let shown = show(path);
-            self.findings.add_lost_file(&self.snapshot, &shown, *first);
-            for finding in of_file {
-                self.findings.add_affected_path(finding, &shown);
+        if let Some(first) = file_findings.first() {
+            let display_path = show(path);
+            self.findings.add_lost_file(&self.snapshot_id, &display_path, *first);
+            for finding in file_findings {
+                self.findings.add_affected_path(finding, &display_path);
                 self.record_affected(finding, causes);
             }
         }
@@ -284,15 +284,15 @@ impl TreeChecker<'_, '_> {
 
     /// The location of a chunk; marks its pack as needed.
     fn locate(&mut self, kind: ChunkKind, id: &ChunkId) -> Option<ChunkLocation> {
-        if let Some(finding) = self.lost.salvaged(id) {
-            self.findings.needs_salvage(finding);
+        if let Some(finding) = self.lost.salvage_finding(id) {
+            self.findings.mark_needs_salvage(finding);
         }
         match self.context.repository.locate(kind, id) {
             Ok(location) => {
                 // Most chunks are in the same pack as the one before.
-                if self.last_used != Some(location.pack) {
-                    self.last_used = Some(location.pack);
-                    self.used.insert(location.pack);
+                if self.last_used_pack != Some(location.pack) {
+                    self.last_used_pack = Some(location.pack);
+                    self.used_packs.insert(location.pack);
                 }
                 Some(location)
             }
@@ -304,10 +304,10 @@ impl TreeChecker<'_, '_> {
         }
     }
 
-    fn missing(&mut self, id: &ChunkId) -> FindingId {
+    fn report_missing_chunk(&mut self, id: &ChunkId) -> FindingId {
         let findings = &mut *self.findings;
-        let finding = *self.missing.get_or_insert_with(|| {
-            findings.damage(
+        let finding = *self.missing_chunk_finding.get_or_insert_with(|| {
+            findings.add_damage(
                 "chunk-missing",
                 ObjectKind::Segment.prefix(),
                 "snapshots need chunks that no pack has",
@@ -320,22 +320,22 @@ impl TreeChecker<'_, '_> {
 
     /// The finding that explains why the tree or list in the meta chunks `list` cannot be read.
     fn finding_for_tree(&mut self, list: &ChunkList, error: &ReadError) -> FindingId {
-        let known = list.ids.iter().find_map(|id| self.lost.get(id));
+        let known_finding = list.ids.iter().find_map(|id| self.lost.get(id));
         let pack = match error {
             ReadError::Fetch { pack, .. }
             | ReadError::Pack { pack, .. }
             | ReadError::Mismatch { pack, .. } => Some(*pack),
             _ => None,
         };
-        if let Some(finding) = known.or(pack.and_then(|pack| self.damage.pack_finding(&pack))) {
+        if let Some(finding) = known_finding.or(pack.and_then(|pack| self.damage.pack_finding(&pack))) {
             return finding;
         }
         match (pack, error) {
             (Some(pack), _) => self.finding_for_pack(pack, list, error),
-            (None, ReadError::Missing { id }) => self.missing(id),
+            (None, ReadError::Missing { id }) => self.report_missing_chunk(id),
             (None, error) => {
-                let object = self.snapshot.clone();
-                let finding = self.findings.damage("tree-damaged", object, chain(error), Remedy::Repair);
+                let object = self.snapshot_id.clone();
+                let finding = self.findings.add_damage("tree-damaged", object, chain(error), Remedy::Repair);
                 self.findings.add_parts(finding, list.ids.iter().map(part_of_chunk));
                 finding
             }
@@ -345,8 +345,8 @@ impl TreeChecker<'_, '_> {
     /// Records that `list` cannot be read from `pack`, and returns the finding for that pack.
     fn finding_for_pack(&mut self, pack: PackName, list: &ChunkList, error: &ReadError) -> FindingId {
         let findings = &mut *self.findings;
-        let finding = *self.by_pack.entry(pack).or_insert_with(|| {
-            findings.damage("pack-damaged", pack_key(&pack), chain(error), Remedy::Repair)
+        let finding = *self.pack_findings.entry(pack).or_insert_with(|| {
+            findings.add_damage("pack-damaged", pack_key(&pack), chain(error), Remedy::Repair)
         });
         self.damage.mark_damaged(pack);
         for id in &list.ids {

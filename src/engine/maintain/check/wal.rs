@@ -16,7 +16,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::wal::archive::{WalArchive, WalGap, WalGapKind};
 use crate::repo::wal::base::{BaseBackup, spans};
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::name::{WalObject, folder_of};
+use crate::repo::wal::name::{WalObject, key_prefix};
 use crate::repo::wal::{object, window};
 use crate::store::error::StoreError;
 use crate::sys::file::{atomic_write, create_private_dir};
@@ -24,10 +24,10 @@ use crate::sys::parallel;
 
 type DamagedWalFiles = BTreeMap<String, String>;
 
-const WAL: &str = "the archived WAL";
+const WAL_SUBJECT: &str = "the archived WAL";
 
 /// `snapshots` is `None` if this key, or this shard, does not read them. Returns the objects that are damaged.
-pub(crate) fn check_logs(
+pub(crate) fn check_wal_archives(
     context: &CheckContext<'_>,
     options: &CheckOptions,
     snapshots: Option<&[Snapshot]>,
@@ -35,43 +35,43 @@ pub(crate) fn check_logs(
 ) -> Result<DamagedWalFiles, CheckError> {
     let (repository, bases) =
         (context.repository.repository(), BaseBackup::all(snapshots.unwrap_or_default()));
-    let logs = match WalArchive::all_validated(repository, &bases) {
+    let archives = match WalArchive::all_validated(repository, &bases) {
         Ok(logs) => logs,
         Err(error) => {
             return classify_read_error(error, findings).map(|_| context.repository.damage().log.clone());
         }
     };
     let mut damaged = DamagedWalFiles::new();
-    for mut log in logs {
+    for mut archive in archives {
         if !matches!(options.read_data, ReadData::None | ReadData::Damaged) {
-            let found = read_files(context, options, &log, findings)?;
-            log = log.with_invalid(found);
+            let invalid_files = read_files(context, options, &archive, findings)?;
+            archive = archive.with_invalid(invalid_files);
         }
-        let gaps = window::coverage(&log, &spans(&bases), context.now).gaps;
-        report_damaged(&log, &gaps, findings);
+        let gaps = window::coverage(&archive, &spans(&bases), context.now).gaps;
+        report_damaged(&archive, &gaps, findings);
         if !options.is_shard {
-            check_chain(context, &log, gaps, findings);
+            check_chain(context, &archive, gaps, findings);
         }
-        damaged.extend(log.invalid);
+        damaged.extend(archive.invalid);
     }
     Ok(damaged)
 }
 
-fn report_damaged(log: &WalArchive, gaps: &[(WalGap, bool)], findings: &mut FindingCollector) {
-    for (WalObject { key, name, .. }, _) in &log.files {
-        let (key, Some(what)) = (key.as_str(), log.invalid.get(key.as_str())) else { continue };
-        if log.has(name) {
-            findings.warning(
+fn report_damaged(archive: &WalArchive, gaps: &[(WalGap, bool)], findings: &mut FindingCollector) {
+    for (WalObject { key, name, .. }, _) in &archive.files {
+        let (key, Some(message)) = (key.as_str(), archive.invalid.get(key.as_str())) else { continue };
+        if archive.has(name) {
+            findings.add_warning(
                 "wal-damaged",
                 key,
-                what,
+                message,
                 "another object has an intact copy of this WAL file; both expire with the recovery window",
             );
             continue;
         }
         let is_current = gaps.iter().any(|(gap, is_passed)| gap.name == *name && !is_passed);
         let remedy = if is_current { Remedy::Backup } else { Remedy::accept(key) };
-        let finding = findings.damage("wal-damaged", key, what, remedy);
+        let finding = findings.add_damage("wal-damaged", key, message, remedy);
         let repair_hint =
             format!("if a server still has the file, repair it with `lifeboat wal push DIR/pg_wal/{name}`");
         findings.explain(finding, format!("recovery cannot continue past this file; {repair_hint}"));
@@ -80,30 +80,38 @@ fn report_damaged(log: &WalArchive, gaps: &[(WalGap, bool)], findings: &mut Find
 
 fn check_chain(
     context: &CheckContext<'_>,
-    log: &WalArchive,
+    archive: &WalArchive,
     gaps: Vec<(WalGap, bool)>,
     findings: &mut FindingCollector,
 ) {
-    let object = |name: &str| folder_of(log.system, name) + name;
+    let object = |name: &str| key_prefix(archive.system_id, name) + name;
 
-    for name in &log.conflicts {
-        let what = "two servers have stored different contents under this name; recovery cannot continue past it";
-        findings.damage("wal-conflict", object(name), what, Remedy::accept(object(name)));
+    for name in &archive.conflicts {
+        let message =
+            "two servers have stored different contents under this name; recovery cannot continue past it";
+        findings.add_damage("wal-conflict", object(name), message, Remedy::accept(object(name)));
     }
     for (gap, is_passed) in gaps.into_iter().filter(|(gap, _)| gap.kind != WalGapKind::Damaged) {
-        let what = match (gap.kind, gap.numbers.clone().count()) {
+        let message = match (gap.kind, gap.numbers.clone().count()) {
             // The count keeps an acceptance from covering a gap that has grown.
             (WalGapKind::Missing, count) => {
-                format!("the WAL lacks {count} of its segments from here on; recovery cannot continue past them")
+                format!(
+                    "the WAL lacks {count} of its segments from here on; recovery cannot continue past them"
+                )
             }
             _ => format!("the WAL {}; recovery cannot continue past that", gap.describe()),
         };
         if !gap.is_settled(context.now) {
-            findings.warning("wal-gap", object(&gap.name), what, "the segments may still be uploading; check again later");
+            findings.add_warning(
+                "wal-gap",
+                object(&gap.name),
+                message,
+                "the segments may still be uploading; check again later",
+            );
         } else if is_passed {
-            findings.damage("wal-gap", object(&gap.name), what, Remedy::accept(object(&gap.name)));
+            findings.add_damage("wal-gap", object(&gap.name), message, Remedy::accept(object(&gap.name)));
         } else {
-            findings.damage("wal-gap", object(&gap.name), what, Remedy::Backup);
+            findings.add_damage("wal-gap", object(&gap.name), message, Remedy::Backup);
         }
     }
 }
@@ -113,34 +121,35 @@ fn check_chain(
 fn read_files(
     context: &CheckContext<'_>,
     options: &CheckOptions,
-    log: &WalArchive,
+    archive: &WalArchive,
     findings: &mut FindingCollector,
 ) -> Result<DamagedWalFiles, CheckError> {
     let (repository, mut damaged) = (context.repository.repository(), DamagedWalFiles::new());
     if let Err(error) = repository.keyring().require_role(Role::Restorer, "reading the WAL of a database") {
-        findings.not_checked(WAL, chain(&error));
+        findings.add_unchecked(WAL_SUBJECT, chain(&error));
         findings.lacks_key = true;
         return Ok(damaged);
     }
-    let marker_path = repository.cache_dir().join(format!("wal-read-{}", log.system));
+    let marker_path = repository.cache_dir().join(format!("wal-read-{}", archive.system_id));
     let since = options.max_age.and_then(|_| fs::read_to_string(&marker_path).ok()?.parse::<i64>().ok());
-    let due = log.files.iter().filter(|(stored, meta)| {
-        log.is_intact(stored) && meta.modified.is_none_or(|time| Some(time.seconds) >= since)
+    let due = archive.files.iter().filter(|(stored, meta)| {
+        archive.is_intact(stored) && meta.modified.is_none_or(|time| Some(time.seconds) >= since)
     });
     let due = select(options.read_data, due.collect(), |(stored, meta)| (PackName(stored.digest), meta.size));
     let due: Vec<&WalObject> = due.into_iter().map(|(stored, _)| stored).collect();
     let results = parallel::map(context.threads, &due, |stored| {
-        let is_over = context.interrupt.is_set() || options.until.is_some_and(|end| Instant::now() >= end);
-        (!is_over).then(|| object::read(repository, stored).map(drop))
+        let should_stop =
+            context.interrupt.is_set() || options.deadline.is_some_and(|end| Instant::now() >= end);
+        (!should_stop).then(|| object::read(repository, stored).map(drop))
     });
     context.check_interrupt()?;
     let read = due.iter().zip(&results).filter(|(_, result)| result.is_some());
-    findings.to_compare.extend(read.map(|(stored, _)| stored.key.clone()));
+    findings.pending_sidecar_checks.extend(read.map(|(stored, _)| stored.key.clone()));
     let is_intact = results.iter().all(|result| matches!(result, Some(Ok(()))));
     for error in results.into_iter().flatten().filter_map(Result::err) {
         damaged.extend(classify_read_error(error, findings)?);
     }
-    let newest = log.files.iter().filter_map(|(_, meta)| meta.modified).max();
+    let newest = archive.files.iter().filter_map(|(_, meta)| meta.modified).max();
     if let Some(newest) = newest.filter(|_| is_intact && options.read_data == ReadData::All) {
         // Without the marker file, the next check reads them again.
         let _ = create_private_dir(&repository.cache_dir())
@@ -161,7 +170,7 @@ fn classify_read_error(
         WalError::Store(error) if !error.affects_one_object() && !error.is_denied_or_cold() => {
             return Err(error.into());
         }
-        error => findings.not_checked(WAL, chain(&error)),
+        error => findings.add_unchecked(WAL_SUBJECT, chain(&error)),
     }
     Ok(None)
 }

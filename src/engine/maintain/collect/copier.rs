@@ -24,22 +24,22 @@ use crate::sys::process;
 const LOCAL_SPAN_BYTES: u32 = 256 << 10;
 const REMOTE_SPAN_BYTES: u32 = 1 << 20;
 /// Maximum concurrent reads: enough for 150 MB/s at a latency of 50 ms.
-const DOWNLOADS: usize = 8;
+const DOWNLOADS_MAX: usize = 8;
 
 /// A chunk to copy, with its current location.
 pub(crate) type LocatedChunk = (ChunkId, ChunkLocation);
 
-/// Copies the chunks `moved`, which are in storage order, until `is_past_deadline`, and publishes the new packs.
+/// Copies the chunks `chunks`, which are in storage order, until `is_past_deadline`, and publishes the new packs.
 /// Returns their names.
 pub(crate) fn copy(
     survey: &IndexAndPacks,
-    moved: &[LocatedChunk],
+    chunks: &[LocatedChunk],
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
     is_past_deadline: &(dyn Fn() -> bool + Sync),
 ) -> Result<Vec<PackName>, CollectError> {
     let output = PackOutput::new(survey);
-    copy_to(&output, &survey.indexed, moved, monitor, interrupt, is_past_deadline)?;
+    copy_to(&output, &survey.indexed, chunks, monitor, interrupt, is_past_deadline)?;
     output.finish()
 }
 
@@ -47,23 +47,24 @@ pub(crate) fn copy(
 pub(super) fn copy_to(
     output: &PackOutput<'_>,
     indexed: &IndexedRepository,
-    moved: &[LocatedChunk],
+    chunks: &[LocatedChunk],
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
     is_past_deadline: &(dyn Fn() -> bool + Sync),
 ) -> Result<(), CollectError> {
     let (span_bytes, threads) = if indexed.is_remote() {
-        (REMOTE_SPAN_BYTES, DOWNLOADS)
+        (REMOTE_SPAN_BYTES, DOWNLOADS_MAX)
     } else {
-        (LOCAL_SPAN_BYTES, process::cpus().min(DOWNLOADS))
+        (LOCAL_SPAN_BYTES, process::cpu_count().min(DOWNLOADS_MAX))
     };
     let span = |(_, location): &LocatedChunk| {
         (location.kind, location.pack, location.pack_len, location.block_offset / span_bytes)
     };
-    let spans: Vec<&[LocatedChunk]> = moved.chunk_by(|one, next| span(one) == span(next)).collect();
+    let spans: Vec<&[LocatedChunk]> = chunks.chunk_by(|one, next| span(one) == span(next)).collect();
 
     // More threads download than compress, so they share the workers.
-    let workers = (0..process::cpus().min(threads)).map(|_| CopyWorker::new(indexed, output).map(Mutex::new));
+    let workers =
+        (0..process::cpu_count().min(threads)).map(|_| CopyWorker::new(indexed, output).map(Mutex::new));
     let workers = workers.collect::<Result<Vec<_>, _>>().map_err(CollectError::Compress)?;
     parallel::try_map(threads, &spans, |span| {
         if interrupt.is_set() {
@@ -74,8 +75,8 @@ pub(super) fn copy_to(
         }
         let frames = fetch(indexed, span);
         let idle = workers.iter().find_map(|worker| worker.try_lock().ok());
-        let any = || lock(&workers[usize::from(span[0].0.0[0]) % workers.len()]);
-        let copied = idle.unwrap_or_else(any).copy_span(span, &frames);
+        let wait_for_worker = || lock(&workers[usize::from(span[0].0.0[0]) % workers.len()]);
+        let copied = idle.unwrap_or_else(wait_for_worker).copy_span(span, &frames);
         buffer_pool::release(frames);
         let bytes = span.iter().map(|(_, location)| u64::from(location.len)).sum();
         monitor.event(MonitorEvent::Advance { files: span.len() as u64, bytes });
@@ -103,9 +104,9 @@ struct CopyWorker<'a> {
     version_compressor: BlockCompressor,
     decompressor: Decompressor,
     /// The decompressed block being read.
-    old: Vec<u8>,
+    source_block: Vec<u8>,
     /// The block being filled, which `kind` and `chunks` describe.
-    new: Vec<u8>,
+    output_block: Vec<u8>,
     kind: ChunkKind,
     grouping: PackGrouping,
     chunks: Vec<ChecksummedChunk>,
@@ -123,8 +124,8 @@ impl<'a> CopyWorker<'a> {
             grouping,
             compressor,
             decompressor,
-            old,
-            new,
+            source_block: old,
+            output_block: new,
             kind: ChunkKind::Data,
             chunks,
         })
@@ -132,10 +133,10 @@ impl<'a> CopyWorker<'a> {
 
     fn copy_span(&mut self, span: &[LocatedChunk], frames: &[u8]) -> Result<(), CollectError> {
         let first = &span[0].1;
-        let lane = (first.kind, PackGrouping::of(&first.pack));
-        if lane != (self.kind, self.grouping) {
+        let class = (first.kind, PackGrouping::of(&first.pack));
+        if class != (self.kind, self.grouping) {
             self.flush()?;
-            (self.kind, self.grouping) = lane;
+            (self.kind, self.grouping) = class;
         }
         for chunks in span.chunk_by(|(_, one), (_, next)| one.block_offset == next.block_offset) {
             let start = (chunks[0].1.block_offset - first.block_offset) as usize;
@@ -152,10 +153,13 @@ impl<'a> CopyWorker<'a> {
         let range = |location: &ChunkLocation| {
             location.offset as usize..location.offset as usize + location.len as usize
         };
-        let is_intact = self.decompressor.decompress_into(frame, raw_len as usize, &mut self.old).is_ok()
-            && chunks.iter().all(|(id, location)| {
-                self.old.get(range(location)).is_some_and(|chunk| self.indexed.verify(self.kind, id, chunk))
-            });
+        let is_intact =
+            self.decompressor.decompress_into(frame, raw_len as usize, &mut self.source_block).is_ok()
+                && chunks.iter().all(|(id, location)| {
+                    self.source_block
+                        .get(range(location))
+                        .is_some_and(|chunk| self.indexed.verify(self.kind, id, chunk))
+                });
         let end = chunks
             .iter()
             .try_fold(0, |end, (_, location)| (range(location).start == end).then_some(range(location).end));
@@ -171,23 +175,24 @@ impl<'a> CopyWorker<'a> {
         let is_plain = self.grouping == PackGrouping::Plain;
         let max_bytes = if is_plain { limits::BLOCK_TARGET_BYTES } else { limits::BLOCK_TARGET_MAX_BYTES };
         for (id, location) in chunks {
-            let start = self.new.len();
+            let start = self.output_block.len();
             if is_intact {
-                self.new.extend_from_slice(&self.old[range(location)]);
+                self.output_block.extend_from_slice(&self.source_block[range(location)]);
             } else {
                 // This also tries other packs and replicas.
-                self.new.extend_from_slice(
+                self.output_block.extend_from_slice(
                     &self.indexed.read_chunk(self.kind, id).map_err(CollectError::Repack)?,
                 );
             }
-            let chunk =
-                ChecksummedChunk::of(&self.new[start..], |plain| self.indexed.id_of(self.kind, plain));
+            let chunk = ChecksummedChunk::of(&self.output_block[start..], |plain| {
+                self.indexed.id_of(self.kind, plain)
+            });
             self.chunks.push(chunk.expect_id(id).map_err(CollectError::Compress)?);
-            if self.new.len() >= max_bytes {
+            if self.output_block.len() >= max_bytes {
                 self.flush()?;
             }
         }
-        if self.new.len() >= limits::BLOCK_TARGET_BYTES { self.flush() } else { Ok(()) }
+        if self.output_block.len() >= limits::BLOCK_TARGET_BYTES { self.flush() } else { Ok(()) }
     }
 
     fn flush(&mut self) -> Result<(), CollectError> {
@@ -200,8 +205,9 @@ impl<'a> CopyWorker<'a> {
         } else {
             &mut self.version_compressor
         };
-        let chunks = compressor.compress(&mut self.new, &std::mem::take(&mut self.chunks), &mut frame);
-        self.new.clear();
+        let chunks =
+            compressor.compress(&mut self.output_block, &std::mem::take(&mut self.chunks), &mut frame);
+        self.output_block.clear();
         self.output.push((self.kind, self.grouping), &frame, chunks.map_err(CollectError::Compress)?)
     }
 }

@@ -34,7 +34,7 @@ pub enum CollectError {
     #[error(transparent)]
     Decisions(#[from] DecisionError),
     #[error(transparent)]
-    Log(#[from] WalError),
+    Wal(#[from] WalError),
     #[error(transparent)]
     Hosts(#[from] HostsError),
     #[error(transparent)]
@@ -42,16 +42,16 @@ pub enum CollectError {
     #[error(transparent)]
     Snapshots(Box<SnapshotError>),
     #[error("cannot prune while snapshot {id} cannot be read: the data it needs is unknown")]
-    Snapshot { id: SnapshotId, remedy: Remedy, source: Box<SnapshotError> },
+    UnreadableSnapshot { id: SnapshotId, remedy: Remedy, source: Box<SnapshotError> },
     #[error("cannot prune while {key} cannot be read ({what}): it may undelete a snapshot")]
-    Decision { key: String, what: String },
-    #[error("cannot prune while index segment {name} cannot be read ({what})")]
-    Segment { name: SegmentName, what: String },
+    InvalidDecision { key: String, what: String },
+    #[error("cannot prune while index segment {name} cannot be read ({reason})")]
+    DamagedSegment { name: SegmentName, reason: String },
     #[error(
         "cannot prune while the records of {count} or more snapshots are lost: their data may still be \
          intact"
     )]
-    Lost { count: usize },
+    LostSnapshots { count: usize },
     #[error(
         "{key} is missing or truncated, but can be repaired; until it is repaired, only `lifeboat prune \
          --delete-only` deletes anything"
@@ -64,9 +64,9 @@ pub enum CollectError {
     NoSnapshot,
     #[error(
         "nothing is deleted: {} signed with a removed key appeared after the key was removed",
-        format::counted(*.count as u64, "snapshot", "snapshots")
+        format::pluralize(*.count as u64, "snapshot", "snapshots")
     )]
-    Revoked { count: usize },
+    RevokedSnapshots { count: usize },
     /// Something that a snapshot needs cannot be read or found.
     #[error("cannot prune while {path} of snapshot {id} is damaged")]
     Damaged { id: SnapshotId, path: String, source: Box<ReadError> },
@@ -74,10 +74,10 @@ pub enum CollectError {
     Unreadable { id: SnapshotId, path: String, source: Box<ReadError> },
     /// An unreachable replica may have what seems to be lost.
     #[error(
-        "cannot prune while replica {away} is unreachable: it may have data that the others lack; retry \
+        "cannot prune while replica {replica} is unreachable: it may have data that the others lack; retry \
          when it is reachable, or remove it from the configuration if it is permanently lost"
     )]
-    ReplicaUnreachable { away: String },
+    ReplicaUnreachable { replica: String },
     #[error("cannot prune: a replica timed out; run the command again")]
     ReplicaTimeout,
     #[error("cannot prune while too few replicas have {key}")]
@@ -95,7 +95,7 @@ pub enum CollectError {
     Seal(#[source] CryptoError),
     /// This machine's cache of the index was damaged during the run.
     #[error("the local index cache was damaged while it was being read; run the command again")]
-    Cache,
+    CacheDamaged,
     /// Another machine collects garbage here, and the store cannot coordinate two.
     #[error(
         "{machine} prunes this repository, and the store cannot coordinate two machines; run prune \
@@ -128,10 +128,10 @@ impl CollectError {
         match self {
             CollectError::UnderReplicated { .. } => Remedy::Sync { replica: None },
             CollectError::Replaced => Remedy::Repair,
-            CollectError::Revoked { .. } => Remedy::DeleteRevoked,
+            CollectError::RevokedSnapshots { .. } => Remedy::DeleteRevoked,
             CollectError::ForeignObject { .. } => Remedy::None,
             _ if self.kind() != ErrorKind::Damage => Remedy::None,
-            CollectError::Snapshot { remedy, .. } => remedy.clone(),
+            CollectError::UnreadableSnapshot { remedy, .. } => remedy.clone(),
             CollectError::Repack(_) => Remedy::ReadData,
             _ => Remedy::Repair,
         }
@@ -153,19 +153,21 @@ impl CollectError {
             CollectError::Store(error) => error.kind(),
             CollectError::Epoch(error) => error.kind(),
             CollectError::Decisions(error) => error.kind(),
-            CollectError::Log(error) => error.kind(),
+            CollectError::Wal(error) => error.kind(),
             CollectError::Hosts(error) => error.kind(),
             CollectError::Open(error) => error.kind(),
-            CollectError::Snapshots(error) | CollectError::Snapshot { source: error, .. } => error.kind(),
+            CollectError::Snapshots(error) | CollectError::UnreadableSnapshot { source: error, .. } => {
+                error.kind()
+            }
             CollectError::Damaged { source, .. } | CollectError::Unreadable { source, .. } => source.kind(),
             CollectError::Repack(source) => source.kind(),
             CollectError::UnderReplicated { .. }
             | CollectError::ForeignObject { .. }
-            | CollectError::Decision { .. }
-            | CollectError::Lost { .. }
+            | CollectError::InvalidDecision { .. }
+            | CollectError::LostSnapshots { .. }
             | CollectError::NeedsRepair { .. }
-            | CollectError::Segment { .. } => ErrorKind::Damage,
-            CollectError::Cache
+            | CollectError::DamagedSegment { .. } => ErrorKind::Damage,
+            CollectError::CacheDamaged
             | CollectError::Replaced
             | CollectError::Merge(_)
             | CollectError::Compress(_)
@@ -174,7 +176,7 @@ impl CollectError {
             CollectError::ReplicaUnreachable { .. }
             | CollectError::ReplicaTimeout
             | CollectError::NoSnapshot => ErrorKind::Deferred,
-            CollectError::Revoked { .. } => ErrorKind::Waiting,
+            CollectError::RevokedSnapshots { .. } => ErrorKind::Waiting,
             CollectError::Interrupted => ErrorKind::Interrupted,
         }
     }

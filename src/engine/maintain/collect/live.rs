@@ -15,58 +15,59 @@ use crate::repo::status::{SnapshotStatus, SnapshotStatuses, compute};
 /// The snapshots at one point in time, with none unaccounted for.
 pub(super) struct LiveSnapshots {
     pub statuses: SnapshotStatuses,
-    pub clearance: PrunePermit,
+    pub permit: PrunePermit,
     /// A collection keeps only visible snapshots: it discards the snapshots that `undelete` could bring back.
-    pub kept: RetainedSet,
+    pub retained: RetainedSet,
 }
 
 impl LiveSnapshots {
-    /// Reads the status of all snapshots, reusing the records of an `earlier` listing. Fails unless deleting is safe.
+    /// Reads the status of all snapshots, reusing the records of an `previous_listing` listing. Fails unless deleting is safe.
     pub(crate) fn load(
         repository: &Repository,
         options: &CollectOptions,
-        earlier: Vec<StoredSnapshot>,
+        previous_listing: Vec<StoredSnapshot>,
         now: Timestamp,
     ) -> Result<Self, CollectError> {
-        let statuses = compute::refresh(repository, earlier)?;
-        let count = statuses.snapshots(SnapshotStatus::Revoked).count();
-        let revoked = if options.deletes_revoked { RevokedPolicy::Delete } else { RevokedPolicy::Keep };
-        let clearance = match statuses.prune_permit(revoked) {
-            Ok(_) if count > 0 && revoked == RevokedPolicy::Keep => {
-                return Err(CollectError::Revoked { count });
+        let statuses = compute::refresh(repository, previous_listing)?;
+        let revoked_count = statuses.snapshots(SnapshotStatus::Revoked).count();
+        let revoked_policy =
+            if options.deletes_revoked { RevokedPolicy::Delete } else { RevokedPolicy::Keep };
+        let permit = match statuses.prune_permit(revoked_policy) {
+            Ok(_) if revoked_count > 0 && revoked_policy == RevokedPolicy::Keep => {
+                return Err(CollectError::RevokedSnapshots { count: revoked_count });
             }
             Ok(clearance) => clearance,
-            Err(refusal) => return Err(refusal_error(refusal, statuses)),
+            Err(refusal) => return Err(blocker_error(refusal, statuses)),
         };
         // A store that has lost one record may have lost another along with its redundant copy, and left no trace of
         // it.
-        let (watch, is_shown) = (repository.client().repair_tracker(), |id| {
+        let (tracker, is_visible) = (repository.client().repair_tracker(), |id| {
             statuses.snapshots(SnapshotStatus::Visible).any(|one| one.id == id)
         });
         let mut reconstructed =
-            watch.repaired().into_iter().filter(|key| watch.is_lost(key) && !options.only_deletes);
+            tracker.repaired_keys().into_iter().filter(|key| tracker.is_lost(key) && !options.only_deletes);
         if let Some(key) =
-            reconstructed.find(|key| parse_key(key.as_str()).is_some_and(|(_, id)| is_shown(id)))
+            reconstructed.find(|key| parse_key(key.as_str()).is_some_and(|(_, id)| is_visible(id)))
         {
             return Err(CollectError::NeedsRepair { key: key.to_string() });
         }
-        Ok(Self { kept: RetainedSet::of(&statuses, now), statuses, clearance })
+        Ok(Self { retained: RetainedSet::of(&statuses, now), statuses, permit })
     }
 
     /// True if a visible snapshot lacks data that a forgotten version of it refers to.
     pub(crate) fn has_replaced(&self, repository: &Repository) -> bool {
         let forgotten = || self.statuses.snapshots(SnapshotStatus::Forgotten);
-        let mut incomplete = self.kept.visible.iter().filter(|one| one.is_incomplete_version());
+        let mut incomplete = self.retained.visible.iter().filter(|one| one.is_incomplete_version());
         incomplete.any(|new| forgotten().any(|old| new.has_lost_more_than(old, repository.id())))
     }
 
     /// The number of stored snapshots that are not visible.
     pub(crate) fn hidden_count(&self) -> usize {
-        self.statuses.stored().count() - self.kept.visible.len()
+        self.statuses.stored().count() - self.retained.visible.len()
     }
 
     pub(crate) fn ids(&self) -> Vec<SnapshotId> {
-        let mut ids: Vec<SnapshotId> = self.kept.visible.iter().map(|snapshot| snapshot.id).collect();
+        let mut ids: Vec<SnapshotId> = self.retained.visible.iter().map(|snapshot| snapshot.id).collect();
         ids.sort_unstable();
         ids
     }
@@ -76,21 +77,21 @@ impl LiveSnapshots {
     }
 
     /// The signing keys that were removed.
-    pub(crate) fn revoked(&self) -> HashSet<[u8; 32]> {
+    pub(crate) fn revoked_keys(&self) -> HashSet<[u8; 32]> {
         self.statuses.visibility().epoch.revoked.iter().map(|key| key.0).collect()
     }
 }
 
-fn refusal_error(refusal: PruneBlocker, statuses: SnapshotStatuses) -> CollectError {
-    match refusal {
-        PruneBlocker::Decision { key, what } => CollectError::Decision { key, what },
-        PruneBlocker::Lost { count } => CollectError::Lost { count },
+fn blocker_error(blocker: PruneBlocker, statuses: SnapshotStatuses) -> CollectError {
+    match blocker {
+        PruneBlocker::Decision { key, reason: what } => CollectError::InvalidDecision { key, what },
+        PruneBlocker::Lost { count } => CollectError::LostSnapshots { count },
         PruneBlocker::Unreadable { id } => {
             let remedy = statuses.remedy_for_unreadable(id);
             let mut entries = statuses.into_listed().into_iter().filter(|entry| entry.id == id);
             match entries.find_map(|entry| entry.snapshot.err()) {
-                Some(source) => CollectError::Snapshot { id, remedy, source: Box::new(source) },
-                None => CollectError::Lost { count: 1 },
+                Some(source) => CollectError::UnreadableSnapshot { id, remedy, source: Box::new(source) },
+                None => CollectError::LostSnapshots { count: 1 },
             }
         }
     }

@@ -13,7 +13,7 @@ use crate::index::fetch;
 use crate::index::lookup::{LookupTable, write};
 use crate::maintain::collect::live::LiveSnapshots;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::choose::partial::may_be_latest;
+use crate::repo::snapshot::choose::partial::latest_candidates;
 use crate::repo::snapshot::newest::NewestNote;
 use crate::repo::status::SnapshotStatuses;
 use crate::store::error::StoreError;
@@ -23,7 +23,7 @@ use crate::store::kind::ObjectKind;
 /// The table and note are optional for readers, so a failure, as with the bucket policy of an earlier release, is only a warning.
 pub(super) fn renew(repository: &Repository, live: LiveSnapshots) {
     if let Err(error) = try_renew(repository, live) {
-        repository.listener().warn(&format!(
+        repository.monitor().warn(&format!(
             "the lookup table was not updated, so a machine without a cache may read the whole index: {}",
             chain(&*error)
         ));
@@ -33,11 +33,11 @@ pub(super) fn renew(repository: &Repository, live: LiveSnapshots) {
 fn try_renew(repository: &Repository, live: LiveSnapshots) -> Result<(), Box<dyn Error>> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let (segments, listed) =
-        client.join(|| repository.segments().list(), || client.list(ObjectKind::Lookup.prefix()));
+        client.join(|| repository.segment_reader().list(), || client.list(ObjectKind::Lookup.prefix()));
     let (segments, listed) = (segments?, listed?);
     let mut obsolete: Vec<ObjectKey> = listed.iter().map(|meta| meta.key.clone()).collect();
 
-    let LiveSnapshots { statuses, clearance, .. } = live;
+    let LiveSnapshots { statuses, permit: clearance, .. } = live;
     let visibility = statuses.visibility();
     if let Some(key) = NewestNote::key(&visibility.epoch, visibility.ledger.len()) {
         let stored: Vec<ObjectKey> = obsolete.extract_if(.., |other| *other == key).collect();
@@ -72,5 +72,6 @@ fn newest_by_host(statuses: &SnapshotStatuses) -> Option<BTreeMap<String, BTreeS
         hosts.entry(&entry.host).or_default().extend(&entry.snapshot);
     }
     let is_complete = hosts.values().map(Vec::len).sum::<usize>() == ledger.len();
-    is_complete.then(|| hosts.into_iter().map(|(host, own)| (host.to_owned(), may_be_latest(&own))).collect())
+    is_complete
+        .then(|| hosts.into_iter().map(|(host, own)| (host.to_owned(), latest_candidates(&own))).collect())
 }

@@ -27,20 +27,20 @@ use crate::store::error::StoreError;
 use crate::sys::parallel;
 
 /// Blocks that are verified concurrently on a remote store.
-const READERS: usize = 16;
+const CONCURRENT_READS: usize = 16;
 
 #[derive(Debug, Default)]
 pub(crate) struct MarkResult {
     /// Packs that are needed, with the stored bytes that are in use.
-    pub needed: HashMap<PackName, u64>,
+    pub needed_packs: HashMap<PackName, u64>,
     locations: LocationTable,
     /// For each row, whether the chunk is needed.
-    seen: AtomicBitSet,
+    needed_rows: AtomicBitSet,
     trust: PackTrust,
     /// Packs with a copy of a chunk that is kept in another pack.
-    redundant: HashSet<PackName>,
-    /// For each row, whether one of [`MarkOptions::newest`] needs the chunk.
-    current: Option<AtomicBitSet>,
+    redundant_packs: HashSet<PackName>,
+    /// For each row, whether one of [`MarkOptions::newest_snapshots`] needs the chunk.
+    current_rows: Option<AtomicBitSet>,
     /// The packs with chunks that only other snapshots need.
     pub(super) anchors: HashMap<PackName, PackAnchor>,
 }
@@ -56,78 +56,81 @@ pub(super) enum ChunkUse {
 /// Decides which packs every host may rely on.
 #[derive(Debug, Default)]
 struct PackTrust {
-    suspect: HashSet<PackName>,
-    revoked: HashSet<[u8; 32]>,
+    suspect_packs: HashSet<PackName>,
+    revoked_keys: HashSet<[u8; 32]>,
 }
 
 impl PackTrust {
     /// True if the chunk needs no second copy, because every backup may rely on this one.
-    fn is_trusted_by_all(&self, place: &LocatedRow) -> bool {
+    fn is_trusted_by_all(&self, row: &LocatedRow) -> bool {
         let is_for_all_hosts = |publisher: &Publisher| {
-            publisher.trust_group == TrustGroup::ALL && !self.revoked.contains(&publisher.key)
+            publisher.trust_group == TrustGroup::ALL && !self.revoked_keys.contains(&publisher.key)
         };
-        !self.suspect.contains(&place.location.pack) && place.publisher.as_ref().is_some_and(is_for_all_hosts)
+        !self.suspect_packs.contains(&row.location.pack)
+            && row.publisher.as_ref().is_some_and(is_for_all_hosts)
     }
 }
 
 impl MarkResult {
-    /// Whether a needed pack in `stored` that every host may rely on has the chunk. Packs in `going` are ignored.
+    /// Whether a needed pack in `stored` that every host may rely on has the chunk. Packs in `doomed` are ignored.
     pub(crate) fn has_other_copy(
         &self,
         id: &ChunkId,
         stored: &HashMap<PackName, u64>,
-        going: &HashSet<PackName>,
+        doomed: &HashSet<PackName>,
     ) -> Result<bool, CollectError> {
-        let mut found = Vec::new();
-        self.locations.find(id, &mut found).map_err(|BrokenRun| CollectError::Cache)?;
-        let stays = |place: &LocatedRow| {
-            let ChunkLocation { pack, pack_len, .. } = &place.location;
-            stored.get(pack) == Some(pack_len) && self.needed.contains_key(pack) && !going.contains(pack)
+        let mut copies = Vec::new();
+        self.locations.find(id, &mut copies).map_err(|BrokenRun| CollectError::CacheDamaged)?;
+        let is_kept = |row: &LocatedRow| {
+            let ChunkLocation { pack, pack_len, .. } = &row.location;
+            stored.get(pack) == Some(pack_len)
+                && self.needed_packs.contains_key(pack)
+                && !doomed.contains(pack)
         };
-        Ok(found.iter().any(|place| stays(place) && self.trust.is_trusted_by_all(place)))
+        Ok(copies.iter().any(|place| is_kept(place) && self.trust.is_trusted_by_all(place)))
     }
 
-    /// Reads the copies that stay before another copy of a chunk is deleted; `fresh` packs need no reading.
+    /// Reads the copies that stay before another copy of a chunk is deleted; `new_packs` packs need no reading.
     /// If they are damaged, keeps another copy. Returns the damaged packs that no check has reported yet.
     pub(crate) fn keep_intact_copies(
         &mut self,
         survey: &IndexAndPacks,
-        fresh: &HashSet<PackName>,
+        new_packs: &HashSet<PackName>,
         interrupt: &Interrupt,
     ) -> Result<BTreeSet<PackName>, CollectError> {
-        let (mut staying, mut is_broken) = (Vec::new(), false);
-        if self.redundant.iter().all(|pack| self.needed.contains_key(pack)) {
+        let (mut kept_copies, mut is_cache_damaged) = (Vec::new(), false);
+        if self.redundant_packs.iter().all(|pack| self.needed_packs.contains_key(pack)) {
             return Ok(BTreeSet::new());
         }
         self.for_each_needed(&mut |id, place| {
-            if self.needed.contains_key(&place.pack) {
+            if self.needed_packs.contains_key(&place.pack) {
                 return;
             }
-            let Ok(mut copies) = self.copies(id) else { return is_broken = true };
-            copies.retain(|place| self.needed.contains_key(&place.pack));
-            if !copies.iter().any(|place| fresh.contains(&place.pack)) {
-                staying.extend(copies.into_iter().map(|place| (*id, place)));
+            let Ok(mut copies) = self.copies(id) else { return is_cache_damaged = true };
+            copies.retain(|place| self.needed_packs.contains_key(&place.pack));
+            if !copies.iter().any(|place| new_packs.contains(&place.pack)) {
+                kept_copies.extend(copies.into_iter().map(|place| (*id, place)));
             }
         })?;
-        if is_broken {
-            return Err(CollectError::Cache);
+        if is_cache_damaged {
+            return Err(CollectError::CacheDamaged);
         }
-        staying.sort_unstable_by_key(|(id, place)| (place.pack, place.block_offset, *id));
-        staying.dedup();
-        let blocks: Vec<_> = staying
+        kept_copies.sort_unstable_by_key(|(id, place)| (place.pack, place.block_offset, *id));
+        kept_copies.dedup();
+        let blocks: Vec<_> = kept_copies
             .chunk_by(|(_, one), (_, next)| (one.pack, one.block_offset) == (next.pack, next.block_offset))
             .collect();
-        let threads = survey.indexed.repository().client().concurrency(READERS);
+        let threads = survey.indexed.repository().client().concurrency(CONCURRENT_READS);
         let errors = parallel::try_map(threads, &blocks, |chunks| first_damage(survey, chunks, interrupt))?;
         let mut damaged = BTreeSet::new();
         for (chunks, error) in blocks.into_iter().zip(errors) {
             let Some(error) = error else { continue };
             // Another collector may have deleted the pack since it was listed.
-            let is_gone = matches!(&error, ReadError::Fetch { source, .. } if source.is_not_found());
-            for (id, place) in chunks {
-                let is_unreported = !is_gone && !self.trust.suspect.contains(&place.pack);
+            let is_missing = matches!(&error, ReadError::Fetch { source, .. } if source.is_not_found());
+            for (id, location) in chunks {
+                let is_unreported = !is_missing && !self.trust.suspect_packs.contains(&location.pack);
                 if self.keep_one_intact(survey, id, interrupt)? && is_unreported {
-                    damaged.insert(place.pack);
+                    damaged.insert(location.pack);
                 }
             }
         }
@@ -141,24 +144,28 @@ impl MarkResult {
         id: &ChunkId,
         interrupt: &Interrupt,
     ) -> Result<bool, CollectError> {
-        let (staying, going): (Vec<_>, Vec<_>) =
-            self.copies(id)?.into_iter().partition(|place| self.needed.contains_key(&place.pack));
-        for place in staying.iter().chain(&going) {
-            if first_damage(survey, &[(*id, *place)], interrupt)?.is_none() {
-                mark_needed(&mut self.needed, place);
-                return Ok(going.contains(place));
+        let (kept, unneeded): (Vec<_>, Vec<_>) =
+            self.copies(id)?.into_iter().partition(|place| self.needed_packs.contains_key(&place.pack));
+        for location in kept.iter().chain(&unneeded) {
+            if first_damage(survey, &[(*id, *location)], interrupt)?.is_none() {
+                mark_needed(&mut self.needed_packs, location);
+                return Ok(unneeded.contains(location));
             }
         }
         // The read failure may be transient, so keep every copy.
-        going.iter().for_each(|place| mark_needed(&mut self.needed, place));
+        unneeded.iter().for_each(|place| mark_needed(&mut self.needed_packs, place));
         Ok(true)
     }
 
     /// The stored copies of a needed chunk.
     fn copies(&self, id: &ChunkId) -> Result<Vec<ChunkLocation>, CollectError> {
-        let mut found = Vec::new();
-        self.locations.find(id, &mut found).map_err(|BrokenRun| CollectError::Cache)?;
-        Ok(found.iter().filter(|place| self.seen.is_set(place.row)).map(|place| place.location).collect())
+        let mut rows = Vec::new();
+        self.locations.find(id, &mut rows).map_err(|BrokenRun| CollectError::CacheDamaged)?;
+        Ok(rows
+            .iter()
+            .filter(|place| self.needed_rows.is_set(place.row))
+            .map(|place| place.location)
+            .collect())
     }
 
     /// Calls `visit` for every location of every needed chunk.
@@ -166,17 +173,17 @@ impl MarkResult {
         &self,
         visit: &mut dyn FnMut(&ChunkId, &ChunkLocation),
     ) -> Result<(), CollectError> {
-        let seen = self.locations.for_each(&mut |row, id, location| {
-            if self.seen.is_set(row) {
+        let result = self.locations.for_each(&mut |row, id, location| {
+            if self.needed_rows.is_set(row) {
                 visit(id, location);
             }
         });
-        seen.map_err(|BrokenRun| CollectError::Cache)
+        result.map_err(|BrokenRun| CollectError::CacheDamaged)
     }
 
     fn use_of_row(&self, row: usize) -> Option<ChunkUse> {
-        let is_current = self.current.as_ref().is_none_or(|current| current.is_set(row));
-        self.seen.is_set(row).then_some(if is_current { ChunkUse::Current } else { ChunkUse::History })
+        let is_current = self.current_rows.as_ref().is_none_or(|current| current.is_set(row));
+        self.needed_rows.is_set(row).then_some(if is_current { ChunkUse::Current } else { ChunkUse::History })
     }
 
     /// Which snapshots need the chunk `id`, if the index has it at `location`.
@@ -185,12 +192,9 @@ impl MarkResult {
         id: &ChunkId,
         location: &ChunkLocation,
     ) -> Result<Option<ChunkUse>, CollectError> {
-        let mut found = Vec::new();
-        self.locations.find(id, &mut found).map_err(|BrokenRun| CollectError::Cache)?;
-        Ok(found
-            .iter()
-            .find(|place| place.location == *location)
-            .and_then(|place| self.use_of_row(place.row)))
+        let mut rows = Vec::new();
+        self.locations.find(id, &mut rows).map_err(|BrokenRun| CollectError::CacheDamaged)?;
+        Ok(rows.iter().find(|place| place.location == *location).and_then(|place| self.use_of_row(place.row)))
     }
 
     /// Calls `visit` for every location of every needed chunk.
@@ -198,29 +202,29 @@ impl MarkResult {
         &self,
         visit: &mut dyn FnMut(&ChunkLocation, ChunkUse),
     ) -> Result<(), CollectError> {
-        let seen = self.locations.for_each(&mut |row, _, place| {
-            self.use_of_row(row).into_iter().for_each(|used| visit(place, used))
+        let result = self.locations.for_each(&mut |row, _, location| {
+            self.use_of_row(row).into_iter().for_each(|used| visit(location, used))
         });
-        seen.map_err(|BrokenRun| CollectError::Cache)
+        result.map_err(|BrokenRun| CollectError::CacheDamaged)
     }
 
     /// Corrects the bytes in use of regrouped packs. The versions in a block share most of their bytes, so dropping a
     /// few frees little: dropping half frees an eighth of the block, and dropping nine of ten about three quarters.
     fn adjust_grouped_usage(&mut self) -> Result<(), CollectError> {
         let is_grouped = |pack: &PackName| PackGrouping::of(pack) != PackGrouping::Plain;
-        if !self.needed.keys().any(is_grouped) {
+        if !self.needed_packs.keys().any(is_grouped) {
             return Ok(());
         }
         let mut unneeded: HashMap<(PackName, u32, u32), f64> = HashMap::new();
-        let seen = self.locations.for_each(&mut |row, _, place| {
-            if is_grouped(&place.pack) && !self.seen.is_set(row) {
-                *unneeded.entry((place.pack, place.block_offset, place.frame_len)).or_default() +=
-                    f64::from(place.len) / f64::from(place.raw_len.max(1));
+        let result = self.locations.for_each(&mut |row, _, location| {
+            if is_grouped(&location.pack) && !self.needed_rows.is_set(row) {
+                *unneeded.entry((location.pack, location.block_offset, location.frame_len)).or_default() +=
+                    f64::from(location.len) / f64::from(location.raw_len.max(1));
             }
         });
-        seen.map_err(|BrokenRun| CollectError::Cache)?;
+        result.map_err(|BrokenRun| CollectError::CacheDamaged)?;
         for ((pack, _, frame_len), share) in unneeded {
-            self.needed
+            self.needed_packs
                 .entry(pack)
                 .and_modify(|used| *used += (f64::from(frame_len) * (share - share.powi(3))) as u64);
         }
@@ -229,13 +233,13 @@ impl MarkResult {
 
     /// Packs with at least one chunk that no snapshot needs, or that is kept elsewhere.
     pub(crate) fn partly_unused_packs(&self) -> Result<HashSet<PackName>, CollectError> {
-        let mut wasteful = &self.redundant - &self.trust.suspect;
-        let seen = self.locations.for_each(&mut |row, _, location| {
-            if !self.seen.is_set(row) {
+        let mut wasteful = &self.redundant_packs - &self.trust.suspect_packs;
+        let result = self.locations.for_each(&mut |row, _, location| {
+            if !self.needed_rows.is_set(row) {
                 wasteful.insert(location.pack);
             }
         });
-        seen.map(|()| wasteful).map_err(|BrokenRun| CollectError::Cache)
+        result.map(|()| wasteful).map_err(|BrokenRun| CollectError::CacheDamaged)
     }
 }
 
@@ -269,9 +273,9 @@ pub(crate) struct MarkOptions<'a> {
     /// Keys whose packs never replace those of others.
     pub revoked: HashSet<[u8; 32]>,
     /// An earlier marking of the same snapshots, which saves reading their trees again.
-    pub earlier: Option<&'a MarkResult>,
+    pub previous_result: Option<&'a MarkResult>,
     /// The snapshots whose chunks are marked separately, for regrouping.
-    pub newest: Option<&'a HashSet<SnapshotId>>,
+    pub newest_snapshots: Option<&'a HashSet<SnapshotId>>,
 }
 
 /// Finds the packs that `snapshots` need.
@@ -283,81 +287,92 @@ pub(crate) fn mark(
     interrupt: &Interrupt,
 ) -> Result<MarkResult, CollectError> {
     let index = survey.indexed.index();
-    let begin = || {
-        let places = index.all_locations().map_err(OpenError::Index)?;
-        Ok::<_, CollectError>(MarkWalker::new(survey, options.doomed, places, (monitor, interrupt)))
+    let new_walker = || {
+        let locations = index.all_locations().map_err(OpenError::Index)?;
+        Ok::<_, CollectError>(MarkWalker::new(survey, options.doomed, locations, (monitor, interrupt)))
     };
-    let mut walk = begin()?;
-    let mut needed = match options.earlier.map(|earlier| walk.replay(&earlier.locations, &earlier.seen)) {
+    let mut walker = new_walker()?;
+    let mut needed = match options
+        .previous_result
+        .map(|earlier| walker.replay(&earlier.locations, &earlier.needed_rows))
+    {
         Some(Some(needed)) => needed,
         // A chunk has vanished since; only the trees tell which file it belongs to.
         Some(None) => {
-            walk = begin()?;
-            walk.run(snapshots, options.newest)?
+            walker = new_walker()?;
+            walker.run(snapshots, options.newest_snapshots)?
         }
-        None => walk.run(snapshots, options.newest)?,
+        None => walker.run(snapshots, options.newest_snapshots)?,
     };
-    let trust = PackTrust { suspect: index.suspect_packs(), revoked: options.revoked.clone() };
-    let redundant = if walk.has_several() {
-        walk.choose(&trust, options.condemned, &mut needed)?
+    let trust = PackTrust { suspect_packs: index.suspect_packs(), revoked_keys: options.revoked.clone() };
+    let redundant = if walker.has_duplicates() {
+        walker.choose_copies(&trust, options.condemned, &mut needed)?
     } else {
         HashSet::new()
     };
-    let anchors = walk.take_anchors();
-    let MarkWalker { locations: places, seen, current, .. } = walk;
-    let mut marked = MarkResult { needed, locations: places, seen, trust, redundant, current, anchors };
+    let anchors = walker.take_anchors();
+    let MarkWalker { locations, needed_rows: seen, current_rows: current, .. } = walker;
+    let mut marked = MarkResult {
+        needed_packs: needed,
+        locations,
+        needed_rows: seen,
+        trust,
+        redundant_packs: redundant,
+        current_rows: current,
+        anchors,
+    };
     marked.adjust_grouped_usage()?;
     Ok(marked)
 }
 
 impl MarkWalker<'_> {
     /// Chooses among the copies of chunks that are in several packs. Returns the packs with a copy not chosen.
-    fn choose(
+    fn choose_copies(
         &self,
         trust: &PackTrust,
         condemned: &HashSet<PackName>,
         needed: &mut HashMap<PackName, u64>,
     ) -> Result<HashSet<PackName>, CollectError> {
-        let (mut found, mut redundant, mut is_broken) = (Vec::new(), HashSet::new(), false);
-        let seen = self.locations.for_each(&mut |row, id, location| {
+        let (mut copies, mut redundant, mut is_cache_damaged) = (Vec::new(), HashSet::new(), false);
+        let result = self.locations.for_each(&mut |row, id, location| {
             if self.in_several_packs.is_set(row) {
-                is_broken |= self.find(location.kind, id, &mut found).is_err();
-                let kept = Self::keep(&mut found, trust, condemned, needed);
+                is_cache_damaged |= self.find_copies(location.kind, id, &mut copies).is_err();
+                let kept = Self::keep_copies(&mut copies, trust, condemned, needed);
                 redundant.extend(
-                    found.iter().map(|place| place.location.pack).filter(|pack| !kept.contains(pack)),
+                    copies.iter().map(|place| place.location.pack).filter(|pack| !kept.contains(pack)),
                 );
             }
         });
-        if is_broken || seen.is_err() { Err(CollectError::Cache) } else { Ok(redundant) }
+        if is_cache_damaged || result.is_err() { Err(CollectError::CacheDamaged) } else { Ok(redundant) }
     }
 
     /// Decides which of a chunk's copies are kept, and returns their packs.
-    fn keep(
-        found: &mut [LocatedRow],
+    fn keep_copies(
+        copies: &mut [LocatedRow],
         trust: &PackTrust,
         condemned: &HashSet<PackName>,
         needed: &mut HashMap<PackName, u64>,
     ) -> HashSet<PackName> {
-        found.sort_by_key(|LocatedRow { location: ChunkLocation { pack, .. }, .. }| {
+        copies.sort_by_key(|LocatedRow { location: ChunkLocation { pack, .. }, .. }| {
             let is_condemned = condemned.contains(pack);
             (
-                trust.suspect.contains(pack),
+                trust.suspect_packs.contains(pack),
                 is_condemned,
                 !needed.contains_key(pack),
                 PackGrouping::of(pack),
                 *pack,
             )
         });
-        if let Some(place) = found.iter().find(|place| trust.is_trusted_by_all(place)) {
-            mark_needed(needed, &place.location);
-            return HashSet::from([place.location.pack]);
+        if let Some(copy) = copies.iter().find(|place| trust.is_trusted_by_all(place)) {
+            mark_needed(needed, &copy.location);
+            return HashSet::from([copy.location.pack]);
         }
-        let (mut served, mut kept) = (HashSet::new(), HashSet::new());
-        for place in found {
+        let (mut covered_publishers, mut kept) = (HashSet::new(), HashSet::new());
+        for copy in copies {
             // One copy per publisher is enough for the hosts that rely on it.
-            let is_served = place.publisher.is_some_and(|publisher| !served.insert(publisher));
-            if !is_served && kept.insert(place.location.pack) {
-                mark_needed(needed, &place.location);
+            let is_covered = copy.publisher.is_some_and(|publisher| !covered_publishers.insert(publisher));
+            if !is_covered && kept.insert(copy.location.pack) {
+                mark_needed(needed, &copy.location);
             }
         }
         kept

@@ -93,7 +93,7 @@ pub fn collect_dry_run(
     check_preconditions(context, options)?;
     let repository = context.repository.with_cache();
     let mut run = CollectRun::new(CollectContext { repository: &repository, ..context }, options);
-    let newest = run.newest()?;
+    let newest = run.newest_epoch()?;
     run.dry_run(&newest, forgotten)?;
     Ok(run.report)
 }
@@ -121,16 +121,16 @@ fn run_phases(context: CollectContext<'_>, options: CollectOptions) -> Result<Co
             run.report.ending = CollectOutcome::OutOfTime;
             break;
         }
-        let newest = run.newest()?;
+        let newest = run.newest_epoch()?;
         let step = newest.epoch.next_step();
         if options.is_dry_run {
             run.dry_run(&newest, &[])?;
             return Ok(run.report);
         }
         run.check_machine(&newest.epoch)?;
-        let done = match step {
+        let step_result = match step {
             PruneStep::Condemn if has_begun => {
-                run.newest = Some(newest);
+                run.cached_epoch = Some(newest);
                 break;
             }
             PruneStep::Condemn => run.condemn(&newest, &mut has_begun),
@@ -138,11 +138,11 @@ fn run_phases(context: CollectContext<'_>, options: CollectOptions) -> Result<Co
             PruneStep::Doom => run.doom(&newest),
             PruneStep::Delete => run.delete(&newest),
         };
-        let should_continue = match done {
+        let should_continue = match step_result {
             // Objects that another collector deletes in the meantime are not damage.
             Err(error) if error.is_missing_data() => {
-                if run.newest()?.epoch.number == newest.epoch.number {
-                    return Err(replicas::explain(context.repository, error));
+                if run.newest_epoch()?.epoch.number == newest.epoch.number {
+                    return Err(replicas::refine_error(context.repository, error));
                 }
                 true
             }
@@ -161,17 +161,17 @@ struct CollectRun<'a> {
     options: CollectOptions,
     started: Duration,
     /// The record that this run has just written, while nothing newer is known.
-    newest: Option<NewestEpoch>,
+    cached_epoch: Option<NewestEpoch>,
     /// The number of the record with which this run condemned packs, and the snapshots that existed then.
     condemned: Option<(u64, Vec<SnapshotId>)>,
     /// Packs that a restorer and others have published.
     attested: HashSet<PackName>,
     /// The last listing of snapshots, so that no record is read twice.
-    listed: Vec<StoredSnapshot>,
+    last_listing: Vec<StoredSnapshot>,
     /// False until this run has seen evidence that `snapshots/` was not lost.
-    knows_snapshots: bool,
+    has_seen_snapshots: bool,
     /// Packs that this run has written.
-    fresh: HashSet<PackName>,
+    new_packs: HashSet<PackName>,
     report: CollectReport,
 }
 
@@ -181,23 +181,23 @@ impl<'a> CollectRun<'a> {
             context,
             options,
             started: context.clock.elapsed(),
-            newest: None,
+            cached_epoch: None,
             condemned: None,
             attested: HashSet::new(),
-            listed: Vec::new(),
-            knows_snapshots: false,
-            fresh: HashSet::new(),
+            last_listing: Vec::new(),
+            has_seen_snapshots: false,
+            new_packs: HashSet::new(),
             report: CollectReport::default(),
         }
     }
 
     fn is_past_deadline(&self) -> bool {
-        let taken = self.context.clock.elapsed().saturating_sub(self.started);
-        self.options.max_time.is_some_and(|max| taken >= max)
+        let elapsed = self.context.clock.elapsed().saturating_sub(self.started);
+        self.options.max_time.is_some_and(|max| elapsed >= max)
     }
 
-    fn newest(&mut self) -> Result<NewestEpoch, CollectError> {
-        if let Some(newest) = self.newest.take() {
+    fn newest_epoch(&mut self) -> Result<NewestEpoch, CollectError> {
+        if let Some(newest) = self.cached_epoch.take() {
             return Ok(newest);
         }
         let repository = self.context.repository;
@@ -212,8 +212,8 @@ impl<'a> CollectRun<'a> {
     fn check_machine(&self, newest: &Epoch) -> Result<(), CollectError> {
         let is_exclusive = self.context.repository.config().has_exclusive_create();
         // A record without a machine means that nothing has been collected yet.
-        let is_free = newest.host.is_empty() || newest.host == self.context.machine;
-        if is_exclusive || is_free || self.options.takes_over {
+        let is_allowed = newest.host.is_empty() || newest.host == self.context.machine;
+        if is_exclusive || is_allowed || self.options.takes_over {
             return Ok(());
         }
         Err(CollectError::OtherMachine { machine: newest.host.clone() })
@@ -224,31 +224,31 @@ impl<'a> CollectRun<'a> {
         let repository = self.context.repository;
         legacy::block_legacy_writers(repository)?;
         let known = epoch_store::highest_seen(&repository.history_dir());
-        self.newest = epoch_store::advance(repository.client(), repository.keyring(), epoch)?;
-        if let Some(newest) = &self.newest {
+        self.cached_epoch = epoch_store::advance(repository.client(), repository.keyring(), epoch)?;
+        if let Some(newest) = &self.cached_epoch {
             repository.check_rollback(known, &newest.epoch)?;
         }
-        Ok(self.newest.is_some())
+        Ok(self.cached_epoch.is_some())
     }
 
-    fn successor(&self, newest: &NewestEpoch) -> Epoch {
+    fn next_epoch(&self, newest: &NewestEpoch) -> Epoch {
         epoch_store::successor(newest, self.context.machine, self.context.clock.now())
     }
 
     /// The snapshots, from a new listing. Fails if nothing may be deleted.
-    fn live(&mut self) -> Result<LiveSnapshots, CollectError> {
-        let (earlier, now) = (std::mem::take(&mut self.listed), self.context.clock.now());
+    fn load_live_snapshots(&mut self) -> Result<LiveSnapshots, CollectError> {
+        let (earlier, now) = (std::mem::take(&mut self.last_listing), self.context.clock.now());
         let live = LiveSnapshots::load(self.context.repository, &self.options, earlier, now)?;
         // With a ledger, every missing snapshot has been accounted for.
-        self.knows_snapshots |=
+        self.has_seen_snapshots |=
             !live.statuses.has_no_records() || !live.statuses.visibility().ledger.is_empty();
         Ok(live)
     }
 
     /// Like [`Self::live`], but fails unless it is safe to treat unreferenced packs as garbage.
-    fn live_for_marking(&mut self) -> Result<LiveSnapshots, CollectError> {
-        let (live, repository) = (self.live()?, self.context.repository);
-        if !self.knows_snapshots && !repository.client().list(ObjectKind::Pack.prefix())?.is_empty() {
+    fn load_live_for_marking(&mut self) -> Result<LiveSnapshots, CollectError> {
+        let (live, repository) = (self.load_live_snapshots()?, self.context.repository);
+        if !self.has_seen_snapshots && !repository.client().list(ObjectKind::Pack.prefix())?.is_empty() {
             return Err(CollectError::NoSnapshot);
         }
         if self.options.keeps_replaced && live.has_replaced(repository) {
@@ -263,22 +263,31 @@ impl<'a> CollectRun<'a> {
         live: &LiveSnapshots,
         condemned: &HashSet<PackName>,
         doomed: &HashSet<PackName>,
-        earlier: Option<&MarkResult>,
+        previous_result: Option<&MarkResult>,
     ) -> Result<(IndexAndPacks, MarkResult), CollectError> {
         let CollectContext { repository, monitor, interrupt, .. } = self.context;
         monitor.event(MonitorEvent::Stage("finding data in use"));
         // The index is read after the snapshots were listed, so it contains everything that they need.
         let mut survey = repository.clone().load_for_prune(doomed)?;
         let repairable = survey.include_repairable(doomed);
-        survey.indexed.index().revoke(live.revoked());
-        if let Some(damaged) = survey.indexed.index().damaged().first() {
-            return Err(CollectError::Segment { name: damaged.name, what: damaged.error.to_string() });
+        survey.indexed.index().revoke(live.revoked_keys());
+        if let Some(damaged) = survey.indexed.index().damaged_segments().first() {
+            return Err(CollectError::DamagedSegment {
+                name: damaged.name,
+                reason: damaged.error.to_string(),
+            });
         }
-        let newest = self.regroup_limits().map(|_| regroup::batches::newest(&live.kept.visible));
-        let choice =
-            MarkOptions { condemned, doomed, revoked: live.revoked(), earlier, newest: newest.as_ref() };
-        let marked = mark(&survey, &live.kept.visible, &choice, monitor, interrupt)?;
-        let needed = repairable.iter().filter(|name| marked.needed.contains_key(name));
+        let newest =
+            self.regroup_limits().map(|_| regroup::batches::newest_snapshot_ids(&live.retained.visible));
+        let mark_options = MarkOptions {
+            condemned,
+            doomed,
+            revoked: live.revoked_keys(),
+            previous_result,
+            newest_snapshots: newest.as_ref(),
+        };
+        let marked = mark(&survey, &live.retained.visible, &mark_options, monitor, interrupt)?;
+        let needed = repairable.iter().filter(|name| marked.needed_packs.contains_key(name));
         let needed: Vec<ObjectKey> = needed.flat_map(|name| ObjectKey::new(pack_key(name))).collect();
         needed.iter().for_each(|key| repository.client().repair_tracker().record_repaired(key));
         if let Some(key) = needed.first().filter(|_| !self.options.only_deletes) {
@@ -290,16 +299,16 @@ impl<'a> CollectRun<'a> {
 
     /// Reports what a run would do, without the snapshots `forgotten`.
     fn dry_run(&mut self, newest: &NewestEpoch, forgotten: &[SnapshotId]) -> Result<(), CollectError> {
-        let (mut live, step) = (self.live_for_marking()?, newest.epoch.next_step());
-        live.kept.after_forgetting(forgotten);
+        let (mut live, step) = (self.load_live_for_marking()?, newest.epoch.next_step());
+        live.retained.apply_forget(forgotten);
         let doomed = self.read_pack_list(newest.epoch.doomed)?;
         let (survey, marked) = self.mark(&live, &HashSet::new(), &doomed, None)?;
         let sidecars = self.context.repository.pack_sidecar_sizes();
-        self.report.estimate(&survey.stored, &sidecars, &marked, live.hidden_count())?;
+        self.report.estimate(&survey.stored_packs, &sidecars, &marked, live.hidden_count())?;
         for name in self.packs_to_repack(&survey, &marked)? {
             self.report.estimate_repack(
-                survey.stored[&name],
-                marked.needed[&name],
+                survey.stored_packs[&name],
+                marked.needed_packs[&name],
                 *sidecars.get(&name).unwrap_or(&0),
             );
         }
@@ -325,35 +334,35 @@ impl<'a> CollectRun<'a> {
 
     /// Condemns the packs that no snapshot needs, if there is anything to collect or to record.
     fn condemn(&mut self, newest: &NewestEpoch, has_begun: &mut bool) -> Result<bool, CollectError> {
-        let live = self.live_for_marking()?;
+        let live = self.load_live_for_marking()?;
         let (survey, marked) = self.mark_and_rewrite(&live)?;
         let repository = self.context.repository;
-        let stored = &survey.stored;
+        let stored = &survey.stored_packs;
         self.report.measure(stored, &marked)?;
         // A backup that was suspended while its packs were deleted may have added them to the index since.
         // Rows of deleted segments, which only this machine's cache has, do not count.
-        let indexed = survey.indexed.index().described();
+        let indexed = survey.indexed.index().described_packs();
         // Packs that too few replicas have are garbage as well.
         let listed = match self.context.repository.client().store().replicas() {
             Some(_) => self.context.repository.client().list(ObjectKind::Pack.prefix())?,
             None => Vec::new(),
         };
         let under_replicated = listed.iter().filter_map(|meta| pack_name(meta.key.as_str()));
-        let all = stored.keys().copied().chain(indexed).chain(under_replicated);
+        let all_packs = stored.keys().copied().chain(indexed).chain(under_replicated);
         let unneeded: Vec<[u8; 16]> =
-            all.filter(|name| !marked.needed.contains_key(name)).map(|name| name.0).collect();
+            all_packs.filter(|name| !marked.needed_packs.contains_key(name)).map(|name| name.0).collect();
         // Even without garbage, new snapshots have to enter the ledger, or their loss would go unnoticed.
         let is_recorded =
-            live.kept.visible.iter().all(|one| live.statuses.visibility().ledger.contains(&one.id));
-        let (hidden, ids) = (live.hidden_count(), live.ids());
-        self.listed = live.statuses.into_listed();
-        if unneeded.is_empty() && hidden == 0 && is_recorded {
+            live.retained.visible.iter().all(|one| live.statuses.visibility().ledger.contains(&one.id));
+        let (hidden_count, ids) = (live.hidden_count(), live.ids());
+        self.last_listing = live.statuses.into_listed();
+        if unneeded.is_empty() && hidden_count == 0 && is_recorded {
             // If time ran out while repacking, the caller has to report that.
             return Ok(self.is_past_deadline());
         }
         let write = || {
-            let list = epoch_store::write_list(repository.client(), newest.next, unneeded)?;
-            let epoch = self.successor(newest).condemn(list);
+            let list = epoch_store::write_list(repository.client(), newest.next_number, unneeded)?;
+            let epoch = self.next_epoch(newest).condemn(list);
             if self.write_epoch(&epoch)? {
                 *has_begun = true;
                 self.condemned = Some((epoch.number, ids));
@@ -366,13 +375,14 @@ impl<'a> CollectRun<'a> {
     /// Raises the epoch floor once earlier backups have finished. The wait is not needed for safety, because a backup
     /// that began below the floor restarts. But without the wait, a long first backup would never finish.
     fn raise_floor(&mut self, newest: &NewestEpoch) -> Result<bool, CollectError> {
-        let waiting = sweep::sessions_before(&self.context, &newest.epoch, self.options.session_timeout)?;
-        if !waiting.is_empty() {
-            self.report.waits_for = waiting;
+        let running_hosts =
+            sweep::hosts_with_earlier_sessions(&self.context, &newest.epoch, self.options.session_timeout)?;
+        if !running_hosts.is_empty() {
+            self.report.waits_for = running_hosts;
             self.report.ending = CollectOutcome::Waits;
             return Ok(false);
         }
-        self.write_epoch(&self.successor(newest).raise_floor())?;
+        self.write_epoch(&self.next_epoch(newest).raise_floor())?;
         Ok(true)
     }
 
@@ -380,40 +390,41 @@ impl<'a> CollectRun<'a> {
     fn doom(&mut self, newest: &NewestEpoch) -> Result<bool, CollectError> {
         let client = self.context.repository.client();
         let condemned = self.read_pack_list(newest.epoch.condemned)?;
-        let live = self.live_for_marking()?;
+        let live = self.load_live_for_marking()?;
         let (since, ids) = (newest.epoch.since, live.ids());
-        let before = self.condemned.take().filter(|(number, before)| *number == since && *before == ids);
-        let doomed: Vec<PackName> = match before {
+        let unchanged_since_condemn =
+            self.condemned.take().filter(|(number, before)| *number == since && *before == ids);
+        let doomed: Vec<PackName> = match unchanged_since_condemn {
             // The snapshots have not changed since, so they still need the same packs.
             Some(_) => condemned.into_iter().collect(),
             None => {
                 let (survey, mut marked) = self.mark(&live, &condemned, &HashSet::new(), None)?;
                 self.report.damaged.extend(marked.keep_intact_copies(
                     &survey,
-                    &self.fresh,
+                    &self.new_packs,
                     self.context.interrupt,
                 )?);
-                self.report.measure(&survey.stored, &marked)?;
-                condemned.into_iter().filter(|name| !marked.needed.contains_key(name)).collect()
+                self.report.measure(&survey.stored_packs, &marked)?;
+                condemned.into_iter().filter(|name| !marked.needed_packs.contains_key(name)).collect()
             }
         };
         if live.statuses.visibility().epoch.number != newest.epoch.number {
             return Ok(true);
         }
-        let (ledger, heads) = live.statuses.next_ledger_and_heads(&live.clearance);
+        let (ledger, heads) = live.statuses.next_ledger_and_heads(&live.permit);
         let protected = live.statuses.protected();
-        self.listed = live.statuses.into_listed();
+        self.last_listing = live.statuses.into_listed();
         let accepted: Vec<[u8; 16]> = ledger.into_iter().map(|id| id.0).collect();
         let doomed = doomed.into_iter().map(|name| name.0).collect();
-        let write = |list| epoch_store::write_list(client, newest.next, list);
+        let write = |list| epoch_store::write_list(client, newest.next_number, list);
         let (heads, (ledger, doomed)) = client.join(
-            || heads.write(client, newest.next),
+            || heads.write(client, newest.next_number),
             || client.join(|| write(accepted.clone()), || write(doomed)),
         );
         self.write_epoch(&Epoch {
             heads: Some(heads?),
             protected,
-            ..self.successor(newest).doom(doomed?, ledger?)
+            ..self.next_epoch(newest).doom(doomed?, ledger?)
         })?;
         Ok(true)
     }
@@ -423,26 +434,26 @@ impl<'a> CollectRun<'a> {
     fn delete(&mut self, newest: &NewestEpoch) -> Result<bool, CollectError> {
         let doomed = self.read_pack_list(newest.epoch.doomed)?;
         let CollectContext { repository, monitor, .. } = self.context;
-        let LiveSnapshots { statuses, clearance, .. } = self.live()?;
+        let LiveSnapshots { statuses, permit: clearance, .. } = self.load_live_snapshots()?;
         let ledger = statuses.visibility().ledger.clone();
         let keeps_records = sweep::would_orphan_packs(&self.context, &statuses, &clearance, &doomed)?;
-        self.listed = statuses.into_listed();
+        self.last_listing = statuses.into_listed();
         monitor.event(MonitorEvent::Stage("deleting"));
         // Readers already ignore void snapshots, so the order of the two does not matter.
-        let (swept, void) = repository.client().join(
-            || sweep::packs(&self.context, &clearance, &doomed, &|| self.is_past_deadline()),
-            || if keeps_records { Ok(0) } else { sweep::void_snapshots(&self.context, &clearance) },
+        let (swept, deleted_snapshots) = repository.client().join(
+            || sweep::delete_packs(&self.context, &clearance, &doomed, &|| self.is_past_deadline()),
+            || if keeps_records { Ok(0) } else { sweep::delete_void_snapshots(&self.context, &clearance) },
         );
-        let (swept, void) = (swept?, void?);
-        self.report.snapshots_deleted += void;
+        let (swept, deleted_snapshots) = (swept?, deleted_snapshots?);
+        self.report.snapshots_deleted += deleted_snapshots;
         self.report.packs_deleted += swept.deleted;
         self.report.bytes_freed += swept.bytes;
         self.report.keeps_versions |= swept.keeps_versions;
         if self.context.interrupt.is_set() {
             return Err(CollectError::Interrupted);
         }
-        if swept.left > 0 {
-            self.report.packs_left = swept.left;
+        if swept.remaining > 0 {
+            self.report.packs_left = swept.remaining;
             self.report.ending =
                 if self.is_past_deadline() { CollectOutcome::OutOfTime } else { CollectOutcome::Left };
             return Ok(false);
@@ -455,26 +466,34 @@ impl<'a> CollectRun<'a> {
         let revoked = &newest.epoch.revoked;
         let obsolete = ObsoleteRows { doomed: &doomed, attested: &self.attested, revoked };
         self.report.add_merged(segments::merge(repository, &clearance, &obsolete, &ledger)?);
-        self.write_epoch(&self.successor(newest).clear_doomed())?;
+        self.write_epoch(&self.next_epoch(newest).clear_doomed())?;
         Ok(true)
     }
 
     /// Removes obsolete records.
     fn remove_obsolete(&mut self) -> Result<(), CollectError> {
-        let (newest, context, session_timeout) = (self.newest()?, self.context, self.options.session_timeout);
-        let (client, mut live) = (context.repository.client(), self.live()?);
+        let (newest, context, session_timeout) =
+            (self.newest_epoch()?, self.context, self.options.session_timeout);
+        let (client, mut live) = (context.repository.client(), self.load_live_snapshots()?);
         // Free this second copy of every record; nothing below reads it.
-        live.kept.visible = Vec::new();
+        live.retained.visible = Vec::new();
         let (decisions, (sessions, epochs)) = client.join(
-            || client.join(|| sweep::host_notes(&context, &live), || sweep::decisions(&context, &live)).1,
+            || {
+                client
+                    .join(
+                        || sweep::delete_obsolete_host_notes(&context, &live),
+                        || sweep::delete_obsolete_decisions(&context, &live),
+                    )
+                    .1
+            },
             || {
                 client.join(
-                    || sweep::dead_sessions(&context, &live.clearance, session_timeout),
+                    || sweep::delete_dead_sessions(&context, &live.permit, session_timeout),
                     || {
                         client
                             .join(
-                                || orphans::sweep(context.repository, &live.clearance),
-                                || sweep::epochs(&context, &live.clearance, &newest.epoch),
+                                || orphans::sweep(context.repository, &live.permit),
+                                || sweep::delete_old_epochs(&context, &live.permit, &newest.epoch),
                             )
                             .1
                     },

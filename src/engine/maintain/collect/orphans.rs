@@ -22,15 +22,16 @@ use crate::sys::parallel;
 
 /// Orphans do no harm, so a failure is only a warning.
 pub(crate) fn sweep(repository: &Repository, permit: &PrunePermit) {
-    if let Err(error) = find(repository).and_then(|orphans| Ok(permit.delete(repository.client(), &orphans)?))
+    if let Err(error) =
+        find_orphans(repository).and_then(|orphans| Ok(permit.delete(repository.client(), &orphans)?))
     {
         repository
-            .listener()
+            .monitor()
             .warn(&format!("failed to delete the parity of deleted objects: {}", chain(&error)));
     }
 }
 
-fn find(repository: &Repository) -> Result<Vec<ObjectKey>, CollectError> {
+fn find_orphans(repository: &Repository) -> Result<Vec<ObjectKey>, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let listed = client.list("")?;
     let lost: HashSet<ObjectKey> =
@@ -43,7 +44,7 @@ fn find(repository: &Repository) -> Result<Vec<ObjectKey>, CollectError> {
     }
     let records = ValidityRecords::read_gc_state(client, keyring)?;
     let described = if candidates.iter().any(|key| key.kind() == ObjectKind::Pack) {
-        repository.clone().load_index()?.index().described()
+        repository.clone().load_index()?.index().described_packs()
     } else {
         HashSet::new()
     };

@@ -21,10 +21,10 @@ use crate::store::key::ObjectKey;
 use crate::sys::parallel::{self, lock};
 
 /// Concurrent uploads to a remote store; each holds a whole pack in memory.
-const UPLOADS: usize = 2;
+const UPLOADS_MAX: usize = 2;
 /// A new pack takes at most this fraction of the repository. Small repositories get smaller packs, which
 /// need less memory now and less rewriting next time.
-const PACKS_MIN: u64 = 256;
+const PACK_SIZE_DIVISOR: u64 = 256;
 const PACK_MIN_BYTES: u64 = 4 << 20;
 
 /// Only blocks of the same class share a pack.
@@ -40,7 +40,7 @@ pub(super) struct PackOutput<'a> {
 
 #[derive(Default)]
 struct PendingPacks {
-    open: BTreeMap<PackClass, PackWriter>,
+    open_packs: BTreeMap<PackClass, PackWriter>,
     /// Uploads in progress, each with the index rows that are added once it has succeeded.
     uploads: VecDeque<(PendingCreate, PackRow, PackDirectory)>,
     rows: SegmentRows,
@@ -48,9 +48,9 @@ struct PendingPacks {
 }
 
 impl PendingPacks {
-    /// Waits until at most `left` uploads are in progress.
-    fn wait(&mut self, left: usize) -> Result<(), CollectError> {
-        while self.uploads.len() > left
+    /// Waits until at most `max_pending` uploads are in progress.
+    fn wait_for_uploads(&mut self, max_pending: usize) -> Result<(), CollectError> {
+        while self.uploads.len() > max_pending
             && let Some((upload, pack, directory)) = self.uploads.pop_front()
         {
             upload.wait()?;
@@ -70,7 +70,7 @@ impl Drop for PendingPacks {
 
 impl<'a> PackOutput<'a> {
     pub(crate) fn new(survey: &'a IndexAndPacks) -> Self {
-        let pack_bytes = (survey.stored.values().sum::<u64>() / PACKS_MIN).max(PACK_MIN_BYTES);
+        let pack_bytes = (survey.stored_packs.values().sum::<u64>() / PACK_SIZE_DIVISOR).max(PACK_MIN_BYTES);
         let pack_bytes = pack_bytes.min(MemoryBudget::current().pack_bytes() as u64) as usize;
         Self { indexed: &survey.indexed, reads_back: false, pack_bytes, unpublished: Mutex::default() }
     }
@@ -87,7 +87,7 @@ impl<'a> PackOutput<'a> {
         chunks: Vec<(ChunkId, u32)>,
     ) -> Result<(), CollectError> {
         let mut state = lock(&self.unpublished);
-        let pack = state.open.entry(class).or_insert_with(|| PackWriter::create(class.0));
+        let pack = state.open_packs.entry(class).or_insert_with(|| PackWriter::create(class.0));
         pack.push(frame, chunks.iter().map(|(_, len)| len).sum(), chunks);
         if pack.is_full(self.pack_bytes) {
             self.upload(&mut state, class)?;
@@ -100,11 +100,15 @@ impl<'a> PackOutput<'a> {
     }
 
     fn upload(&self, state: &mut PendingPacks, (kind, grouping): PackClass) -> Result<(), CollectError> {
-        let Some(pack) = state.open.remove(&(kind, grouping)) else { return Ok(()) };
+        let Some(pack) = state.open_packs.remove(&(kind, grouping)) else { return Ok(()) };
         let (client, keyring) = (self.indexed.repository().client(), self.indexed.repository().keyring());
         let sealed = pack.finish(keyring.pack_recipient(kind)).map_err(CollectError::Seal)?;
-        let row = PackRow { name: grouping.mark(sealed.name), kind, sealed_len: sealed.body.len() as u64 };
-        state.wait(client.concurrency(UPLOADS) - 1)?;
+        let row = PackRow {
+            name: grouping.encode_in_name(sealed.name),
+            kind,
+            sealed_len: sealed.body.len() as u64,
+        };
+        state.wait_for_uploads(client.concurrency(UPLOADS_MAX) - 1)?;
         let upload = client.create_in_background(ObjectKey::new(pack_key(&row.name))?, sealed.body);
         state.uploads.push_back((upload, row, sealed.directory));
         Ok(())
@@ -116,7 +120,7 @@ impl<'a> PackOutput<'a> {
             return Ok(());
         }
         if self.reads_back {
-            parallel::try_map(UPLOADS, &rows.packs, |pack| self.read_back(pack))
+            parallel::try_map(UPLOADS_MAX, &rows.packs, |pack| self.read_back(pack))
                 .map_err(CollectError::Repack)?;
         }
         segments::write(
@@ -128,23 +132,23 @@ impl<'a> PackOutput<'a> {
     }
 
     fn read_back(&self, pack: &PackRow) -> Result<(), ReadError> {
-        let failed = |source| ReadError::Fetch { pack: pack.name, source };
-        let key = ObjectKey::new(pack_key(&pack.name)).map_err(failed)?;
-        let body = self.indexed.fetch(&pack.name, 0..pack.sealed_len).map_err(failed)?;
+        let fetch_error = |source| ReadError::Fetch { pack: pack.name, source };
+        let key = ObjectKey::new(pack_key(&pack.name)).map_err(fetch_error)?;
+        let body = self.indexed.fetch(&pack.name, 0..pack.sealed_len).map_err(fetch_error)?;
         let mut fetch = |range| slice(&key, &body, range);
         let reader = PackReader::open(self.indexed.identities(pack.kind)?, pack.sealed_len, fetch);
-        let read = reader.and_then(|reader| {
-            reader.read_whole(&mut fetch, |kind, id, chunk| self.indexed.verify(kind, id, chunk))
+        let result = reader.and_then(|reader| {
+            reader.verify_all_chunks(&mut fetch, |kind, id, chunk| self.indexed.verify(kind, id, chunk))
         });
-        read.map(drop).map_err(|error| pack_error(pack.name, error))
+        result.map(drop).map_err(|error| pack_error(pack.name, error))
     }
 
     pub(crate) fn finish(&self) -> Result<Vec<PackName>, CollectError> {
         let mut state = lock(&self.unpublished);
-        while let Some(class) = state.open.keys().next().copied() {
+        while let Some(class) = state.open_packs.keys().next().copied() {
             self.upload(&mut state, class)?;
         }
-        state.wait(0)?;
+        state.wait_for_uploads(0)?;
         self.publish(&mut state)?;
         Ok(std::mem::take(&mut state.written))
     }

@@ -37,7 +37,7 @@ use crate::store::key::ObjectKey;
 use crate::sys::parallel;
 
 /// The cache file with the packs that have been examined.
-const FILE: &str = "regroup-tried";
+const TRIED_PACKS_FILE: &str = "regroup-tried";
 /// A batch is examined again once 1/N of it is new.
 const NEW_SHARE_DIVISOR: u64 = 4;
 /// Sample three adjacent packs out of every sixteen.
@@ -63,12 +63,12 @@ impl Default for RegroupLimits {
 #[derive(Debug, Default)]
 pub(super) struct RegroupResult {
     /// Packs whose needed chunks are all in others now.
-    pub emptied: HashSet<PackName>,
+    pub emptied_packs: HashSet<PackName>,
     pub written: Vec<PackName>,
     /// Packs that were skipped because they are damaged.
     pub damaged: Vec<PackName>,
     /// True if packs may have been stored, even ones that were not published.
-    pub has_stored: bool,
+    pub may_have_stored: bool,
 }
 
 /// Regroups the packs where that saves space, until `is_past_deadline`. Deleting does not depend on it, so a failure is only a
@@ -84,17 +84,25 @@ pub(super) fn regroup(
         !indexed.index().is_suspect(name)
             && ObjectKey::new(pack_key(name)).is_ok_and(|key| {
                 let client = repository.client();
-                !client.is_archived_or_renewed(&key)
+                !client.may_be_cold_or_locked(&key)
                     && !client.has_billing_terms(&key, |bill| {
-                        bill.charges_reads || bill.until > context.clock.now()
+                        bill.charges_reads || bill.billed_until > context.clock.now()
                     })
             })
     };
-    let before: BTreeSet<PackName> = read_cache_file(repository, FILE);
-    let tried = before.iter().filter(|name| survey.stored.contains_key(name)).copied().collect();
+    let previously_tried: BTreeSet<PackName> = read_cache_file(repository, TRIED_PACKS_FILE);
+    let tried =
+        previously_tried.iter().filter(|name| survey.stored_packs.contains_key(name)).copied().collect();
     let reader = BatchReader { indexed, interrupt: context.interrupt };
-    let mut regrouper =
-        Regrouper { context, survey, marked, reader, limits, tried, done: RegroupResult::default() };
+    let mut regrouper = Regrouper {
+        context,
+        survey,
+        marked,
+        reader,
+        limits,
+        tried_packs: tried,
+        result: RegroupResult::default(),
+    };
     for batch in batches::find(marked, snapshots, may_move)?.into_iter().take_while(|_| !is_past_deadline()) {
         match regrouper.process_skipping_damage(batch) {
             Ok(()) => {}
@@ -102,21 +110,21 @@ pub(super) fn regroup(
             // Another collector has deleted it.
             Err(CollectError::Repack(ReadError::Fetch { source: StoreError::NotFound { .. }, .. })) => break,
             Err(CollectError::Repack(error)) if error.kind() == ErrorKind::Damage => {
-                repository.listener().warn(&format!(
+                repository.monitor().warn(&format!(
                     "some old versions were not regrouped: {}; run `lifeboat check --read-data`",
                     chain(&error)
                 ))
             }
             Err(error) => {
-                repository.listener().warn(&format!("old versions were not regrouped: {}", chain(&error)));
+                repository.monitor().warn(&format!("old versions were not regrouped: {}", chain(&error)));
                 break;
             }
         }
     }
-    if regrouper.tried != before {
-        write_cache_file(repository, FILE, &regrouper.tried);
+    if regrouper.tried_packs != previously_tried {
+        write_cache_file(repository, TRIED_PACKS_FILE, &regrouper.tried_packs);
     }
-    Ok(regrouper.done)
+    Ok(regrouper.result)
 }
 
 /// A needed chunk in a batch.
@@ -136,8 +144,8 @@ struct Regrouper<'a> {
     marked: &'a MarkResult,
     reader: BatchReader<'a>,
     limits: RegroupLimits,
-    tried: BTreeSet<PackName>,
-    done: RegroupResult,
+    tried_packs: BTreeSet<PackName>,
+    result: RegroupResult,
 }
 
 impl Regrouper<'_> {
@@ -165,7 +173,7 @@ impl Regrouper<'_> {
             // One failed read marks the whole block as damaged.
             let _ = block.iter().try_for_each(|(id, place)| self.survey.indexed.read_at(id, place).map(drop));
         }
-        self.done.damaged.push(pack);
+        self.result.damaged.push(pack);
         Ok(())
     }
 
@@ -174,16 +182,19 @@ impl Regrouper<'_> {
             return Ok(());
         }
         let (client, now) = (self.context.repository.client(), self.context.clock.now());
-        let is_free = |one: &CandidatePack| {
+        let can_rewrite = |one: &CandidatePack| {
             ObjectKey::new(pack_key(&one.pack.name)).is_ok_and(|key| !client.is_locked(&key, now))
                 && self.reader.has_newest_key(&one.pack)
         };
-        batch = parallel::map(client.concurrency(batch.len()), &batch, |one| is_free(one).then_some(*one))
-            .into_iter()
-            .flatten()
-            .collect();
-        let (count, mut room) = (batch.len(), self.limits.max_bytes);
-        batch.retain(|one| room.checked_sub(one.pack.sealed_len).map(|left| room = left).is_some());
+        batch =
+            parallel::map(client.concurrency(batch.len()), &batch, |one| can_rewrite(one).then_some(*one))
+                .into_iter()
+                .flatten()
+                .collect();
+        let (count, mut remaining_bytes) = (batch.len(), self.limits.max_bytes);
+        batch.retain(|one| {
+            remaining_bytes.checked_sub(one.pack.sealed_len).map(|left| remaining_bytes = left).is_some()
+        });
         if !self.is_due(&batch) {
             return Ok(());
         }
@@ -194,8 +205,11 @@ impl Regrouper<'_> {
         }
         // If the size limit excluded packs, they may hold the similar chunks, so try the batch again later.
         if batch.len() == count {
-            self.tried.extend(
-                batch.iter().map(|one| one.pack.name).filter(|name| !self.done.emptied.contains(name)),
+            self.tried_packs.extend(
+                batch
+                    .iter()
+                    .map(|one| one.pack.name)
+                    .filter(|name| !self.result.emptied_packs.contains(name)),
             );
         }
         Ok(())
@@ -203,7 +217,8 @@ impl Regrouper<'_> {
 
     fn is_due(&self, batch: &[CandidatePack]) -> bool {
         let is_new = |one: &&CandidatePack| {
-            PackGrouping::of(&one.pack.name) == PackGrouping::Plain && !self.tried.contains(&one.pack.name)
+            PackGrouping::of(&one.pack.name) == PackGrouping::Plain
+                && !self.tried_packs.contains(&one.pack.name)
         };
         let new_bytes: u64 = batch.iter().filter(is_new).map(|one| one.history_bytes).sum();
         new_bytes > self.limits.min_gain_bytes
@@ -212,14 +227,15 @@ impl Regrouper<'_> {
 
     /// Whether a sample of `batch` has packs that are worth rewriting.
     fn has_versions(&self, batch: &[CandidatePack]) -> Result<bool, CollectError> {
-        let (few, many) = SAMPLE_PACKS;
-        if batch.len() <= 2 * few {
+        let (sample_len, stride) = SAMPLE_PACKS;
+        if batch.len() <= 2 * sample_len {
             return Ok(true);
         }
-        for stretch in batch.chunks(many) {
+        for group in batch.chunks(stride) {
             // The largest packs have most to gain.
             let bytes = |packs: &&[CandidatePack]| packs.iter().map(|one| one.history_bytes).sum::<u64>();
-            if !self.select_packs(stretch.windows(few).max_by_key(bytes).unwrap_or(stretch))?.0.is_empty() {
+            if !self.select_packs(group.windows(sample_len).max_by_key(bytes).unwrap_or(group))?.0.is_empty()
+            {
                 return Ok(true);
             }
         }
@@ -232,17 +248,19 @@ impl Regrouper<'_> {
         &self,
         batch: &[CandidatePack],
     ) -> Result<(Vec<CandidatePack>, Vec<BatchChunk>), CollectError> {
-        let mut members = self.members(batch)?;
+        let mut members = self.read_members(batch)?;
         members.sort_by_key(|one| (one.cluster, one.age));
         skip_colocated(&mut members);
-        let mut related: HashMap<PackName, u64> = HashMap::new();
+        let mut similar_bytes: HashMap<PackName, u64> = HashMap::new();
         for BatchChunk { chunk: (_, place), .. } in
             members.iter().filter(|one| one.cluster.is_some() || one.is_duplicate)
         {
-            *related.entry(place.pack).or_default() += place.stored_share();
+            *similar_bytes.entry(place.pack).or_default() += place.stored_share();
         }
         let is_worthwhile = |one: &&CandidatePack| {
-            related.get(&one.pack.name).is_some_and(|bytes| bytes * SIMILAR_SHARE_DIVISOR >= one.needed_bytes)
+            similar_bytes
+                .get(&one.pack.name)
+                .is_some_and(|bytes| bytes * SIMILAR_SHARE_DIVISOR >= one.needed_bytes)
         };
         let packs: Vec<CandidatePack> = batch.iter().filter(is_worthwhile).copied().collect();
         let (names, mut seen): (HashSet<PackName>, _) =
@@ -252,27 +270,30 @@ impl Regrouper<'_> {
         Ok((packs, members))
     }
 
-    fn members(&self, batch: &[CandidatePack]) -> Result<Vec<BatchChunk>, CollectError> {
-        let going = batch.iter().map(|one| &one.pack.name).chain(&self.done.emptied).copied().collect();
+    fn read_members(&self, batch: &[CandidatePack]) -> Result<Vec<BatchChunk>, CollectError> {
+        let doomed =
+            batch.iter().map(|one| &one.pack.name).chain(&self.result.emptied_packs).copied().collect();
         let threads = self.context.repository.client().concurrency(batch.len());
         let listed = parallel::try_map(threads, batch, |one| self.reader.chunks_of(&one.pack))
             .map_err(CollectError::Repack)?;
         let (mut members, mut history) = (Vec::new(), Vec::new());
         for (CandidatePack { age, .. }, chunks) in batch.iter().zip(listed) {
             for chunk in chunks {
-                let Some(used) = self.marked.use_of(&chunk.0, &chunk.1)? else { continue };
-                let is_duplicate = used == ChunkUse::History
-                    && self.marked.has_other_copy(&chunk.0, &self.survey.stored, &going)?;
+                let Some(chunk_use) = self.marked.use_of(&chunk.0, &chunk.1)? else { continue };
+                let is_duplicate = chunk_use == ChunkUse::History
+                    && self.marked.has_other_copy(&chunk.0, &self.survey.stored_packs, &doomed)?;
                 let member = BatchChunk { chunk, cluster: None, age: *age, is_duplicate };
-                if used == ChunkUse::History && !is_duplicate {
+                if chunk_use == ChunkUse::History && !is_duplicate {
                     history.push(member)
                 } else {
                     members.push(member)
                 }
             }
         }
-        let (sketches, mut clusterer) =
-            (self.reader.map(history.iter().map(|one| one.chunk.1), Sketch::of)?, Clusterer::default());
+        let (sketches, mut clusterer) = (
+            self.reader.map_chunks(history.iter().map(|one| one.chunk.1), Sketch::of)?,
+            Clusterer::default(),
+        );
         members.extend(
             history
                 .into_iter()
@@ -286,22 +307,25 @@ impl Regrouper<'_> {
     fn rewrite(&mut self, packs: &[CandidatePack], members: Vec<BatchChunk>) -> Result<(), CollectError> {
         let (grouped, others): (Vec<BatchChunk>, Vec<BatchChunk>) =
             members.into_iter().partition(|one| one.cluster.is_some());
-        let blocks = similarity::blocks(grouped.chunk_by(is_same_cluster), |one| one.chunk.1.len as usize);
+        let blocks =
+            similarity::split_into_blocks(grouped.chunk_by(is_same_cluster), |one| one.chunk.1.len as usize);
         let chunks =
             |members: Vec<BatchChunk>| members.iter().map(|one| one.chunk).collect::<Vec<LocatedChunk>>();
         let blocks: Vec<PlannedBlock> =
             blocks.into_iter().map(|(grouping, block)| (grouping, chunks(block))).collect();
         let mut others = chunks(others);
-        let before: u64 = packs.iter().map(|one| one.needed_bytes).sum();
-        let after = stored_bytes(&others) + self.estimate_size(&blocks)?;
-        let gain = before.saturating_sub(after);
-        if gain <= self.limits.min_gain_bytes.max(before / GAIN_DIVISOR) {
+        let bytes_before: u64 = packs.iter().map(|one| one.needed_bytes).sum();
+        let bytes_after = stored_bytes(&others) + self.estimate_size(&blocks)?;
+        let gain = bytes_before.saturating_sub(bytes_after);
+        if gain <= self.limits.min_gain_bytes.max(bytes_before / GAIN_DIVISOR) {
             return Ok(());
         }
-        if let Some(location) = self.context.repository.client().too_full_for(after + after / 2) {
+        if let Some(location) =
+            self.context.repository.client().location_without_room(bytes_after + bytes_after / 2)
+        {
             return Err(CollectError::InsufficientSpace { location });
         }
-        self.done.has_stored = true;
+        self.result.may_have_stored = true;
         let (output, CollectContext { monitor, interrupt, .. }) =
             (PackOutput::with_read_back(self.survey), self.context);
         monitor.event(MonitorEvent::Total { files: grouped.len() as u64, bytes: 0 });
@@ -315,9 +339,9 @@ impl Regrouper<'_> {
         others.sort_unstable_by_key(|(_, place)| (place.pack, place.block_offset, place.offset));
         copier::copy_to(&output, &self.survey.indexed, &others, &NullMonitor, interrupt, &|| false)?;
         let written = output.finish()?;
-        self.tried.extend(&written);
-        self.done.written.extend(written);
-        self.done.emptied.extend(packs.iter().map(|one| one.pack.name));
+        self.tried_packs.extend(&written);
+        self.result.written.extend(written);
+        self.result.emptied_packs.extend(packs.iter().map(|one| one.pack.name));
         self.limits.max_bytes -= packs.iter().map(|one| one.pack.sealed_len).sum::<u64>();
         Ok(())
     }
@@ -326,15 +350,16 @@ impl Regrouper<'_> {
     fn estimate_size(&self, blocks: &[PlannedBlock]) -> Result<u64, CollectError> {
         let trial: Vec<PlannedBlock> =
             blocks.iter().step_by(blocks.len() / TRIAL_BLOCKS + 1).cloned().collect();
-        let after = AtomicU64::new(0);
+        let compressed_bytes = AtomicU64::new(0);
         self.reader.compress(&trial, &|_, frame, _| {
-            after.fetch_add(frame.len() as u64, Ordering::Relaxed);
+            compressed_bytes.fetch_add(frame.len() as u64, Ordering::Relaxed);
             Ok(())
         })?;
-        let before = |blocks: &[PlannedBlock]| {
+        let current_bytes = |blocks: &[PlannedBlock]| {
             blocks.iter().map(|(_, chunks)| stored_bytes(chunks)).sum::<u64>() as f64
         };
-        Ok((before(blocks) * after.into_inner() as f64 / before(&trial).max(1.0)) as u64)
+        Ok((current_bytes(blocks) * compressed_bytes.into_inner() as f64 / current_bytes(&trial).max(1.0))
+            as u64)
     }
 }
 
@@ -349,9 +374,9 @@ fn is_same_cluster(one: &BatchChunk, next: &BatchChunk) -> bool {
 /// Drops the clusters whose chunks are already in one block.
 fn skip_colocated(members: &mut [BatchChunk]) {
     let block = |one: &BatchChunk| (one.chunk.1.pack, one.chunk.1.block_offset);
-    for family in members.chunk_by_mut(is_same_cluster) {
-        if family.iter().all(|one| block(one) == block(&family[0])) {
-            family.iter_mut().for_each(|one| one.cluster = None);
+    for cluster in members.chunk_by_mut(is_same_cluster) {
+        if cluster.iter().all(|one| block(one) == block(&cluster[0])) {
+            cluster.iter_mut().for_each(|one| one.cluster = None);
         }
     }
 }

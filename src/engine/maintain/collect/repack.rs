@@ -42,21 +42,21 @@ pub(crate) fn choose(
         )
     };
     let mut packs: Vec<(u64, u64, PackName)> = needed.iter().map(unused).collect();
-    let kept: u64 = packs.iter().map(|(_, size, _)| size).sum();
-    let mut left: u64 = packs.iter().map(|(unused, _, _)| unused).sum();
-    let allowed = (kept as f64 * limits.max_unused_percent / 100.0) as u64;
+    let kept_bytes: u64 = packs.iter().map(|(_, size, _)| size).sum();
+    let mut unused_bytes: u64 = packs.iter().map(|(unused, _, _)| unused).sum();
+    let max_unused_bytes = (kept_bytes as f64 * limits.max_unused_percent / 100.0) as u64;
     packs.sort_unstable_by_key(|(unused, size, name)| {
         (std::cmp::Reverse(u128::from(*unused) * 1_000_000 / u128::from(*size).max(1)), *name)
     });
     let (mut chosen, mut bytes) = (HashSet::new(), 0);
     for (unused, size, name) in packs {
-        if left <= allowed || unused == 0 {
+        if unused_bytes <= max_unused_bytes || unused == 0 {
             break;
         }
         if limits.max_bytes.is_some_and(|max| bytes + size > max) {
             continue;
         }
-        (left, bytes) = (left - unused, bytes + size);
+        (unused_bytes, bytes) = (unused_bytes - unused, bytes + size);
         chosen.insert(name);
     }
     chosen
@@ -72,29 +72,29 @@ pub(crate) fn repack(
     interrupt: &Interrupt,
     is_past_deadline: &(dyn Fn() -> bool + Sync),
 ) -> Result<Vec<PackName>, CollectError> {
-    let mut moved: Vec<LocatedChunk> = Vec::new();
+    let mut chunks: Vec<LocatedChunk> = Vec::new();
     marked.for_each_needed(&mut |id, location| {
         if chosen.contains(&location.pack) {
-            moved.push((*id, *location));
+            chunks.push((*id, *location));
         }
     })?;
     // In storage order, so that each block is fetched once.
-    moved.sort_unstable_by_key(|(_, location)| {
+    chunks.sort_unstable_by_key(|(_, location)| {
         (location.kind, location.pack, location.block_offset, location.offset)
     });
     // Collectors that raced or were killed may have repacked the same packs twice. Their shared chunks must not be
     // copied again, or they would stay duplicated forever.
-    let (mut seen, mut once) = (HashSet::new(), Vec::new());
-    for one in moved {
-        if seen.insert(one.0) && !marked.has_other_copy(&one.0, &survey.stored, going)? {
-            once.push(one);
+    let (mut seen, mut unique) = (HashSet::new(), Vec::new());
+    for chunk in chunks {
+        if seen.insert(chunk.0) && !marked.has_other_copy(&chunk.0, &survey.stored_packs, going)? {
+            unique.push(chunk);
         }
     }
-    let moved = once;
+    let chunks = unique;
     drop(seen);
     monitor.event(MonitorEvent::Stage("repacking"));
-    monitor.event(MonitorEvent::Total { files: moved.len() as u64, bytes: 0 });
-    copier::copy(survey, &moved, monitor, interrupt, is_past_deadline)
+    monitor.event(MonitorEvent::Total { files: chunks.len() as u64, bytes: 0 });
+    copier::copy(survey, &chunks, monitor, interrupt, is_past_deadline)
 }
 
 #[cfg(test)]

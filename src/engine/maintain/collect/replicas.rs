@@ -13,17 +13,17 @@ use crate::store::kind::ObjectKind;
 /// snapshot only while no replica has been replaced.
 pub fn require_all(client: &Client) -> Result<(), CollectError> {
     let Some(replicas) = client.store().replicas() else { return Ok(()) };
-    replicas.set().require_all();
+    replicas.replica_set().require_all();
     match (client.list(epoch::PREFIX), client.unreachable_replicas()) {
         (Err(_), unreachable) if !unreachable.is_empty() => {
-            Err(CollectError::ReplicaUnreachable { away: unreachable.join(", ") })
+            Err(CollectError::ReplicaUnreachable { replica: unreachable.join(", ") })
         }
         (listed, _) => Ok(listed.map(drop)?),
     }
 }
 
 /// Replaces an `error` about missing data with a more precise one if the replicas are the cause.
-pub(crate) fn explain(repository: &Repository, error: CollectError) -> CollectError {
+pub(crate) fn refine_error(repository: &Repository, error: CollectError) -> CollectError {
     let specific = if repository.client().unreachable_replicas().is_empty() {
         under_replicated_error(repository, &error)
     } else {
@@ -32,7 +32,7 @@ pub(crate) fn explain(repository: &Repository, error: CollectError) -> CollectEr
     // The search may have been the first to notice that a replica is unreachable.
     match repository.client().unreachable_replicas().join(", ") {
         unreachable if unreachable.is_empty() => specific.unwrap_or(error),
-        unreachable => CollectError::ReplicaUnreachable { away: unreachable },
+        unreachable => CollectError::ReplicaUnreachable { replica: unreachable },
     }
 }
 
@@ -41,15 +41,15 @@ fn under_replicated_error(repository: &Repository, error: &CollectError) -> Opti
     repository.client().store().replicas()?;
     let CollectError::Damaged { source, .. } = error else { return None };
     let ReadError::Missing { id } = &**source else { return None };
-    let IndexAndPacks { indexed, stored } = repository.clone().load_with_all_packs().ok()?;
-    let places = indexed.index().locations(id).ok()?;
-    let place = places.iter().find(|place| stored.get(&place.pack) == Some(&place.pack_len))?;
-    let key = pack_key(&place.pack);
-    let is_back = repository
+    let IndexAndPacks { indexed, stored_packs: stored } = repository.clone().load_with_all_packs().ok()?;
+    let locations = indexed.index().locations(id).ok()?;
+    let location = locations.iter().find(|place| stored.get(&place.pack) == Some(&place.pack_len))?;
+    let key = pack_key(&location.pack);
+    let has_reappeared = repository
         .client()
         .list_stored(ObjectKind::Pack.prefix())
         .ok()?
         .iter()
         .any(|meta| meta.key.as_str() == key);
-    Some(if is_back { CollectError::ReplicaTimeout } else { CollectError::UnderReplicated { key } })
+    Some(if has_reappeared { CollectError::ReplicaTimeout } else { CollectError::UnderReplicated { key } })
 }

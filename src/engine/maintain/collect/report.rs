@@ -75,7 +75,7 @@ impl CollectReport {
     ) -> Result<(), CollectError> {
         let wasteful = marked.partly_unused_packs()?;
         (self.packs_kept, self.bytes_kept, self.bytes_unused) = (0, 0, 0);
-        for (name, used) in &marked.needed {
+        for (name, used) in &marked.needed_packs {
             let Some(size) = stored.get(name) else { continue };
             self.packs_kept += 1;
             self.bytes_kept += size;
@@ -92,25 +92,25 @@ impl CollectReport {
         stored: &HashMap<PackName, u64>,
         sidecars: &HashMap<PackName, u64>,
         marked: &MarkResult,
-        hidden: usize,
+        hidden_count: usize,
     ) -> Result<(), CollectError> {
         self.measure(stored, marked)?;
-        self.snapshots_deleted = hidden as u64;
-        for (name, size) in stored.iter().filter(|(name, _)| !marked.needed.contains_key(*name)) {
+        self.snapshots_deleted = hidden_count as u64;
+        for (name, size) in stored.iter().filter(|(name, _)| !marked.needed_packs.contains_key(*name)) {
             self.packs_deleted += 1;
             self.bytes_freed += size + sidecars.get(name).unwrap_or(&0);
         }
         Ok(())
     }
 
-    /// Records that a run would rewrite a pack of `size` bytes, of which `used` are needed.
-    pub(crate) fn estimate_repack(&mut self, size: u64, used: u64, sidecar_bytes: u64) {
+    /// Records that a run would rewrite a pack of `size` bytes, of which `used_bytes` are needed.
+    pub(crate) fn estimate_repack(&mut self, size: u64, used_bytes: u64, sidecar_bytes: u64) {
         self.packs_repacked += 1;
         self.packs_deleted += 1;
         self.bytes_freed += size + sidecar_bytes;
-        self.bytes_written += used + sidecar_bytes.saturating_mul(used) / size.max(1);
-        self.bytes_kept -= size.saturating_sub(used);
-        self.bytes_unused -= size.saturating_sub(used);
+        self.bytes_written += used_bytes + sidecar_bytes.saturating_mul(used_bytes) / size.max(1);
+        self.bytes_kept -= size.saturating_sub(used_bytes);
+        self.bytes_unused -= size.saturating_sub(used_bytes);
     }
 
     /// Records changes to segments.

@@ -35,16 +35,16 @@ impl CollectRun<'_> {
         let (client, clock) = (self.context.repository.client(), self.context.clock);
         let is_prepaid = |name: &PackName| {
             ObjectKey::new(pack_key(name))
-                .is_ok_and(|key| client.has_billing_terms(&key, |bill| bill.until > clock.now()))
+                .is_ok_and(|key| client.has_billing_terms(&key, |bill| bill.billed_until > clock.now()))
         };
         let limits = self.options.repack.filter(|_| !self.report.lacked_room);
-        if limits.is_none() && !marked.needed.keys().any(is_prepaid) {
+        if limits.is_none() && !marked.needed_packs.keys().any(is_prepaid) {
             return Ok(HashSet::new());
         }
         let mut wasteful = marked.partly_unused_packs()?;
         self.report.packs_prepaid = wasteful.extract_if(is_prepaid).count() as u64;
         Ok(limits
-            .map(|limits| repack::choose(&survey.stored, &marked.needed, &wasteful, &limits))
+            .map(|limits| repack::choose(&survey.stored_packs, &marked.needed_packs, &wasteful, &limits))
             .unwrap_or_default())
     }
 
@@ -58,12 +58,14 @@ impl CollectRun<'_> {
         };
         packs.retain(|name, bad| survey.indexed.damage().packs.get(name) != Some(bad) && is_stored(name));
         if !packs.is_empty() {
-            let before = damage::load(repository);
-            let mut known = before.clone();
-            known.packs.extend(packs);
-            if let Err(error) = damage::save(repository, &before, &known, machine, clock.now()) {
+            let previous_damage = damage::load(repository);
+            let mut known_damage = previous_damage.clone();
+            known_damage.packs.extend(packs);
+            if let Err(error) =
+                damage::save(repository, &previous_damage, &known_damage, machine, clock.now())
+            {
                 repository
-                    .listener()
+                    .monitor()
                     .warn(&format!("cannot record the damage that was found: {}", chain(&error)));
             }
         }
@@ -80,47 +82,51 @@ impl CollectRun<'_> {
         if let Some(mut limits) = self.regroup_limits() {
             limits.max_bytes = limits
                 .max_bytes
-                .saturating_sub(wasteful.iter().filter_map(|name| survey.stored.get(name)).sum());
-            regrouped = regroup(self.context, (&survey, &marked, &live.kept.visible), limits, &|| {
+                .saturating_sub(wasteful.iter().filter_map(|name| survey.stored_packs.get(name)).sum());
+            regrouped = regroup(self.context, (&survey, &marked, &live.retained.visible), limits, &|| {
                 self.is_past_deadline()
             })?;
         }
-        self.fresh.extend(&regrouped.written);
-        let (going, wasteful) = (&wasteful | &regrouped.emptied, &wasteful - &regrouped.emptied);
+        self.new_packs.extend(&regrouped.written);
+        let (rewritten, wasteful) =
+            (&wasteful | &regrouped.emptied_packs, &wasteful - &regrouped.emptied_packs);
         let repacked = (!wasteful.is_empty()).then(|| {
-            repack::repack(&survey, &marked, (&wasteful, &going), monitor, interrupt, &|| {
+            repack::repack(&survey, &marked, (&wasteful, &rewritten), monitor, interrupt, &|| {
                 self.is_past_deadline()
             })
         });
         self.report.damaged.extend(&regrouped.damaged);
         self.remember_damage(&survey);
         match repacked.transpose() {
-            Ok(written) => self.fresh.extend(written.into_iter().flatten()),
+            Ok(written) => self.new_packs.extend(written.into_iter().flatten()),
             // Deleting whole packs still works, and makes room for the next run.
             Err(CollectError::Store(StoreError::Full { .. })) => self.report.lacked_room = true,
             Err(error) => return Err(error),
         }
-        if !wasteful.is_empty() || regrouped.has_stored {
-            let before = std::mem::take(&mut survey.stored);
+        if !wasteful.is_empty() || regrouped.may_have_stored {
+            let stored_before = std::mem::take(&mut survey.stored_packs);
             drop(survey);
-            (survey, marked) = self.mark(live, &going, &HashSet::new(), Some(&marked))?;
+            (survey, marked) = self.mark(live, &rewritten, &HashSet::new(), Some(&marked))?;
             // A failed repack or regroup does not return the names of the packs that it wrote.
-            let is_own = |name: &PackName| {
+            let is_from_this_run = |name: &PackName| {
                 self.report.lacked_room
-                    || self.fresh.contains(name)
+                    || self.new_packs.contains(name)
                     || PackGrouping::of(name) != PackGrouping::Plain
             };
-            let new = survey.stored.iter().filter(|(name, _)| !before.contains_key(name) && is_own(name));
+            let new = survey
+                .stored_packs
+                .iter()
+                .filter(|(name, _)| !stored_before.contains_key(name) && is_from_this_run(name));
             let sidecars = repository.pack_sidecar_sizes();
             self.report.bytes_written +=
                 new.map(|(name, size)| size + sidecars.get(name).unwrap_or(&0)).sum::<u64>();
         }
-        self.report.damaged.extend(marked.keep_intact_copies(&survey, &self.fresh, interrupt)?);
-        let emptied = |packs: &HashSet<PackName>| {
-            packs.iter().filter(|name| !marked.needed.contains_key(name)).count() as u64
+        self.report.damaged.extend(marked.keep_intact_copies(&survey, &self.new_packs, interrupt)?);
+        let count_emptied = |packs: &HashSet<PackName>| {
+            packs.iter().filter(|name| !marked.needed_packs.contains_key(name)).count() as u64
         };
-        self.report.packs_repacked += emptied(&wasteful);
-        self.report.packs_regrouped += emptied(&regrouped.emptied);
+        self.report.packs_repacked += count_emptied(&wasteful);
+        self.report.packs_regrouped += count_emptied(&regrouped.emptied_packs);
         Ok((survey, marked))
     }
 }

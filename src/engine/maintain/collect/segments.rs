@@ -30,26 +30,26 @@ use crate::store::refetch::{VerifiedReadError, get_verified};
 use crate::sys::{parallel, process};
 
 /// Segments with fewer chunks are merged when they are old.
-const SMALL_CHUNKS: usize = limits::SEGMENT_TARGET_CHUNKS / 4;
+const SMALL_SEGMENT_CHUNKS: usize = limits::SEGMENT_TARGET_CHUNKS / 4;
 
 /// How many small segments are read concurrently; each read costs a round trip to the store.
-const READERS: usize = 32;
+const CONCURRENT_READS: usize = 32;
 /// Larger segments are read one by one, so that memory stays bounded.
-const SMALL_BYTES: u64 = 1 << 20;
+const SMALL_SEGMENT_BYTES: u64 = 1 << 20;
 
 const PREFETCH_BYTES: u64 = 8 << 20;
 
-fn names(repository: &Repository) -> Result<Vec<SegmentName>, CollectError> {
+fn list_segments(repository: &Repository) -> Result<Vec<SegmentName>, CollectError> {
     let listed = repository.client().list(ObjectKind::Segment.prefix())?;
     Ok(listed.iter().filter_map(|meta| segment_name(meta.key.as_str())).collect())
 }
 
 /// All segments, in groups whose members are read at the same time.
-fn in_groups(repository: &Repository) -> Result<Vec<Vec<SegmentName>>, CollectError> {
+fn list_read_groups(repository: &Repository) -> Result<Vec<Vec<SegmentName>>, CollectError> {
     let listed = repository.client().list(ObjectKind::Segment.prefix())?;
     let named = listed.iter().filter_map(|meta| Some((segment_name(meta.key.as_str())?, meta.size)));
-    let (small, large): (Vec<_>, Vec<_>) = named.partition(|(_, size)| *size <= SMALL_BYTES);
-    let groups = small.chunks(READERS).chain(large.chunks(1));
+    let (small, large): (Vec<_>, Vec<_>) = named.partition(|(_, size)| *size <= SMALL_SEGMENT_BYTES);
+    let groups = small.chunks(CONCURRENT_READS).chain(large.chunks(1));
     Ok(groups.map(|group| group.iter().map(|(name, _)| *name).collect()).collect())
 }
 
@@ -60,10 +60,10 @@ pub(crate) fn prefetch(repository: &Repository) {
         return;
     }
     let mut listed = client.list(ObjectKind::Segment.prefix()).unwrap_or_default();
-    let mut room = PREFETCH_BYTES;
-    listed.retain(|meta| room.checked_sub(meta.size).map(|left| room = left).is_some());
+    let mut remaining_bytes = PREFETCH_BYTES;
+    listed.retain(|meta| remaining_bytes.checked_sub(meta.size).map(|left| remaining_bytes = left).is_some());
     // Leaves a few connections for the epoch records that are written meanwhile.
-    parallel::map(READERS - 4, &listed, |meta| {
+    parallel::map(CONCURRENT_READS - 4, &listed, |meta| {
         if client.cached(&meta.key).is_none()
             && let Ok(body) = client.get_bounded(&meta.key, meta.size)
         {
@@ -74,7 +74,7 @@ pub(crate) fn prefetch(repository: &Repository) {
 
 struct VerifiedSegment {
     segment: Segment,
-    published: SegmentPublisher,
+    publisher: SegmentPublisher,
 }
 
 /// Reads a segment; `None` if it was deleted after the listing.
@@ -84,14 +84,14 @@ fn read(repository: &Repository, name: &SegmentName) -> Result<Option<VerifiedSe
     let decode = |object: &Bytes| {
         let segment = decode_segment(keyring.index_identities(), object)?;
         let published = verify_segment(keyring, &segment).map_err(SegmentError::Signature)?;
-        Ok(VerifiedSegment { segment, published })
+        Ok(VerifiedSegment { segment, publisher: published })
     };
     match get_verified(client, &key, limits::SEGMENT_MAX_BYTES, decode) {
         Ok(read) => Ok(Some(read)),
         Err(VerifiedReadError::Store(error)) if error.is_not_found() => Ok(None),
         Err(VerifiedReadError::Store(error)) => Err(error.into()),
         Err(VerifiedReadError::Damaged(error)) => {
-            Err(CollectError::Segment { name: *name, what: SegmentError::to_string(&error) })
+            Err(CollectError::DamagedSegment { name: *name, reason: SegmentError::to_string(&error) })
         }
     }
 }
@@ -107,13 +107,13 @@ pub(crate) struct SegmentScan {
 /// Reads every segment, to find damaged segments and unindexed packs.
 pub(crate) fn scan(repository: &Repository) -> Result<SegmentScan, CollectError> {
     let mut scanned = SegmentScan::default();
-    for name in names(repository)? {
+    for name in list_segments(repository)? {
         match read(repository, &name) {
             Ok(read) => {
                 let rows = read.into_iter().flat_map(|read| read.segment.rows.packs);
                 scanned.packs.extend(rows.map(|pack| pack.name));
             }
-            Err(CollectError::Segment { name, .. }) => scanned.damaged.push(name),
+            Err(CollectError::DamagedSegment { name, .. }) => scanned.damaged.push(name),
             Err(error) => return Err(error),
         }
     }
@@ -156,7 +156,7 @@ pub(crate) struct ObsoleteRows<'a> {
 
 impl ObsoleteRows<'_> {
     /// The packs that a segment of this publisher need not contain.
-    fn of(&self, publisher: &Certificate) -> impl Fn(&PackName) -> bool {
+    fn filter_for(&self, publisher: &Certificate) -> impl Fn(&PackName) -> bool {
         let is_trusted_by_all =
             publisher.role == Role::Restorer && !self.revoked.contains(&publisher.public_key);
         move |pack| self.doomed.contains(pack) || (!is_trusted_by_all && self.attested.contains(pack))
@@ -170,39 +170,39 @@ pub(crate) fn merge(
     obsolete: &ObsoleteRows<'_>,
     ledger: &HashSet<SnapshotId>,
 ) -> Result<MergeStats, CollectError> {
-    let mut gathered: HashMap<PublicKey, SegmentMerge> = HashMap::new();
-    let mut merged = MergeStats::default();
-    let all = in_groups(repository)?.into_iter().flat_map(|names| {
+    let mut pending_merges: HashMap<PublicKey, SegmentMerge> = HashMap::new();
+    let mut stats = MergeStats::default();
+    let segments = list_read_groups(repository)?.into_iter().flat_map(|names| {
         let read = parallel::map(
-            repository.client().concurrency(names.len()).max(process::cpus()),
+            repository.client().concurrency(names.len()).max(process::cpu_count()),
             &names,
             |name| read(repository, name),
         );
         names.into_iter().zip(read)
     });
-    for (name, read) in all {
-        let Some(VerifiedSegment { segment, published }) = read? else { continue };
-        let is_obsolete = obsolete.of(&published.certificate);
+    for (name, read) in segments {
+        let Some(VerifiedSegment { segment, publisher: published }) = read? else { continue };
+        let is_obsolete = obsolete.filter_for(&published.certificate);
         let header = &segment.header;
         let is_old = header.publisher.is_some() || ledger.contains(&header.session);
-        let is_small = segment.rows.chunks.len() < SMALL_CHUNKS;
+        let is_small = segment.rows.chunks.len() < SMALL_SEGMENT_CHUNKS;
         let needs_rewrite = segment.rows.packs.iter().any(|pack| is_obsolete(&pack.name));
         if !(needs_rewrite || is_old && is_small) {
             continue;
         }
-        let of_publisher = gathered.entry(published.certificate.public_key).or_default();
-        of_publisher.publisher.get_or_insert(published.signed);
-        of_publisher.add(name, &segment.rows, &is_obsolete);
-        of_publisher.needs_rewrite |= needs_rewrite;
-        if of_publisher.rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS {
-            let full = std::mem::take(of_publisher);
-            full.replace(repository, permit, &mut merged)?;
+        let publisher_merge = pending_merges.entry(published.certificate.public_key).or_default();
+        publisher_merge.publisher.get_or_insert(published.signed);
+        publisher_merge.add(name, &segment.rows, &is_obsolete);
+        publisher_merge.needs_rewrite |= needs_rewrite;
+        if publisher_merge.rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS {
+            let full = std::mem::take(publisher_merge);
+            full.replace(repository, permit, &mut stats)?;
         }
     }
-    for rest in gathered.into_values() {
-        rest.replace(repository, permit, &mut merged)?;
+    for remaining_merge in pending_merges.into_values() {
+        remaining_merge.replace(repository, permit, &mut stats)?;
     }
-    Ok(merged)
+    Ok(stats)
 }
 
 /// For each pack, a hash of its rows: only equal rows are duplicates.
@@ -238,9 +238,9 @@ impl SegmentMerge {
         self.sources.push(name);
         let mut packs = Vec::with_capacity(rows.packs.len());
         for (pack, digest) in rows.packs.iter().zip(digests(rows)) {
-            let stays = !is_obsolete(&pack.name) && self.packs.insert((pack.name, digest));
-            packs.push(stays.then_some(self.rows.packs.len() as u32));
-            self.rows.packs.extend(stays.then_some(*pack));
+            let is_kept = !is_obsolete(&pack.name) && self.packs.insert((pack.name, digest));
+            packs.push(is_kept.then_some(self.rows.packs.len() as u32));
+            self.rows.packs.extend(is_kept.then_some(*pack));
         }
         let mut blocks = Vec::with_capacity(rows.blocks.len());
         for block in &rows.blocks {
@@ -258,18 +258,18 @@ impl SegmentMerge {
         mut self,
         repository: &Repository,
         permit: &PrunePermit,
-        merged: &mut MergeStats,
+        stats: &mut MergeStats,
     ) -> Result<(), CollectError> {
         if self.sources.len() < 2 && !self.needs_rewrite {
             return Ok(());
         }
         if let Some(publisher) = self.publisher.as_ref().filter(|_| !self.rows.packs.is_empty()) {
             write(repository, &mut self.rows, publisher, self.sources.clone())?;
-            merged.written += 1;
+            stats.written += 1;
         }
         let old = self.sources.iter().map(|name| ObjectKey::new(segment_key(name)));
         permit.delete(repository.client(), &old.collect::<Result<Vec<ObjectKey>, _>>()?)?;
-        merged.deleted += self.sources.len() as u64;
+        stats.deleted += self.sources.len() as u64;
         Ok(())
     }
 }

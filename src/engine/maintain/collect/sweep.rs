@@ -32,7 +32,7 @@ use crate::sys::parallel;
 use crate::sys::process::ProcessIdentity;
 
 /// The session records among `listed`, each with the key that signed it.
-fn sessions(
+fn read_sessions(
     context: &CollectContext<'_>,
     listed: Vec<ObjectMeta>,
 ) -> Vec<(ObjectKey, SessionRecord, PublicKey)> {
@@ -59,18 +59,18 @@ fn is_dead(record: &SessionRecord, now: Timestamp, timeout: Duration) -> bool {
 }
 
 /// The hosts of backups that began before `epoch` and may still be running.
-pub(crate) fn sessions_before(
+pub(crate) fn hosts_with_earlier_sessions(
     context: &CollectContext<'_>,
     epoch: &Epoch,
     timeout: Duration,
 ) -> Result<Vec<String>, CollectError> {
     let now = context.clock.now();
-    let lives = |record: &SessionRecord| record.started <= epoch.time && !is_dead(record, now, timeout);
+    let is_running = |record: &SessionRecord| record.started <= epoch.time && !is_dead(record, now, timeout);
     // A record on only a few replicas belongs to a backup that never began or has already ended.
     let listed = context.repository.client().list_stored(SESSIONS_PREFIX)?;
-    let mut hosts: Vec<String> = sessions(context, listed)
+    let mut hosts: Vec<String> = read_sessions(context, listed)
         .into_iter()
-        .filter(|(_, record, signer)| lives(record) && !epoch.revoked.contains(signer))
+        .filter(|(_, record, signer)| is_running(record) && !epoch.revoked.contains(signer))
         .map(|(_, record, _)| record.host)
         .collect();
     hosts.sort_unstable();
@@ -79,14 +79,16 @@ pub(crate) fn sessions_before(
 }
 
 /// Removes the session records of dead backups.
-pub(crate) fn dead_sessions(
+pub(crate) fn delete_dead_sessions(
     context: &CollectContext<'_>,
     permit: &PrunePermit,
     timeout: Duration,
 ) -> Result<(), CollectError> {
     let now = context.clock.now();
     let listed = context.repository.client().list(SESSIONS_PREFIX)?;
-    for (key, ..) in sessions(context, listed).iter().filter(|(_, record, _)| is_dead(record, now, timeout)) {
+    for (key, ..) in
+        read_sessions(context, listed).iter().filter(|(_, record, _)| is_dead(record, now, timeout))
+    {
         permit.delete(context.repository.client(), std::slice::from_ref(key))?;
     }
     Ok(())
@@ -100,7 +102,7 @@ pub(crate) fn would_orphan_packs(
     permit: &PrunePermit,
     doomed: &HashSet<PackName>,
 ) -> Result<bool, CollectError> {
-    if permit.records().count() < statuses.stored().count() {
+    if permit.deletable_keys().count() < statuses.stored().count() {
         return Ok(false);
     }
     let packs = context.repository.client().list(ObjectKind::Pack.prefix())?;
@@ -108,17 +110,17 @@ pub(crate) fn would_orphan_packs(
 }
 
 /// Deletes the snapshots that can never become valid again, and returns their number.
-pub(crate) fn void_snapshots(
+pub(crate) fn delete_void_snapshots(
     context: &CollectContext<'_>,
     permit: &PrunePermit,
 ) -> Result<u64, CollectError> {
-    let void = permit.records().map(ObjectKey::new).collect::<Result<Vec<ObjectKey>, _>>()?;
-    permit.delete(context.repository.client(), &void)?;
-    Ok(void.len() as u64)
+    let keys = permit.deletable_keys().map(ObjectKey::new).collect::<Result<Vec<ObjectKey>, _>>()?;
+    permit.delete(context.repository.client(), &keys)?;
+    Ok(keys.len() as u64)
 }
 
 /// Deletes old epoch records, and lists that can never be used again.
-pub(crate) fn epochs(
+pub(crate) fn delete_old_epochs(
     context: &CollectContext<'_>,
     permit: &PrunePermit,
     newest: &Epoch,
@@ -133,22 +135,28 @@ pub(crate) fn epochs(
 }
 
 /// Removes decisions about deleted snapshots.
-pub(crate) fn decisions(context: &CollectContext<'_>, live: &LiveSnapshots) -> Result<(), CollectError> {
+pub(crate) fn delete_obsolete_decisions(
+    context: &CollectContext<'_>,
+    live: &LiveSnapshots,
+) -> Result<(), CollectError> {
     let (client, decisions) = (context.repository.client(), &live.statuses.visibility().decisions);
     if decisions.all.is_empty() {
         return Ok(());
     }
     let mut obsolete = decisions.obsolete(&live.stored_ids());
     // Keep an undo record while any replica may have an unread decision that it cancels.
-    if let Some(held) = client.with_replicas(|set| set.list_everywhere(layout::DECISIONS_PREFIX)) {
-        let read: HashSet<String> = decisions.all.iter().map(|one| decisions::name_of(&one.name)).collect();
-        let knows_all = held.is_some_and(|keys| {
-            spare::logical_keys(keys.iter().map(ObjectKey::as_str)).into_iter().all(|key| read.contains(key))
+    if let Some(stored_keys) = client.with_replicas(|set| set.list_everywhere(layout::DECISIONS_PREFIX)) {
+        let read_keys: HashSet<String> =
+            decisions.all.iter().map(|one| decisions::name_of(&one.name)).collect();
+        let has_read_all = stored_keys.is_some_and(|keys| {
+            spare::logical_keys(keys.iter().map(ObjectKey::as_str))
+                .into_iter()
+                .all(|key| read_keys.contains(key))
         });
-        obsolete.retain(|decision| knows_all || decision.kind != DecisionKind::Undo);
+        obsolete.retain(|decision| has_read_all || decision.kind != DecisionKind::Undo);
     }
     let delete = |decision: &&Decision| {
-        live.clearance.delete_with_spare(client, &ObjectKey::new(decisions::name_of(&decision.name))?)
+        live.permit.delete_with_spare(client, &ObjectKey::new(decisions::name_of(&decision.name))?)
     };
     parallel::try_map(client.concurrency(obsolete.len()), &obsolete, delete)?;
     Ok(())
@@ -156,14 +164,14 @@ pub(crate) fn decisions(context: &CollectContext<'_>, live: &LiveSnapshots) -> R
 
 /// Removes the notes about hosts that later ones have replaced. They are small, so a failure, as with the
 /// bucket policy of an earlier release, is only a warning.
-pub(crate) fn host_notes(context: &CollectContext<'_>, live: &LiveSnapshots) {
+pub(crate) fn delete_obsolete_host_notes(context: &CollectContext<'_>, live: &LiveSnapshots) {
     let (repository, revoked) = (context.repository, &live.statuses.visibility().epoch.revoked);
-    let swept = HostNotes::read(repository).and_then(|notes| match notes.obsolete(revoked).as_slice() {
+    let result = HostNotes::read(repository).and_then(|notes| match notes.obsolete(revoked).as_slice() {
         [] => Ok(()),
-        obsolete => live.clearance.delete(repository.client(), obsolete).map_err(HostsError::Store),
+        obsolete => live.permit.delete(repository.client(), obsolete).map_err(HostsError::Store),
     });
-    if let Err(error) = swept {
-        repository.listener().warn(&format!("failed to delete old host notes: {}", chain(&error)));
+    if let Err(error) = result {
+        repository.monitor().warn(&format!("failed to delete old host notes: {}", chain(&error)));
     }
 }
 
@@ -171,36 +179,37 @@ pub(crate) fn host_notes(context: &CollectContext<'_>, live: &LiveSnapshots) {
 pub(crate) struct SweepStats {
     pub deleted: u64,
     pub bytes: u64,
-    pub left: u64,
+    pub remaining: u64,
     pub keeps_versions: bool,
 }
 
 /// Deletes the packs `doomed` until `is_past_deadline`, and verifies that they are gone.
-pub(crate) fn packs(
+pub(crate) fn delete_packs(
     context: &CollectContext<'_>,
     permit: &PrunePermit,
     doomed: &HashSet<PackName>,
     is_past_deadline: &(dyn Fn() -> bool + Sync),
 ) -> Result<SweepStats, CollectError> {
     let client = context.repository.client();
-    let stored = || -> Result<Vec<ObjectMeta>, CollectError> {
+    let list_doomed = || -> Result<Vec<ObjectMeta>, CollectError> {
         let is_doomed =
             |meta: &ObjectMeta| pack_name(meta.key.as_str()).is_some_and(|name| doomed.contains(&name));
         Ok(client.list(ObjectKind::Pack.prefix())?.into_iter().filter(is_doomed).collect())
     };
-    let (sidecars, there) = client.join(|| context.repository.pack_sidecar_sizes(), stored);
-    let (there, sidecar_bytes) = (there?, |meta: &ObjectMeta| sidecars.get(&pack_name(meta.key.as_str())?));
-    let mut swept = SweepStats::default();
+    let (sidecars, existing) = client.join(|| context.repository.pack_sidecar_sizes(), list_doomed);
+    let (existing, sidecar_bytes) =
+        (existing?, |meta: &ObjectMeta| sidecars.get(&pack_name(meta.key.as_str())?));
+    let mut stats = SweepStats::default();
     for batch in
-        there.chunks(DELETE_BATCH_MAX).take_while(|_| !is_past_deadline() && !context.interrupt.is_set())
+        existing.chunks(DELETE_BATCH_MAX).take_while(|_| !is_past_deadline() && !context.interrupt.is_set())
     {
         permit.delete(client, &batch.iter().map(|meta| meta.key.clone()).collect::<Vec<ObjectKey>>())?;
-        swept.deleted += batch.len() as u64;
-        swept.bytes += batch.iter().map(|meta| meta.size + sidecar_bytes(meta).unwrap_or(&0)).sum::<u64>();
+        stats.deleted += batch.len() as u64;
+        stats.bytes += batch.iter().map(|meta| meta.size + sidecar_bytes(meta).unwrap_or(&0)).sum::<u64>();
     }
-    if let Some(first) = there.first() {
-        let (left, marker) = client.join(stored, || client.deleted_at(&first.key));
-        (swept.left, swept.keeps_versions) = (left?.len() as u64, marker.is_some());
+    if let Some(first) = existing.first() {
+        let (remaining, marker) = client.join(list_doomed, || client.deleted_at(&first.key));
+        (stats.remaining, stats.keeps_versions) = (remaining?.len() as u64, marker.is_some());
     }
-    Ok(swept)
+    Ok(stats)
 }

@@ -15,21 +15,21 @@ use crate::store::ObjectMeta;
 pub fn expire(
     repository: &Repository,
     is_dry_run: bool,
-    assumed: &[SnapshotId],
+    assumed_forgotten: &[SnapshotId],
     now: Timestamp,
 ) -> Result<Vec<ObjectMeta>, CollectError> {
-    let logs = WalArchive::all(repository)?;
-    if logs.is_empty() {
+    let archives = WalArchive::all(repository)?;
+    if archives.is_empty() {
         return Ok(Vec::new());
     }
-    let mut kept = RetainedSet::of(&compute::current(repository)?, now);
+    let mut retained = RetainedSet::of(&compute::current(repository)?, now);
     if is_dry_run {
-        kept.after_forgetting(assumed);
+        retained.apply_forget(assumed_forgotten);
     }
-    let found = kept.expired_wal(logs);
-    if let Some(clearance) = kept.prune_permit.filter(|_| !is_dry_run) {
-        clearance
-            .delete(repository.client(), &found.iter().map(|meta| meta.key.clone()).collect::<Vec<_>>())?;
+    let expired = retained.expired_wal(archives);
+    if let Some(permit) = retained.prune_permit.filter(|_| !is_dry_run) {
+        permit
+            .delete(repository.client(), &expired.iter().map(|meta| meta.key.clone()).collect::<Vec<_>>())?;
     }
-    Ok(found)
+    Ok(expired)
 }

@@ -23,8 +23,8 @@ const SERIAL_TREES_MAX: usize = 64;
 /// Threads that read trees from a remote store, where they mostly wait.
 const REMOTE_THREADS: usize = 32;
 /// Maximum number of tree lines whose hashes are remembered: about 4 MB.
-const LINES_MAX: usize = 200_000;
-const LINE_BATCH: usize = 1024;
+const SEEN_LINES_MAX: usize = 200_000;
+const LINE_BATCH_SIZE: usize = 1024;
 
 /// A directory that has not been read yet.
 struct PendingTree {
@@ -38,17 +38,17 @@ struct PendingTree {
 pub(super) struct PackAnchor {
     pub path: Vec<u8>,
     /// How far into the file, in millionths.
-    pub position: usize,
+    pub position_ppm: usize,
     pub snapshot: SnapshotId,
 }
 
 #[derive(Default)]
 struct WalkQueue {
     anchors: HashMap<PackName, PackAnchor>,
-    todo: Vec<PendingTree>,
+    pending_trees: Vec<PendingTree>,
     /// Threads that are reading a directory, and may find others in it.
-    busy: usize,
-    needed: HashMap<PackName, u64>,
+    busy_threads: usize,
+    needed_packs: HashMap<PackName, u64>,
     failure: Option<CollectError>,
 }
 
@@ -62,24 +62,24 @@ pub(super) struct MarkWalker<'a> {
     /// For the first row of a chunk that is a whole tree: whether it was read.
     walked: AtomicBitSet,
     /// For each row: whether the chunk is needed.
-    pub(super) seen: AtomicBitSet,
+    pub(super) needed_rows: AtomicBitSet,
     /// For the first row of a chunk: whether several packs contain that chunk.
     pub(super) in_several_packs: AtomicBitSet,
-    has_several: AtomicBool,
+    has_duplicates: AtomicBool,
     /// For each row: whether the newest snapshot of a job needs the chunk. Set once those have been read.
-    pub(super) current: Option<AtomicBitSet>,
+    pub(super) current_rows: Option<AtomicBitSet>,
     /// Trees and lists of several chunks that have been marked.
-    lists: Mutex<HashSet<(EntryKind, [u8; 16])>>,
+    seen_lists: Mutex<HashSet<(EntryKind, [u8; 16])>>,
     /// Hashes of recently marked tree lines.
-    lines: Mutex<HashSet<[u8; 16]>>,
-    work: Mutex<WalkQueue>,
-    changed: Condvar,
+    seen_lines: Mutex<HashSet<[u8; 16]>>,
+    queue: Mutex<WalkQueue>,
+    queue_changed: Condvar,
 }
 
 /// Why something could not be marked.
 enum MarkError {
     Read(ReadError),
-    Cache,
+    CacheDamaged,
 }
 
 impl From<ReadError> for MarkError {
@@ -91,9 +91,9 @@ impl From<ReadError> for MarkError {
 /// The results of one thread.
 #[derive(Default)]
 struct ThreadMarks {
-    found: Vec<LocatedRow>,
+    copies: Vec<LocatedRow>,
     anchors: HashMap<PackName, PackAnchor>,
-    needed: HashMap<PackName, u64>,
+    needed_packs: HashMap<PackName, u64>,
 }
 
 /// Counts a thread as busy until it is dropped.
@@ -101,13 +101,13 @@ struct BusyGuard<'a>(&'a MarkWalker<'a>);
 
 impl Drop for BusyGuard<'_> {
     fn drop(&mut self) {
-        let mut work = self.0.work();
-        work.busy -= 1;
+        let mut queue = self.0.lock_queue();
+        queue.busy_threads -= 1;
         if thread::panicking() {
             // The others must not wait for directories that this thread would have found.
-            work.failure.get_or_insert(CollectError::Interrupted);
+            queue.failure.get_or_insert(CollectError::Interrupted);
         }
-        self.0.changed.notify_all();
+        self.0.queue_changed.notify_all();
     }
 }
 
@@ -115,37 +115,37 @@ impl<'a> MarkWalker<'a> {
     pub(super) fn new(
         survey: &'a IndexAndPacks,
         doomed: &'a HashSet<PackName>,
-        places: LocationTable,
+        locations: LocationTable,
         (monitor, interrupt): (&'a dyn Monitor, &'a Interrupt),
     ) -> Self {
-        let bits = || AtomicBitSet::new(places.rows());
+        let bits = || AtomicBitSet::new(locations.row_count());
         let (walked, seen, several) = (bits(), bits(), bits());
         Self {
             survey,
             doomed,
             monitor,
             interrupt,
-            locations: places,
+            locations,
             walked,
-            seen,
+            needed_rows: seen,
             in_several_packs: several,
-            has_several: AtomicBool::new(false),
-            lists: Mutex::default(),
-            lines: Mutex::default(),
-            current: None,
-            work: Mutex::default(),
-            changed: Condvar::new(),
+            has_duplicates: AtomicBool::new(false),
+            seen_lists: Mutex::default(),
+            seen_lines: Mutex::default(),
+            current_rows: None,
+            queue: Mutex::default(),
+            queue_changed: Condvar::new(),
         }
     }
 
     /// Whether there are chunks that several packs have.
-    pub(super) fn has_several(&self) -> bool {
-        self.has_several.load(Ordering::Relaxed)
+    pub(super) fn has_duplicates(&self) -> bool {
+        self.has_duplicates.load(Ordering::Relaxed)
     }
 
-    fn work(&self) -> MutexGuard<'_, WalkQueue> {
+    fn lock_queue(&self) -> MutexGuard<'_, WalkQueue> {
         // A thread that panicked ends the whole run.
-        self.work.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Reads all trees. Returns the packs that hold the only copy of a needed chunk, with the bytes in use. If `newest`
@@ -156,22 +156,22 @@ impl<'a> MarkWalker<'a> {
         newest: Option<&HashSet<SnapshotId>>,
     ) -> Result<HashMap<PackName, u64>, CollectError> {
         self.monitor.event(MonitorEvent::Total { files: snapshots.len() as u64, bytes: 0 });
-        let (first, rest): (Vec<_>, Vec<_>) =
+        let (newest_snapshots, older_snapshots): (Vec<_>, Vec<_>) =
             snapshots.iter().partition(|one| newest.is_some_and(|ids| ids.contains(&one.id)));
         // The newest snapshots have trees in most packs of the others.
         self.survey.indexed.with_large_header_cache(|| {
-            self.read_all(&first);
-            self.current = newest.map(|_| self.seen.copy());
-            self.read_all(&rest);
+            self.read_all(&newest_snapshots);
+            self.current_rows = newest.map(|_| self.needed_rows.copy());
+            self.read_all(&older_snapshots);
         });
         self.survey.indexed.release_blocks();
-        let mut work = self.work();
-        work.failure.take().map_or_else(|| Ok(std::mem::take(&mut work.needed)), Err)
+        let mut queue = self.lock_queue();
+        queue.failure.take().map_or_else(|| Ok(std::mem::take(&mut queue.needed_packs)), Err)
     }
 
     /// The packs with chunks that only older snapshots need.
     pub(super) fn take_anchors(&self) -> HashMap<PackName, PackAnchor> {
-        std::mem::take(&mut self.work().anchors)
+        std::mem::take(&mut self.lock_queue().anchors)
     }
 
     fn read_all(&self, snapshots: &[&Snapshot]) {
@@ -181,12 +181,13 @@ impl<'a> MarkWalker<'a> {
             path: Vec::new(),
             snapshot: one.id,
         };
-        self.work().todo = snapshots.iter().rev().map(tree).collect();
+        self.lock_queue().pending_trees = snapshots.iter().rev().map(tree).collect();
         let is_remote = self.survey.indexed.is_remote();
         self.survey.indexed.expect_all_trees();
         self.read_trees(if is_remote { 0 } else { SERIAL_TREES_MAX });
-        if !self.work().todo.is_empty() {
-            let threads = if is_remote { REMOTE_THREADS } else { process::cpus().clamp(2, REMOTE_THREADS) };
+        if !self.lock_queue().pending_trees.is_empty() {
+            let threads =
+                if is_remote { REMOTE_THREADS } else { process::cpu_count().clamp(2, REMOTE_THREADS) };
             parallel::for_each(
                 threads,
                 threads,
@@ -204,58 +205,62 @@ impl<'a> MarkWalker<'a> {
     /// `None` if one of them is no longer stored.
     pub(super) fn replay(
         &self,
-        earlier: &LocationTable,
-        seen: &AtomicBitSet,
+        previous_locations: &LocationTable,
+        previous_needed_rows: &AtomicBitSet,
     ) -> Option<HashMap<PackName, u64>> {
         let (mut marks, mut is_complete) = (ThreadMarks::default(), true);
-        earlier
+        previous_locations
             .for_each(&mut |row, id, place| {
-                is_complete &= !seen.is_set(row) || self.mark_chunk(place.kind, id, &mut marks).is_ok();
+                is_complete &=
+                    !previous_needed_rows.is_set(row) || self.mark_chunk(place.kind, id, &mut marks).is_ok();
             })
             .ok()?;
-        is_complete.then_some(marks.needed)
+        is_complete.then_some(marks.needed_packs)
     }
 
-    /// Reads up to `max` directories; ends early if there are none left, or after a failure.
-    fn read_trees(&self, max: usize) {
+    /// Reads up to `max_trees` directories; ends early if there are none left, or after a failure.
+    fn read_trees(&self, max_trees: usize) {
         let mut marks = ThreadMarks::default();
-        for _ in 0..max {
-            let Some(tree) = self.next() else { break };
-            let turn = BusyGuard(self);
-            let read = if self.interrupt.is_set() {
+        for _ in 0..max_trees {
+            let Some(tree) = self.next_tree() else { break };
+            let busy_guard = BusyGuard(self);
+            let result = if self.interrupt.is_set() {
                 Err(CollectError::Interrupted)
             } else {
                 self.mark_tree(&tree, &mut marks)
             };
-            match read {
-                Ok(below) => self.work().todo.extend(below),
-                Err(error) => drop(self.work().failure.get_or_insert(error)),
+            match result {
+                Ok(below) => self.lock_queue().pending_trees.extend(below),
+                Err(error) => drop(self.lock_queue().failure.get_or_insert(error)),
             }
-            drop(turn);
+            drop(busy_guard);
         }
-        let mut work = self.work();
-        marks.needed.into_iter().for_each(|(pack, used)| *work.needed.entry(pack).or_default() += used);
+        let mut queue = self.lock_queue();
+        marks
+            .needed_packs
+            .into_iter()
+            .for_each(|(pack, used)| *queue.needed_packs.entry(pack).or_default() += used);
         for (pack, anchor) in marks.anchors {
-            if work.anchors.get(&pack).is_none_or(|other| anchor < *other) {
-                work.anchors.insert(pack, anchor);
+            if queue.anchors.get(&pack).is_none_or(|other| anchor < *other) {
+                queue.anchors.insert(pack, anchor);
             }
         }
     }
 
-    fn next(&self) -> Option<PendingTree> {
-        let mut work = self.work();
+    fn next_tree(&self) -> Option<PendingTree> {
+        let mut queue = self.lock_queue();
         loop {
-            if work.failure.is_some() {
+            if queue.failure.is_some() {
                 return None;
             }
-            if let Some(tree) = work.todo.pop() {
-                work.busy += 1;
+            if let Some(tree) = queue.pending_trees.pop() {
+                queue.busy_threads += 1;
                 return Some(tree);
             }
-            if work.busy == 0 {
+            if queue.busy_threads == 0 {
                 return None;
             }
-            work = self.changed.wait(work).unwrap_or_else(PoisonError::into_inner);
+            queue = self.queue_changed.wait(queue).unwrap_or_else(PoisonError::into_inner);
         }
     }
 
@@ -267,25 +272,25 @@ impl<'a> MarkWalker<'a> {
     ) -> Result<Vec<PendingTree>, CollectError> {
         let PendingTree { list, path, snapshot } = tree;
         if path.is_empty() {
-            self.monitor.event(MonitorEvent::Current(&snapshot.short()));
+            self.monitor.event(MonitorEvent::CurrentItem(&snapshot.short()));
             self.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
         }
         if !self.mark_list(list, marks).map_err(|error| with_context(error, snapshot, path))? {
             return Ok(Vec::new());
         }
         let entries = self.new_entries(list);
-        let mut below = Vec::new();
+        let mut subdirs = Vec::new();
         for entry in entries.map_err(|error| with_context(error.into(), snapshot, path))? {
             let path_of_entry = || [path.as_slice(), b"/", &entry.name].concat();
             match entry.kind {
                 EntryKind::Dir => {
                     let path = path_of_entry();
-                    below.push(PendingTree { list: entry.chunks, path, snapshot: *snapshot });
+                    subdirs.push(PendingTree { list: entry.chunks, path, snapshot: *snapshot });
                 }
                 EntryKind::File => {
                     let marked = self.mark_file(&entry.chunks, marks, &|position| PackAnchor {
                         path: path_of_entry(),
-                        position,
+                        position_ppm: position,
                         snapshot: *snapshot,
                     });
                     marked.map_err(|error| with_context(error, snapshot, &path_of_entry()))?;
@@ -293,7 +298,7 @@ impl<'a> MarkWalker<'a> {
                 _ => {}
             }
         }
-        Ok(below)
+        Ok(subdirs)
     }
 
     /// The entries of a directory, without those that were seen recently. Versions of a directory share most
@@ -305,9 +310,9 @@ impl<'a> MarkWalker<'a> {
         let mut lines = tree::entry_lines(&bytes).map(|(number, line)| (hash(line), number, line)).peekable();
         let mut entries = Vec::new();
         while lines.peek().is_some() {
-            let mut batch: Vec<_> = lines.by_ref().take(LINE_BATCH).collect();
-            let mut seen = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
-            if seen.len() > LINES_MAX {
+            let mut batch: Vec<_> = lines.by_ref().take(LINE_BATCH_SIZE).collect();
+            let mut seen = self.seen_lines.lock().unwrap_or_else(PoisonError::into_inner);
+            if seen.len() > SEEN_LINES_MAX {
                 seen.clear();
             }
             batch.retain(|(hash, ..)| seen.insert(*hash));
@@ -331,7 +336,7 @@ impl<'a> MarkWalker<'a> {
             Some(_) => {
                 let is_new = self.is_new(EntryKind::Dir, list);
                 if is_new && list.indirect {
-                    for id in self.survey.indexed.resolve(list)? {
+                    for id in self.survey.indexed.resolve_chunk_list(list)? {
                         self.mark_chunk(ChunkKind::Meta, &id, marks)?;
                     }
                 }
@@ -353,7 +358,7 @@ impl<'a> MarkWalker<'a> {
             self.mark_chunk(ChunkKind::Meta, id, marks)?;
         }
         if self.is_new(EntryKind::File, list) {
-            self.mark_contents(&self.survey.indexed.resolve(list)?, marks, anchor)?;
+            self.mark_contents(&self.survey.indexed.resolve_chunk_list(list)?, marks, anchor)?;
         }
         Ok(())
     }
@@ -366,11 +371,11 @@ impl<'a> MarkWalker<'a> {
     ) -> Result<(), MarkError> {
         for (at, id) in ids.iter().enumerate() {
             let row = self.mark_chunk(ChunkKind::Data, id, marks)?;
-            if self.current.as_ref().is_some_and(|current| !current.is_set(row)) {
-                for place in &marks.found {
+            if self.current_rows.as_ref().is_some_and(|current| !current.is_set(row)) {
+                for copy in &marks.copies {
                     marks
                         .anchors
-                        .entry(place.location.pack)
+                        .entry(copy.location.pack)
                         .or_insert_with(|| anchor(at.saturating_mul(1_000_000) / ids.len()));
                 }
             }
@@ -379,39 +384,39 @@ impl<'a> MarkWalker<'a> {
     }
 
     fn is_new(&self, kind: EntryKind, list: &ChunkList) -> bool {
-        self.lists.lock().unwrap_or_else(PoisonError::into_inner).insert((kind, list.key(b"")))
+        self.seen_lists.lock().unwrap_or_else(PoisonError::into_inner).insert((kind, list.key(b"")))
     }
 
     /// Marks a chunk; returns its first row.
     fn mark_chunk(&self, kind: ChunkKind, id: &ChunkId, marks: &mut ThreadMarks) -> Result<usize, MarkError> {
-        self.find(kind, id, &mut marks.found).map_err(|BrokenRun| MarkError::Cache)?;
-        let Some(first) = marks.found.first() else {
+        self.find_copies(kind, id, &mut marks.copies).map_err(|BrokenRun| MarkError::CacheDamaged)?;
+        let Some(first) = marks.copies.first() else {
             return Err(MarkError::Read(ReadError::Missing { id: *id }));
         };
-        if self.seen.set(first.row) {
-            for place in &marks.found {
-                self.seen.set(place.row);
+        if self.needed_rows.set(first.row) {
+            for copy in &marks.copies {
+                self.needed_rows.set(copy.row);
             }
-            if marks.found.iter().all(|place| place.location.pack == first.location.pack) {
-                mark_needed(&mut marks.needed, &first.location);
+            if marks.copies.iter().all(|place| place.location.pack == first.location.pack) {
+                mark_needed(&mut marks.needed_packs, &first.location);
             } else {
                 self.in_several_packs.set(first.row);
-                self.has_several.store(true, Ordering::Relaxed);
+                self.has_duplicates.store(true, Ordering::Relaxed);
             }
         }
         Ok(first.row)
     }
 
     /// The existing copies of a chunk, always in the same order.
-    pub(super) fn find(
+    pub(super) fn find_copies(
         &self,
         kind: ChunkKind,
         id: &ChunkId,
-        found: &mut Vec<LocatedRow>,
+        copies: &mut Vec<LocatedRow>,
     ) -> Result<(), BrokenRun> {
-        self.locations.find(id, found)?;
-        found.retain(|LocatedRow { location, .. }| {
-            let is_stored = self.survey.stored.get(&location.pack) == Some(&location.pack_len);
+        self.locations.find(id, copies)?;
+        copies.retain(|LocatedRow { location, .. }| {
+            let is_stored = self.survey.stored_packs.get(&location.pack) == Some(&location.pack_len);
             location.kind == kind && is_stored && !self.doomed.contains(&location.pack)
         });
         Ok(())
@@ -429,10 +434,10 @@ fn with_context(error: MarkError, id: &SnapshotId, path: &[u8]) -> CollectError 
                 (id, source) => CollectError::Unreadable { id, path, source },
             }
         }
-        MarkError::Cache => CollectError::Cache,
+        MarkError::CacheDamaged => CollectError::CacheDamaged,
     }
 }
 
-pub(super) fn mark_needed(needed: &mut HashMap<PackName, u64>, place: &ChunkLocation) {
-    *needed.entry(place.pack).or_default() += place.stored_share();
+pub(super) fn mark_needed(needed: &mut HashMap<PackName, u64>, location: &ChunkLocation) {
+    *needed.entry(location.pack).or_default() += location.stored_share();
 }

@@ -10,7 +10,7 @@ use crate::base::ids::PackName;
 use crate::base::monitor::MonitorEvent;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::cache::LockCache;
-use crate::maintain::lock::extend::is_enough;
+use crate::maintain::lock::extend::is_long_enough;
 use crate::maintain::lock::references::{PackReferences, SnapshotRoot};
 use crate::maintain::lock::versions::HiddenObjects;
 use crate::maintain::lock::{LockContext, LockStore, ObjectLockError, parallel_map, scope};
@@ -24,7 +24,7 @@ use crate::store::kind::LockCoverage;
 use crate::store::vault::{BucketProtection, LockPolicy, ObjectRetention};
 
 /// Maximum objects listed in a report; the rest are only counted.
-const NAMED_MAX: usize = 1000;
+const LISTED_MAX: usize = 1000;
 
 /// The state of the locks of a snapshot or an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -92,7 +92,7 @@ pub struct StoreAudit {
     pub lock_for_seconds: Option<u64>,
     /// A lock is renewed when its remaining time falls to this value.
     pub renew_below_seconds: Option<u64>,
-    /// The first `NAMED_MAX` objects counted in `losing` or `uncovered`.
+    /// The first `LISTED_MAX` objects counted in `losing` or `uncovered`.
     pub named: Vec<ObjectLockStatus>,
     /// The chosen snapshots, oldest first.
     pub snapshots: Vec<SnapshotLockStatus>,
@@ -112,9 +112,9 @@ pub struct RecordLockCounts {
 impl StoreAudit {
     /// True if every chosen snapshot and record is locked for the requested time. If there are no
     /// snapshots, they may have been deleted, so the answer is false.
-    pub fn is_met(&self) -> bool {
-        let are_records = self.records.losing == 0 && self.records.uncovered == 0;
-        are_records
+    pub fn is_satisfied(&self) -> bool {
+        let are_records_covered = self.records.losing == 0 && self.records.uncovered == 0;
+        are_records_covered
             && !self.snapshots.is_empty()
             && self.snapshots.iter().all(|one| one.cover == LockStatus::Covered)
     }
@@ -124,7 +124,7 @@ impl StoreAudit {
 #[derive(Clone, Copy, Debug)]
 pub struct AuditOptions<'a> {
     /// Report locks that expire within this time.
-    pub within: Duration,
+    pub expiry_window: Duration,
     /// Evidence younger than this must be kept.
     pub keep_evidence: Duration,
     /// The repository and its retained snapshots, needed to evaluate records that were deleted or overwritten.
@@ -140,25 +140,25 @@ pub fn audit(
     now: Timestamp,
     context: &LockContext<'_>,
 ) -> Result<StoreAudit, ObjectLockError> {
-    let needed = now.plus(options.within);
-    let guard = match store.client.store().vault() {
+    let required_until = now.plus(options.expiry_window);
+    let protection = match store.client.store().vault() {
         Some(vault) => store.client.block_on(vault.protection()).map_err(ObjectLockError::Store)?,
         None => {
             BucketProtection { versioning: Some(false), object_lock: Some(false), default_retention: None }
         }
     };
-    let records = scope::records(store, options.keep_evidence, now)?;
+    let records = scope::record_keys(store, options.keep_evidence, now)?;
     let hidden = HiddenObjects::of(store, now.minus(options.keep_evidence), options.retained)?;
-    let queried = query_locks(store, references, (records, &hidden), &guard, context)?;
-    for (key, held) in &queried.locks {
-        cache.set(key, held.retention());
+    let queried = query_locks(store, references, (records, &hidden), &protection, context)?;
+    for (key, lock) in &queried.locks {
+        cache.set(key, lock.retention());
     }
     let mut report = StoreAudit {
         name: store.name.clone(),
         location: store.client.location(),
         is_locking: store.policy().is_some(),
-        versioning: guard.versioning,
-        object_lock: guard.object_lock,
+        versioning: protection.versioning,
+        object_lock: protection.object_lock,
         objects: queried.locks.len() as u64,
         records: RecordLockCounts { objects: queried.records.len() as u64, ..RecordLockCounts::default() },
         lock_for_seconds: store.policy().map(|policy| policy.duration.as_secs()),
@@ -169,11 +169,11 @@ pub fn audit(
         report.due = queried.locks.values().filter(|held| held.is_due(&policy, now)).count() as u64;
     }
     let by_key: BTreeMap<&String, &ObjectLock> = queried.locks.iter().collect();
-    for (key, held) in by_key {
-        let until = held.until(now);
+    for (key, lock) in by_key {
+        let until = lock.until(now);
         let is_record = u64::from(queried.records.contains(key));
         match until {
-            Some(until) if until > needed => continue,
+            Some(until) if until > required_until => continue,
             Some(_) => {
                 report.losing += 1;
                 report.records.losing += is_record;
@@ -183,14 +183,14 @@ pub fn audit(
                 report.records.uncovered += is_record;
             }
         }
-        if report.named.len() < NAMED_MAX {
-            let mode = held.retention().map(|retention| retention.mode.as_str());
-            let is_missing = matches!(held, ObjectLock::Missing);
-            let is_overwritten = matches!(held, ObjectLock::Overwritten);
+        if report.named.len() < LISTED_MAX {
+            let mode = lock.retention().map(|retention| retention.mode.as_str());
+            let is_missing = matches!(lock, ObjectLock::Missing);
+            let is_overwritten = matches!(lock, ObjectLock::Overwritten);
             report.named.push(ObjectLockStatus { key: key.clone(), until, mode, is_missing, is_overwritten });
         }
     }
-    report.snapshots = snapshot_statuses(references, &queried, needed, now)?;
+    report.snapshots = snapshot_statuses(references, &queried, required_until, now)?;
     Ok(report)
 }
 
@@ -198,21 +198,21 @@ pub fn audit(
 fn snapshot_statuses(
     references: &PackReferences,
     queried: &QueriedLocks,
-    needed: Timestamp,
+    required_until: Timestamp,
     now: Timestamp,
 ) -> Result<Vec<SnapshotLockStatus>, ObjectLockError> {
     let common = queried.common.iter().map(|key| queried.state(key, now)).min().unwrap_or((true, None));
-    let of_pack = |name: &PackName| queried.state(&pack_key(name), now);
+    let pack_state = |name: &PackName| queried.state(&pack_key(name), now);
     let mut statuses = Vec::new();
-    for (snapshot, least, fault) in references.min_by_pack(of_pack) {
-        let own = record_key(snapshot)?;
-        let missing = matches!(queried.locks.get(own.as_str()), Some(ObjectLock::Missing) | None);
+    for (snapshot, weakest, fault) in references.min_by_pack(pack_state) {
+        let snapshot_key = record_key(snapshot)?;
+        let is_missing = matches!(queried.locks.get(snapshot_key.as_str()), Some(ObjectLock::Missing) | None);
         // A snapshot without packs only needs its own objects.
-        let least = least.unwrap_or(common).min(common).min(queried.state(own.as_str(), now));
-        let (is_original, until) = least;
+        let weakest = weakest.unwrap_or(common).min(common).min(queried.state(snapshot_key.as_str(), now));
+        let (is_original, until) = weakest;
         let overwritten =
             (!is_original).then_some("an object that it needs was overwritten: see lifeboat recover");
-        let missing = missing.then_some("it is not in this store");
+        let missing = is_missing.then_some("it is not in this store");
         let fault = fault.or(missing).or(overwritten).map(str::to_owned);
         statuses.push(SnapshotLockStatus {
             id: snapshot.id.to_string(),
@@ -220,7 +220,7 @@ fn snapshot_statuses(
             time: Some(snapshot.time),
             cover: match until {
                 _ if fault.is_some() => LockStatus::Unreadable,
-                Some(until) if until > needed => LockStatus::Covered,
+                Some(until) if until > required_until => LockStatus::Covered,
                 Some(_) => LockStatus::Losing,
                 None => LockStatus::Uncovered,
             },
@@ -234,7 +234,7 @@ fn snapshot_statuses(
         time: None,
         cover: LockStatus::Unreadable,
         until: None,
-        fault: Some(one.what.clone()),
+        fault: Some(one.reason.clone()),
     });
     statuses.extend(damaged);
     Ok(statuses)
@@ -261,7 +261,7 @@ impl ObjectLock {
     /// True if the object's lock is due for renewal.
     fn is_due(self, policy: &LockPolicy, now: Timestamp) -> bool {
         match self {
-            ObjectLock::Locked(retention) => !is_enough(retention, policy, now),
+            ObjectLock::Locked(retention) => !is_long_enough(retention, policy, now),
             ObjectLock::Unlocked => true,
             ObjectLock::Missing | ObjectLock::Overwritten => false,
         }
@@ -285,8 +285,8 @@ struct QueriedLocks {
 impl QueriedLocks {
     /// Returns (not overwritten, lock expiry) for an object, so that the worst state sorts first.
     fn state(&self, key: &str, now: Timestamp) -> (bool, Option<Timestamp>) {
-        let held = self.locks.get(key);
-        (!matches!(held, Some(ObjectLock::Overwritten)), held.and_then(|held| held.until(now)))
+        let lock = self.locks.get(key);
+        (!matches!(lock, Some(ObjectLock::Overwritten)), lock.and_then(|held| held.until(now)))
     }
 }
 
@@ -294,45 +294,45 @@ fn query_locks(
     store: &LockStore,
     references: &PackReferences,
     (records, hidden): (Vec<ObjectKey>, &HiddenObjects),
-    guard: &BucketProtection,
+    protection: &BucketProtection,
     context: &LockContext<'_>,
 ) -> Result<QueriedLocks, ObjectLockError> {
     // Every snapshot can be restored without the records of decisions, collections and hosts.
-    let is_vital = |key: &ObjectKey| key.kind().properties().locking == LockCoverage::Always;
+    let is_always_locked = |key: &ObjectKey| key.kind().properties().locking == LockCoverage::Always;
     let (common, others): (Vec<ObjectKey>, Vec<ObjectKey>) =
-        scope::common(store)?.into_iter().partition(is_vital);
+        scope::common_keys(store)?.into_iter().partition(is_always_locked);
     let records = [records, others].concat();
     let mut keys = common.clone();
     keys.extend(records.iter().cloned());
-    keys.extend(scope::packs(references.packs().iter().copied())?);
+    keys.extend(scope::pack_keys(references.packs().iter().copied())?);
     for snapshot in references.snapshots() {
         keys.push(record_key(snapshot)?);
     }
     context.monitor.event(MonitorEvent::Stage("checking locks"));
-    let vault = store.client.store().vault().filter(|_| guard.object_lock != Some(false));
+    let vault = store.client.store().vault().filter(|_| protection.object_lock != Some(false));
     let query = |key: &ObjectKey| match vault {
         Some(vault) => store.client.block_on(vault.retention(key, None)),
         // The store has no locks, so only check that the object exists.
         None => store.client.stat(key).map(|_| None),
     };
-    let mut held = HashMap::with_capacity(keys.len());
-    for (key, answer) in keys.iter().zip(parallel_map(&keys, context, query)?) {
-        let one = match answer {
+    let mut locks = HashMap::with_capacity(keys.len());
+    for (key, response) in keys.iter().zip(parallel_map(&keys, context, query)?) {
+        let lock = match response {
             // A lock on the current version does not protect the original.
             Ok(_) if hidden.overwritten.contains(key.as_str()) => ObjectLock::Overwritten,
             Ok(Some(retention)) => ObjectLock::Locked(retention),
             Ok(None) => ObjectLock::Unlocked,
             // `prune` has replaced it since the listing.
-            Err(StoreError::NotFound { .. }) if !is_vital(key) => continue,
-            Err(StoreError::Denied { .. }) if !is_vital(key) => ObjectLock::Unlocked,
+            Err(StoreError::NotFound { .. }) if !is_always_locked(key) => continue,
+            Err(StoreError::Denied { .. }) if !is_always_locked(key) => ObjectLock::Unlocked,
             Err(StoreError::NotFound { .. }) => ObjectLock::Missing,
             Err(error) => return Err(ObjectLockError::Store(error)),
         };
-        held.insert(key.to_string(), one);
+        locks.insert(key.to_string(), lock);
     }
     // Deleted objects are in no listing, so there is nothing to query.
-    held.extend(hidden.deleted.iter().map(|key| (key.clone(), ObjectLock::Missing)));
+    locks.extend(hidden.deleted.iter().map(|key| (key.clone(), ObjectLock::Missing)));
     let common = common.iter().map(ObjectKey::to_string).collect();
     let records = records.iter().map(ObjectKey::to_string).chain(hidden.deleted.iter().cloned()).collect();
-    Ok(QueriedLocks { locks: held, common, records })
+    Ok(QueriedLocks { locks, common, records })
 }

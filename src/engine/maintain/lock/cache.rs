@@ -23,37 +23,37 @@ const FILE_MAX_BYTES: u64 = 1 << 30;
 #[derive(Debug, Default)]
 pub struct LockCache {
     path: Option<PathBuf>,
-    known: HashMap<String, ObjectRetention>,
+    retentions: HashMap<String, ObjectRetention>,
 }
 
 impl LockCache {
-    /// Opens this machine's lock cache for `place`.
-    pub fn of(local: &LocalPaths, place: &LockStore) -> Self {
-        Self::open(&local.cache.join("locks"), &place.client.location())
+    /// Opens this machine's lock cache for `store`.
+    pub fn for_store(local: &LocalPaths, store: &LockStore) -> Self {
+        Self::open(&local.cache.join("locks"), &store.client.location())
     }
 
     /// Reads the file for the store at `location` from `directory`; empty if it is missing or damaged.
     fn open(directory: &Path, location: &str) -> Self {
         let name = blake3::hash(location.as_bytes()).to_hex();
         let path = directory.join(format!("{}.locks", &name[..16]));
-        let read = read_bounded(&path, FILE_MAX_BYTES).ok().and_then(|bytes| decode(&bytes));
-        Self { path: Some(path), known: read.unwrap_or_default() }
+        let retentions = read_bounded(&path, FILE_MAX_BYTES).ok().and_then(|bytes| decode(&bytes));
+        Self { path: Some(path), retentions: retentions.unwrap_or_default() }
     }
 
     pub(crate) fn get(&self, key: &str) -> Option<ObjectRetention> {
-        self.known.get(key).copied()
+        self.retentions.get(key).copied()
     }
 
     pub(crate) fn set(&mut self, key: &str, retention: Option<ObjectRetention>) {
         match retention {
-            Some(retention) => drop(self.known.insert(key.to_owned(), retention)),
-            None => drop(self.known.remove(key)),
+            Some(retention) => drop(self.retentions.insert(key.to_owned(), retention)),
+            None => drop(self.retentions.remove(key)),
         }
     }
 
     /// Writes the file, dropping retentions that have expired by `now`.
     pub fn save(&mut self, now: Timestamp) -> Result<(), SysError> {
-        self.known.retain(|_, retention| retention.until > now);
+        self.retentions.retain(|_, retention| retention.until > now);
         let Some(path) = &self.path else { return Ok(()) };
         if let Some(directory) = path.parent() {
             create_private_dir(directory)?;
@@ -63,7 +63,7 @@ impl LockCache {
 
     fn encode(&self) -> Vec<u8> {
         let mut text = format!("{HEADER}\n");
-        for (key, ObjectRetention { mode, until }) in &self.known {
+        for (key, ObjectRetention { mode, until }) in &self.retentions {
             let letter = &mode.as_str()[..1];
             // Writing to a string cannot fail.
             let _ = writeln!(text, "{letter} {} {key}", until.seconds);

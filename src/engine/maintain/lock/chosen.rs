@@ -14,7 +14,7 @@ pub struct SnapshotFault {
     pub id: SnapshotId,
     /// Empty if it is unknown.
     pub host: String,
-    pub what: String,
+    pub reason: String,
 }
 
 #[derive(Debug, Default)]
@@ -28,11 +28,11 @@ pub struct ChosenSnapshots {
 impl ChosenSnapshots {
     /// Anyone with write access can store garbage as a snapshot of any host, so a damaged record is reported
     /// and does not keep the others from being locked.
-    pub fn of(statuses: &SnapshotStatuses, kept: &RetainedSet, max_age: Duration) -> Self {
+    pub fn of(statuses: &SnapshotStatuses, retained: &RetainedSet, max_age: Duration) -> Self {
         let unreadable = statuses.stored().filter(|(_, status)| *status == SnapshotStatus::Unreadable);
         let unreadable = unreadable.filter_map(|(entry, _)| {
-            let what = entry.snapshot.as_ref().err()?.to_string();
-            Some(SnapshotFault { id: entry.id, host: entry.host.clone(), what })
+            let reason = entry.snapshot.as_ref().err()?.to_string();
+            Some(SnapshotFault { id: entry.id, host: entry.host.clone(), reason })
         });
         let lost = statuses.unaccepted_losses().filter_map(|loss| {
             let (host, id) = match &loss.evidence {
@@ -44,8 +44,8 @@ impl ChosenSnapshots {
                 | LossEvidence::Unlisted { host, id }
                 | LossEvidence::Returned { host, id } => (host.clone(), *id),
             };
-            Some(SnapshotFault { id, host, what: loss.evidence.description() })
+            Some(SnapshotFault { id, host, reason: loss.evidence.description() })
         });
-        Self { snapshots: kept.to_lock(max_age), damaged: unreadable.chain(lost).collect() }
+        Self { snapshots: retained.snapshots_to_lock(max_age), damaged: unreadable.chain(lost).collect() }
     }
 }

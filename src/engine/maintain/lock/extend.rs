@@ -42,9 +42,9 @@ impl ObjectFailure {
 #[derive(Debug, Default)]
 pub struct ExtendPlan {
     /// Number of objects checked.
-    pub objects: u64,
+    pub object_count: u64,
     /// Number of objects whose retention had to be queried.
-    pub queried: u64,
+    pub queried_count: u64,
     pub renewals: Vec<LockRenewal>,
     /// Objects that could not be checked.
     pub failures: Vec<ObjectFailure>,
@@ -58,9 +58,9 @@ pub struct ExtendResult {
 }
 
 /// True if a retention is still long enough at `now`.
-pub(super) fn is_enough(retention: ObjectRetention, policy: &LockPolicy, now: Timestamp) -> bool {
-    let needed = now.plus(policy.renew_below);
-    retention.until > needed && retention.mode >= policy.mode
+pub(super) fn is_long_enough(retention: ObjectRetention, policy: &LockPolicy, now: Timestamp) -> bool {
+    let required_until = now.plus(policy.renew_below);
+    retention.until > required_until && retention.mode >= policy.mode
 }
 
 /// Plans the renewals for `keys` at `now`, skipping objects with plenty of time left in `cache`.
@@ -76,38 +76,46 @@ pub fn plan(
     for (key, retention) in vault.take_new_retentions() {
         cache.set(key.as_str(), Some(retention));
     }
-    let mut plan = ExtendPlan { objects: keys.len() as u64, ..ExtendPlan::default() };
+    let mut plan = ExtendPlan { object_count: keys.len() as u64, ..ExtendPlan::default() };
     let is_known =
-        |key: &ObjectKey| cache.get(key.as_str()).is_some_and(|known| is_enough(known, policy, now));
+        |key: &ObjectKey| cache.get(key.as_str()).is_some_and(|known| is_long_enough(known, policy, now));
     let unknown: Vec<ObjectKey> = keys.iter().filter(|key| !is_known(key)).cloned().collect();
-    plan.queried = unknown.len() as u64;
+    plan.queried_count = unknown.len() as u64;
     context.monitor.event(MonitorEvent::Stage("checking locks"));
     let query = |key: &ObjectKey| store.client.block_on(vault.retention(key, None));
-    for (key, answer) in unknown.iter().zip(parallel_map(&unknown, context, query)?) {
-        let before = match answer {
+    for (key, response) in unknown.iter().zip(parallel_map(&unknown, context, query)?) {
+        let before = match response {
             Ok(before) => before,
             // Credentials without permission to read locks may still be able to set them.
             Err(StoreError::Denied { .. }) => None,
             Err(error @ StoreError::NotFound { .. }) => {
-                plan.failures.push(failure(key, &error));
+                plan.failures.push(object_failure(key, &error));
                 continue;
             }
             Err(error) => return Err(ObjectLockError::Store(error)),
         };
         cache.set(key.as_str(), before);
-        if before.is_some_and(|before| is_enough(before, policy, now)) {
+        if before.is_some_and(|before| is_long_enough(before, policy, now)) {
             continue;
         }
-        plan.renewals.push(LockRenewal { key: key.clone(), before, after: renewed(before, policy, now) });
+        plan.renewals.push(LockRenewal {
+            key: key.clone(),
+            before,
+            after: renewed_retention(before, policy, now),
+        });
     }
     Ok(plan)
 }
 
 /// The new retention, which never shortens or weakens `before`.
-fn renewed(before: Option<ObjectRetention>, policy: &LockPolicy, now: Timestamp) -> ObjectRetention {
+fn renewed_retention(
+    current: Option<ObjectRetention>,
+    policy: &LockPolicy,
+    now: Timestamp,
+) -> ObjectRetention {
     let fresh = policy.retention_at(now);
     // An expired retention has no effect any more.
-    match before.filter(|before| before.until > now) {
+    match current.filter(|before| before.until > now) {
         Some(before) => {
             ObjectRetention { mode: before.mode.max(fresh.mode), until: before.until.max(fresh.until) }
         }
@@ -123,26 +131,27 @@ pub fn execute(
 ) -> Result<ExtendResult, ObjectLockError> {
     let vault = store.vault()?;
     context.monitor.event(MonitorEvent::Stage("renewing locks"));
-    let renew = |renewal: &LockRenewal| store.client.block_on(vault.retain(&renewal.key, renewal.after));
-    let mut done = ExtendResult { renewed: 0, failures: plan.failures.clone() };
+    let renew =
+        |renewal: &LockRenewal| store.client.block_on(vault.set_retention(&renewal.key, renewal.after));
+    let mut outcome = ExtendResult { renewed: 0, failures: plan.failures.clone() };
     for (renewal, result) in plan.renewals.iter().zip(parallel_map(&plan.renewals, context, renew)?) {
         match result {
             Ok(()) => {
-                done.renewed += 1;
+                outcome.renewed += 1;
                 cache.set(renewal.key.as_str(), Some(renewal.after));
             }
-            Err(error) => done.failures.push(failure(&renewal.key, &error)),
+            Err(error) => outcome.failures.push(object_failure(&renewal.key, &error)),
         }
     }
     // `prune` routinely replaces such records. `versions` detects those that were wrongly deleted.
-    done.failures.retain(|one| {
+    outcome.failures.retain(|one| {
         !one.is_gone || ObjectKind::of(&one.key).properties().locking != LockCoverage::IfAllowed
     });
-    Ok(done)
+    Ok(outcome)
 }
 
 /// An error about an object, with all its causes.
-pub(crate) fn failure(key: &ObjectKey, error: &StoreError) -> ObjectFailure {
+pub(crate) fn object_failure(key: &ObjectKey, error: &StoreError) -> ObjectFailure {
     let is_denied = matches!(error, StoreError::Denied { .. });
     ObjectFailure {
         is_gone: error.is_not_found(),

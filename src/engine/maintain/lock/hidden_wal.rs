@@ -13,7 +13,7 @@ use crate::repo::status::retained::RetainedSet;
 use crate::repo::wal::archive::WalArchive;
 use crate::repo::wal::name::{WalFile, WalObject};
 use crate::store::ObjectMeta;
-use crate::store::as_of::by_key;
+use crate::store::as_of::group_by_key;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 use crate::store::vault::ObjectVersion;
@@ -25,18 +25,18 @@ struct WalVersion<'a> {
     is_hidden: bool,
 }
 
-/// The files among `all`, except deleted ones that have a visible file of the same name.
-fn files(all: &[ObjectVersion]) -> Vec<WalVersion<'_>> {
-    let found = by_key(all).filter_map(|versions| {
-        let original = versions.iter().rfind(|one| !one.is_marker)?;
+/// The files among `all_versions`, except deleted ones that have a visible file of the same name.
+fn wal_files(all_versions: &[ObjectVersion]) -> Vec<WalVersion<'_>> {
+    let found = group_by_key(all_versions).filter_map(|versions| {
+        let original = versions.iter().rfind(|one| !one.is_delete_marker)?;
         Some(WalVersion {
             stored: WalObject::parse(&original.key)?,
             original,
-            is_hidden: versions[0].is_marker,
+            is_hidden: versions[0].is_delete_marker,
         })
     });
     let mut found: Vec<WalVersion<'_>> = found.collect();
-    let name = |one: &WalVersion<'_>| (one.stored.system, one.stored.name.clone());
+    let name = |one: &WalVersion<'_>| (one.stored.system_id, one.stored.name.clone());
     let visible: HashSet<(u64, String)> = found.iter().filter(|one| !one.is_hidden).map(name).collect();
     found.retain(|one| !one.is_hidden || !visible.contains(&name(one)));
     found
@@ -46,16 +46,16 @@ fn files(all: &[ObjectVersion]) -> Vec<WalVersion<'_>> {
 pub(super) fn is_junk(store: &LockStore, keyring: &Keyring, version: &ObjectVersion) -> bool {
     let Some(vault) = store.client.store().vault() else { return false };
     let body = store.client.block_on(vault.get_version(&version.key, &version.id, limits::SEGMENT_MAX_BYTES));
-    body.is_ok_and(|body| verify_copy(keyring, &|_| None, &version.key, &body) == CopyValidity::Bad)
+    body.is_ok_and(|body| verify_copy(keyring, &|_| None, &version.key, &body) == CopyValidity::Invalid)
 }
 
-/// The hidden files among the versions `all` that a recovery window needs.
-pub(super) fn needed(
+/// The hidden files among the versions `all_versions` that a recovery window needs.
+pub(super) fn needed_hidden_files(
     store: &LockStore,
-    all: &[ObjectVersion],
+    all_versions: &[ObjectVersion],
     (repository, kept): (&Repository, &RetainedSet),
 ) -> Result<Vec<ObjectKey>, ObjectLockError> {
-    let mut files = files(all);
+    let mut files = wal_files(all_versions);
     if !files.iter().any(|one| one.is_hidden) {
         return Ok(Vec::new());
     }
@@ -71,7 +71,7 @@ pub(super) fn needed(
 
 /// The name of the newest segment of the cluster `system`, if it is hidden in every store that has had it. `prune`
 /// never deletes the end of the WAL.
-pub fn hidden_end(
+pub fn hidden_last_segment(
     stores: &[LockStore],
     repository: &Repository,
     system: u64,
@@ -80,15 +80,15 @@ pub fn hidden_end(
     let is_segment = |stored: &WalObject| matches!(stored.file, WalFile::Segment(_));
     let mut newest = None;
     for store in stores {
-        let all = contents::listed(store, &prefix)?.unwrap_or_default();
-        let mut files = files(&all);
+        let all = contents::try_list_versions(store, &prefix)?.unwrap_or_default();
+        let mut files = wal_files(&all);
         files.retain(|one| is_segment(&one.stored));
         let hidden = files.iter().rev().take_while(|one| one.is_hidden);
         let mut valid = hidden.filter(|one| !is_junk(store, repository.keyring(), one.original));
         newest = newest.max(valid.next().map(|one| one.stored.name.clone()));
     }
     let Some(name) = newest else { return Ok(None) };
-    let log = WalArchive::load(repository, system)?;
-    let is_last = log.files.iter().all(|(stored, _)| !is_segment(stored) || stored.name < name);
+    let archive = WalArchive::load(repository, system)?;
+    let is_last = archive.files.iter().all(|(stored, _)| !is_segment(stored) || stored.name < name);
     Ok(is_last.then_some(name))
 }

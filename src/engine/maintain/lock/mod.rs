@@ -50,7 +50,8 @@ impl LockStore {
         let Some(replicas) = client.store().replicas() else {
             return Ok(vec![Self { name: None, client: client.clone() }]);
         };
-        let open = replicas.set().members().iter().filter_map(|member| Some((member, member.store()?)));
+        let open =
+            replicas.replica_set().members().iter().filter_map(|member| Some((member, member.store()?)));
         open.map(|(member, store)| {
             let client = Client::new(store)?.with_interrupt(interrupt);
             Ok(Self { name: Some(member.spec.name.clone()), client })
@@ -65,7 +66,7 @@ impl LockStore {
 
     /// The store's lock settings, if any.
     pub fn policy(&self) -> Option<LockPolicy> {
-        self.client.store().vault()?.policy()
+        self.client.store().vault()?.lock_policy()
     }
 
     /// Access to versions and retentions; fails with `Unsupported` if the store has none.
@@ -83,7 +84,7 @@ pub enum ObjectLockError {
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
     #[error(transparent)]
-    Log(#[from] WalError),
+    Wal(#[from] WalError),
     /// Trees cannot be read, for a reason other than damage.
     #[error("cannot determine which objects the snapshots need")]
     Read(#[source] ReadError),
@@ -96,7 +97,7 @@ impl ObjectLockError {
         match self {
             ObjectLockError::Store(error) => error.kind(),
             ObjectLockError::Snapshot(error) => error.kind(),
-            ObjectLockError::Log(error) => error.kind(),
+            ObjectLockError::Wal(error) => error.kind(),
             ObjectLockError::Read(error) => error.kind(),
             ObjectLockError::Interrupted => ErrorKind::Interrupted,
         }
@@ -105,10 +106,10 @@ impl ObjectLockError {
 
 /// Loads the index so that condemned packs are used last: they are garbage, and their locks may expire.
 pub fn load_index(repository: Repository) -> Result<IndexedRepository, OpenError> {
-    let standing =
+    let epoch_state =
         epoch_store::read_state(repository.client(), repository.keyring()).map_err(SessionError::Epoch)?;
     let indexed = repository.load_index()?;
-    indexed.index().mark_suspect(standing.excluded);
+    indexed.index().mark_suspect(epoch_state.excluded);
     Ok(indexed)
 }
 

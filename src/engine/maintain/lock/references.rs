@@ -62,9 +62,9 @@ struct RefsFrame {
 struct RefsWalker<'a> {
     repository: &'a IndexedRepository,
     context: &'a LockContext<'a>,
-    numbers: HashMap<PackName, u32>,
-    seen: HashMap<[u8; 16], u32>,
-    found: PackReferences,
+    pack_indices: HashMap<PackName, u32>,
+    tree_indices: HashMap<[u8; 16], u32>,
+    references: PackReferences,
 }
 
 impl PackReferences {
@@ -76,19 +76,19 @@ impl PackReferences {
         context: &LockContext<'_>,
     ) -> Result<Self, ObjectLockError> {
         let ChosenSnapshots { snapshots, damaged } = chosen;
-        let (numbers, seen) = (HashMap::new(), HashMap::new());
-        let found = PackReferences { damaged, ..PackReferences::default() };
-        let mut walk = RefsWalker { repository, context, numbers, seen, found };
+        let (pack_indices, tree_indices) = (HashMap::new(), HashMap::new());
+        let references = PackReferences { damaged, ..PackReferences::default() };
+        let mut walker = RefsWalker { repository, context, pack_indices, tree_indices, references };
         context.monitor.event(MonitorEvent::Total { files: snapshots.len() as u64, bytes: 0 });
         for snapshot in &snapshots {
-            context.monitor.event(MonitorEvent::Current(&snapshot.id.short()));
+            context.monitor.event(MonitorEvent::CurrentItem(&snapshot.id.short()));
             // `snapshot::decode` rejects a record without a root.
-            let root = walk.tree(&snapshot.root.decode().unwrap_or_default())?;
+            let root = walker.walk_tree(&snapshot.root.decode().unwrap_or_default())?;
             let (id, host, time) = (snapshot.id, snapshot.host.clone(), snapshot.time);
-            walk.found.snapshots.push(SnapshotRoot { id, host, time, root });
+            walker.references.snapshots.push(SnapshotRoot { id, host, time, root });
             context.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
         }
-        Ok(walk.found)
+        Ok(walker.references)
     }
 
     /// Every pack that any of the snapshots needs.
@@ -107,21 +107,21 @@ impl PackReferences {
     /// Returns the packs to keep locked and the snapshots with unreadable parts. If any snapshot has such a
     /// part, all packs in the index are included: the data below an unreadable tree is probably intact, and
     /// must not lose its lock before the tree is repaired.
-    pub fn to_lock(
+    pub fn packs_to_lock(
         &self,
         repository: &IndexedRepository,
     ) -> Result<(Vec<PackName>, Vec<ObjectFailure>), ObjectLockError> {
-        let damaged = self.damaged.iter().map(|one| (&one.host, &one.id, one.what.as_str()));
-        let least = self.min_by_pack(|_| ());
-        let faulty = least.iter().filter_map(|(one, _, fault)| Some((&one.host, &one.id, (*fault)?)));
+        let damaged = self.damaged.iter().map(|one| (&one.host, &one.id, one.reason.as_str()));
+        let minimums = self.min_by_pack(|_| ());
+        let faulty = minimums.iter().filter_map(|(one, _, fault)| Some((&one.host, &one.id, (*fault)?)));
         let mut failures = Vec::new();
-        for (host, id, why) in damaged.chain(faulty) {
+        for (host, id, reason) in damaged.chain(faulty) {
             let key = if host.is_empty() {
                 format!("snapshot {id}")
             } else {
                 snapshot_key(&host_for_key(host), id)
             };
-            failures.push(ObjectFailure::new(key, why));
+            failures.push(ObjectFailure::new(key, reason));
         }
         let mut packs = self.packs.clone();
         if !failures.is_empty() {
@@ -137,37 +137,40 @@ impl PackReferences {
         &self,
         value: impl Fn(&PackName) -> V,
     ) -> Vec<SnapshotMinimum<'_, V>> {
-        let of_packs: Vec<V> = self.packs.iter().map(value).collect();
-        let mut least: Vec<Option<V>> = Vec::with_capacity(self.trees.len());
+        let pack_values: Vec<V> = self.packs.iter().map(value).collect();
+        let mut minimums: Vec<Option<V>> = Vec::with_capacity(self.trees.len());
         let mut faults: Vec<Option<&str>> = Vec::with_capacity(self.trees.len());
         for tree in &self.trees {
-            let own = tree.packs.iter().map(|pack| of_packs[*pack as usize]);
-            let below = tree.subtrees.iter().filter_map(|tree| least[*tree as usize]);
-            let lowest = own.chain(below).min();
+            let own_values = tree.packs.iter().map(|pack| pack_values[*pack as usize]);
+            let subtree_minimums = tree.subtrees.iter().filter_map(|tree| minimums[*tree as usize]);
+            let lowest = own_values.chain(subtree_minimums).min();
             let fault = tree.subtrees.iter().find_map(|tree| faults[*tree as usize]);
             faults.push(tree.fault.as_deref().or(fault));
-            least.push(lowest);
+            minimums.push(lowest);
         }
-        self.snapshots.iter().map(|one| (one, least[one.root as usize], faults[one.root as usize])).collect()
+        self.snapshots
+            .iter()
+            .map(|one| (one, minimums[one.root as usize], faults[one.root as usize]))
+            .collect()
     }
 }
 
 impl RefsWalker<'_> {
     /// The index of the tree `list`, which is walked if it is new.
-    fn tree(&mut self, list: &ChunkList) -> Result<u32, ObjectLockError> {
-        let mut levels: Vec<RefsFrame> = Vec::new();
-        let mut finished = self.enter(list, &mut levels)?;
+    fn walk_tree(&mut self, list: &ChunkList) -> Result<u32, ObjectLockError> {
+        let mut stack: Vec<RefsFrame> = Vec::new();
+        let mut finished = self.enter(list, &mut stack)?;
         loop {
-            match (finished.take(), levels.last_mut()) {
+            match (finished.take(), stack.last_mut()) {
                 (Some(number), Some(level)) => level.subtrees.push(number),
                 (Some(number), None) => return Ok(number),
                 (None, _) => {}
             }
-            let Some(level) = levels.last_mut() else { return Ok(0) };
+            let Some(level) = stack.last_mut() else { return Ok(0) };
             match level.entries.next() {
-                None => finished = levels.pop().map(|level| self.leave(level)),
+                None => finished = stack.pop().map(|level| self.leave(level)),
                 Some(entry) if entry.kind == EntryKind::Dir => {
-                    finished = self.enter(&entry.chunks, &mut levels)?;
+                    finished = self.enter(&entry.chunks, &mut stack)?;
                 }
                 Some(entry) if entry.kind == EntryKind::File => {
                     self.add_list(&entry.chunks, ChunkKind::Data, level)?;
@@ -181,40 +184,40 @@ impl RefsWalker<'_> {
     fn enter(
         &mut self,
         list: &ChunkList,
-        levels: &mut Vec<RefsFrame>,
+        stack: &mut Vec<RefsFrame>,
     ) -> Result<Option<u32>, ObjectLockError> {
         if self.context.interrupt.is_set() {
             return Err(ObjectLockError::Interrupted);
         }
         let key = list.key(b"");
-        if let Some(number) = self.seen.get(&key) {
+        if let Some(number) = self.tree_indices.get(&key) {
             return Ok(Some(*number));
         }
-        let (packs, below, entries) = (Vec::new(), Vec::new(), Vec::new().into_iter());
-        let mut level = RefsFrame { key, entries, packs, subtrees: below, fault: None };
-        if levels.len() >= limits::TREE_DEPTH_MAX {
-            level.fault = Some("a directory is nested too deeply".into());
-            return Ok(Some(self.leave(level)));
+        let (packs, subtrees, entries) = (Vec::new(), Vec::new(), Vec::new().into_iter());
+        let mut frame = RefsFrame { key, entries, packs, subtrees, fault: None };
+        if stack.len() >= limits::TREE_DEPTH_MAX {
+            frame.fault = Some("a directory is nested too deeply".into());
+            return Ok(Some(self.leave(frame)));
         }
-        self.add_list(list, ChunkKind::Meta, &mut level)?;
+        self.add_list(list, ChunkKind::Meta, &mut frame)?;
         match self.repository.read_tree(list) {
-            Ok(entries) => level.entries = entries.into_iter(),
-            Err(error) => record_damage(&mut level, error)?,
+            Ok(entries) => frame.entries = entries.into_iter(),
+            Err(error) => record_damage(&mut frame, error)?,
         }
-        levels.push(level);
+        stack.push(frame);
         Ok(None)
     }
 
-    fn leave(&mut self, mut level: RefsFrame) -> u32 {
-        for list in [&mut level.packs, &mut level.subtrees] {
+    fn leave(&mut self, mut frame: RefsFrame) -> u32 {
+        for list in [&mut frame.packs, &mut frame.subtrees] {
             list.sort_unstable();
             list.dedup();
         }
         // The cast is safe: memory would run out long before 2^32 trees.
-        let number = self.found.trees.len() as u32;
-        self.seen.insert(level.key, number);
-        let (packs, below) = (level.packs.into_boxed_slice(), level.subtrees.into_boxed_slice());
-        self.found.trees.push(TreeRefs { packs, subtrees: below, fault: level.fault });
+        let number = self.references.trees.len() as u32;
+        self.tree_indices.insert(frame.key, number);
+        let (packs, subtrees) = (frame.packs.into_boxed_slice(), frame.subtrees.into_boxed_slice());
+        self.references.trees.push(TreeRefs { packs, subtrees, fault: frame.fault });
         number
     }
 
@@ -223,45 +226,45 @@ impl RefsWalker<'_> {
         &mut self,
         list: &ChunkList,
         kind: ChunkKind,
-        level: &mut RefsFrame,
+        frame: &mut RefsFrame,
     ) -> Result<(), ObjectLockError> {
         if !list.indirect {
-            list.ids.iter().for_each(|id| self.add_chunk(kind, id, level));
+            list.ids.iter().for_each(|id| self.add_chunk(kind, id, frame));
             return Ok(());
         }
-        list.ids.iter().for_each(|id| self.add_chunk(ChunkKind::Meta, id, level));
-        match self.repository.resolve(list) {
-            Ok(ids) => ids.iter().for_each(|id| self.add_chunk(kind, id, level)),
-            Err(error) => record_damage(level, error)?,
+        list.ids.iter().for_each(|id| self.add_chunk(ChunkKind::Meta, id, frame));
+        match self.repository.resolve_chunk_list(list) {
+            Ok(ids) => ids.iter().for_each(|id| self.add_chunk(kind, id, frame)),
+            Err(error) => record_damage(frame, error)?,
         }
         Ok(())
     }
 
-    fn add_chunk(&mut self, kind: ChunkKind, id: &ChunkId, level: &mut RefsFrame) {
+    fn add_chunk(&mut self, kind: ChunkKind, id: &ChunkId, frame: &mut RefsFrame) {
         let pack = match self.repository.locate(kind, id) {
             Ok(location) => location.pack,
             Err(error) => {
-                level.fault.get_or_insert_with(|| error.to_string());
+                frame.fault.get_or_insert_with(|| error.to_string());
                 return;
             }
         };
-        let packs = &mut self.found.packs;
-        let number = *self.numbers.entry(pack).or_insert_with(|| {
+        let packs = &mut self.references.packs;
+        let number = *self.pack_indices.entry(pack).or_insert_with(|| {
             packs.push(pack);
             // The cast is safe: a repository has far fewer than 2^32 packs.
             (packs.len() - 1) as u32
         });
-        if level.packs.last() != Some(&number) {
-            level.packs.push(number);
+        if frame.packs.last() != Some(&number) {
+            frame.packs.push(number);
         }
     }
 }
 
 /// Records damage; any other error ends the walk.
-fn record_damage(level: &mut RefsFrame, error: ReadError) -> Result<(), ObjectLockError> {
+fn record_damage(frame: &mut RefsFrame, error: ReadError) -> Result<(), ObjectLockError> {
     if error.kind() != ErrorKind::Damage {
         return Err(ObjectLockError::Read(error));
     }
-    level.fault.get_or_insert_with(|| error.to_string());
+    frame.fault.get_or_insert_with(|| error.to_string());
     Ok(())
 }

@@ -25,68 +25,69 @@ pub struct LockFailures {
 impl LockFailures {
     /// True if all failures are due to a bucket policy from an earlier release. Every snapshot is still locked in that
     /// case.
-    pub fn is_for_old_policy(&self) -> bool {
+    pub fn is_due_to_old_policy(&self) -> bool {
         self.objects.iter().all(|one| one.is_forbidden)
     }
 }
 
 /// Renews the locks of everything that new snapshots may rely on, in each store that locks objects. The lock of
-/// the snapshot `own` is read back.
+/// the snapshot `new_snapshot` is read back.
 pub fn renew_dependencies(
     client: &Client,
-    own: Option<(&str, SnapshotId)>,
+    new_snapshot: Option<(&str, SnapshotId)>,
     packs: &[PackName],
-    windows: LockWindows,
+    lock_windows: LockWindows,
     local: &LocalPaths,
     interrupt: &Interrupt,
 ) -> Vec<LockFailures> {
-    let whole = |store: String, error: &ObjectLockError| {
+    let store_failure = |store: String, error: &ObjectLockError| {
         let objects = vec![ObjectFailure::new(&store, chain(error))];
         LockFailures { store, objects }
     };
-    let places = match LockStore::all(client, interrupt) {
+    let stores = match LockStore::all(client, interrupt) {
         Ok(places) => places,
-        Err(error) => return vec![whole(client.location(), &ObjectLockError::Store(error))],
+        Err(error) => return vec![store_failure(client.location(), &ObjectLockError::Store(error))],
     };
-    let (context, ages) = (LockContext { monitor: &NullMonitor, interrupt }, windows.resolve(&places));
-    let renewed = places.iter().filter_map(|place| {
-        let (policy, mut cache) = (place.policy()?, LockCache::of(local, place));
-        Some(match renew((place, &policy), own, packs, ages, &mut cache, &context) {
+    let (context, ages) = (LockContext { monitor: &NullMonitor, interrupt }, lock_windows.resolve(&stores));
+    let renewed = stores.iter().filter_map(|place| {
+        let (policy, mut cache) = (place.policy()?, LockCache::for_store(local, place));
+        Some(match renew((place, &policy), new_snapshot, packs, ages, &mut cache, &context) {
             Ok(objects) => LockFailures { store: place.display_name(), objects },
-            Err(error) => whole(place.display_name(), &error),
+            Err(error) => store_failure(place.display_name(), &error),
         })
     });
     renewed.filter(|one| !one.objects.is_empty()).collect()
 }
 
 fn renew(
-    (place, policy): (&LockStore, &LockPolicy),
-    own: Option<(&str, SnapshotId)>,
+    (store, policy): (&LockStore, &LockPolicy),
+    new_snapshot: Option<(&str, SnapshotId)>,
     packs: &[PackName],
     ages: LockAges,
     cache: &mut LockCache,
     context: &LockContext<'_>,
 ) -> Result<Vec<ObjectFailure>, ObjectLockError> {
     let now = SystemClock.now();
-    let own = own.map(|(host, id)| object_key(host, &id)).transpose().map_err(ObjectLockError::Store)?;
-    let mut keys = scope::common(place)?;
-    keys.extend(scope::all_snapshots(place)?);
-    keys.extend(scope::records(place, ages.evidence, now)?);
-    keys.extend(scope::packs(packs.iter().copied())?);
-    let plan = extend::plan(place, policy, &keys, cache, now, context)?;
-    let mut failures = extend::execute(place, &plan, cache, context)?.failures;
+    let snapshot_key =
+        new_snapshot.map(|(host, id)| object_key(host, &id)).transpose().map_err(ObjectLockError::Store)?;
+    let mut keys = scope::common_keys(store)?;
+    keys.extend(scope::all_snapshots(store)?);
+    keys.extend(scope::record_keys(store, ages.evidence, now)?);
+    keys.extend(scope::pack_keys(packs.iter().copied())?);
+    let plan = extend::plan(store, policy, &keys, cache, now, context)?;
+    let mut failures = extend::execute(store, &plan, cache, context)?.failures;
     // A collection may have deleted what was listed.
     failures.retain(|one| {
         !one.is_gone
-            || own.as_ref().is_some_and(|own| one.key == own.as_str())
+            || snapshot_key.as_ref().is_some_and(|own| one.key == own.as_str())
             || pack_name(&one.key).is_some()
     });
     // Always read one lock back, because a server may accept retention settings and then drop them.
-    if let Some(own) = own
-        && matches!(place.client.block_on(place.vault()?.retention(&own, None)), Ok(None))
+    if let Some(snapshot_key) = snapshot_key
+        && matches!(store.client.block_on(store.vault()?.retention(&snapshot_key, None)), Ok(None))
     {
         let why = "the server accepted the lock but did not keep it; see `lifeboat store probe`";
-        failures.push(ObjectFailure::new(own.as_str(), why));
+        failures.push(ObjectFailure::new(snapshot_key.as_str(), why));
     }
     let _ = cache.save(now);
     Ok(failures)

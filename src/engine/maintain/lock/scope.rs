@@ -19,9 +19,9 @@ use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
 
 /// The objects that are locked whichever snapshots are chosen. `prune` trims the WAL to its recovery windows.
-pub fn common(store: &LockStore) -> Result<Vec<ObjectKey>, ObjectLockError> {
+pub fn common_keys(store: &LockStore) -> Result<Vec<ObjectKey>, ObjectLockError> {
     let mut keys = Vec::new();
-    for kind in ObjectKind::locked() {
+    for kind in ObjectKind::locked_kinds() {
         match kind {
             ObjectKind::Config => keys.push(config_key()),
             ObjectKind::Slot
@@ -30,7 +30,7 @@ pub fn common(store: &LockStore) -> Result<Vec<ObjectKey>, ObjectLockError> {
             | ObjectKind::Epoch
             | ObjectKind::Decision
             | ObjectKind::HostNote
-            | ObjectKind::Log => keys.extend(listed(store, kind)?.map(|meta| meta.key)),
+            | ObjectKind::Log => keys.extend(list_kind(store, kind)?.map(|meta| meta.key)),
             // These are chosen one by one.
             ObjectKind::Pack | ObjectKind::Snapshot | ObjectKind::Evidence | ObjectKind::Runbook => {}
             ObjectKind::Session
@@ -46,7 +46,7 @@ pub fn common(store: &LockStore) -> Result<Vec<ObjectKey>, ObjectLockError> {
     Ok(keys)
 }
 
-fn listed(
+fn list_kind(
     store: &LockStore,
     kind: ObjectKind,
 ) -> Result<impl Iterator<Item = ObjectMeta> + use<>, ObjectLockError> {
@@ -55,21 +55,25 @@ fn listed(
 
 /// The records of all snapshots. They are small, and a writer cannot tell which of them matter.
 pub fn all_snapshots(store: &LockStore) -> Result<Vec<ObjectKey>, ObjectLockError> {
-    let keys = listed(store, ObjectKind::Snapshot)?.map(|meta| meta.key);
+    let keys = list_kind(store, ObjectKind::Snapshot)?.map(|meta| meta.key);
     Ok(keys.filter(|key| parse_key(key.as_str()).is_some()).collect())
 }
 
-/// Records that are kept for their own sake: evidence younger than `keep`, by the store's clock, and all
+/// Records that are kept for their own sake: evidence younger than `keep_evidence`, by the store's clock, and all
 /// runbooks, which a recovery needs. Deleted ones are not included: see `versions::HiddenObjects`.
-pub fn records(store: &LockStore, keep: Duration, now: Timestamp) -> Result<Vec<ObjectKey>, ObjectLockError> {
-    let begin = now.minus(keep);
+pub fn record_keys(
+    store: &LockStore,
+    keep_evidence: Duration,
+    now: Timestamp,
+) -> Result<Vec<ObjectKey>, ObjectLockError> {
+    let cutoff = now.minus(keep_evidence);
     // Evidence without a timestamp is treated as recent.
-    let young =
-        listed(store, ObjectKind::Evidence)?.filter(|meta| meta.modified.is_none_or(|time| time >= begin));
-    Ok(young.chain(listed(store, ObjectKind::Runbook)?).map(|meta| meta.key).collect())
+    let recent = list_kind(store, ObjectKind::Evidence)?
+        .filter(|meta| meta.modified.is_none_or(|time| time >= cutoff));
+    Ok(recent.chain(list_kind(store, ObjectKind::Runbook)?).map(|meta| meta.key).collect())
 }
 
-pub fn packs(names: impl IntoIterator<Item = PackName>) -> Result<Vec<ObjectKey>, ObjectLockError> {
+pub fn pack_keys(names: impl IntoIterator<Item = PackName>) -> Result<Vec<ObjectKey>, ObjectLockError> {
     let distinct: BTreeSet<PackName> = names.into_iter().collect();
     distinct.iter().map(|name| ObjectKey::new(pack_key(name)).map_err(ObjectLockError::Store)).collect()
 }

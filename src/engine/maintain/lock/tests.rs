@@ -30,7 +30,7 @@ use crate::store::vault::{LockMode, LockPolicy, ObjectRetention};
 
 const DAY: i64 = 86_400;
 const QUESTION: AuditOptions = AuditOptions {
-    within: Duration::from_secs(86_400),
+    expiry_window: Duration::from_secs(86_400),
     keep_evidence: Duration::from_secs(100 * 86_400),
     retained: None,
 };
@@ -42,7 +42,7 @@ fn snapshot_name(host: &str, number: u8) -> String {
 }
 
 fn place(store: S3Store) -> LockStore {
-    let store = store.renewed_below(Duration::from_secs(4 * 86_400));
+    let store = store.with_renew_below(Duration::from_secs(4 * 86_400));
     LockStore { name: None, client: Client::new(Arc::new(store)).unwrap() }
 }
 
@@ -85,7 +85,7 @@ fn a_lock_is_renewed_once_in_a_while_and_not_every_night() {
     let mut renewed_at = Vec::new();
     for night in 0..15 {
         let plan = renew(&fake, &place, &keys, &mut ledger);
-        assert_eq!(plan.objects, 5);
+        assert_eq!(plan.object_count, 5);
         if !plan.renewals.is_empty() {
             assert_eq!(plan.renewals.len(), 5);
             renewed_at.push(night);
@@ -107,13 +107,13 @@ fn what_is_known_is_not_asked_for_and_what_others_renewed_is_learned() {
     put(&theirs, "packs/00/a");
     let keys = [key("packs/00/a")];
     let (mut ledger, mut other) = (LockCache::default(), LockCache::default());
-    assert_eq!(renew(&fake, &ours, &keys, &mut ledger).queried, 1, "written by others");
-    assert_eq!(renew(&fake, &theirs, &keys, &mut other).queried, 0, "written by itself");
-    assert_eq!(renew(&fake, &ours, &keys, &mut ledger).queried, 0, "learned");
+    assert_eq!(renew(&fake, &ours, &keys, &mut ledger).queried_count, 1, "written by others");
+    assert_eq!(renew(&fake, &theirs, &keys, &mut other).queried_count, 0, "written by itself");
+    assert_eq!(renew(&fake, &ours, &keys, &mut ledger).queried_count, 0, "learned");
     fake.pass(7 * DAY);
     assert_eq!(renew(&fake, &theirs, &keys, &mut other).renewals.len(), 1);
     let plan = renew(&fake, &ours, &keys, &mut ledger);
-    assert_eq!((plan.queried, plan.renewals.len()), (1, 0), "it was renewed already");
+    assert_eq!((plan.queried_count, plan.renewals.len()), (1, 0), "it was renewed already");
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn what_every_snapshot_needs_is_found_by_listings() {
     fake.pass(50 * DAY);
     put(&place, &snapshot_name("h", 4));
     let names = |keys: Vec<ObjectKey>| keys.iter().map(ObjectKey::to_string).collect::<Vec<_>>();
-    assert_eq!(names(scope::common(&place).unwrap()), ["config", "keys/a.age", "index/1"]);
+    assert_eq!(names(scope::common_keys(&place).unwrap()), ["config", "keys/a.age", "index/1"]);
     let records =
         [("h", 1), ("h", 2), ("h", 4), ("other", 3)].map(|(host, number)| snapshot_name(host, number));
     assert_eq!(names(scope::all_snapshots(&place).unwrap()), records);
@@ -216,8 +216,8 @@ fn a_tree_or_a_record_that_cannot_be_read_costs_nothing_else_its_lock() {
     assert_eq!((found.snapshots.len(), found.damaged.len()), (2, 1));
     let repository = fixture.open();
     let references = PackReferences::of(&repository, found, &context()).unwrap();
-    let (packs, troubles) = references.to_lock(&repository).unwrap();
-    let kept: Vec<ObjectKey> = scope::packs(packs).unwrap();
+    let (packs, troubles) = references.packs_to_lock(&repository).unwrap();
+    let kept: Vec<ObjectKey> = scope::pack_keys(packs).unwrap();
     for key in [ChunkKind::Data, ChunkKind::Meta].iter().flat_map(|kind| fixture.packs_of(*kind)) {
         assert!(kept.contains(&key), "{key} loses its lock");
     }
@@ -230,7 +230,7 @@ fn what_is_whole_has_no_more_locked_than_it_needs() {
     let fixture = one_backup();
     let repository = fixture.open();
     let none = PackReferences::of(&repository, ChosenSnapshots::default(), &context()).unwrap();
-    let (packs, troubles) = none.to_lock(&repository).unwrap();
+    let (packs, troubles) = none.packs_to_lock(&repository).unwrap();
     assert!(packs.is_empty() && troubles.is_empty(), "{packs:?} {troubles:?}");
 }
 
@@ -243,13 +243,13 @@ fn an_audit_is_not_content_with_what_was_overwritten_nor_with_no_snapshot_at_all
     };
     let references = PackReferences::of(&fixture.open(), protected(&fixture), &context()).unwrap();
     let whole = audited(&references);
-    assert!(whole.is_met() && whole.snapshots.len() == 1, "{whole:?}");
-    assert!(!audited(&PackReferences::default()).is_met(), "nothing is protected");
+    assert!(whole.is_satisfied() && whole.snapshots.len() == 1, "{whole:?}");
+    assert!(!audited(&PackReferences::default()).is_satisfied(), "nothing is protected");
     let pack = fixture.packs_of(ChunkKind::Data).remove(0);
     fake.pass(10);
     overwrite(&place, &pack, "pay up");
     let after = audited(&references);
-    assert!(!after.is_met() && after.snapshots[0].cover == LockStatus::Unreadable, "{after:?}");
+    assert!(!after.is_satisfied() && after.snapshots[0].cover == LockStatus::Unreadable, "{after:?}");
     assert!(after.named.len() == 1 && after.named[0].is_overwritten, "{after:?}");
     let troubles =
         HiddenObjects::of(&place, fake.time(), None).unwrap().failures(std::slice::from_ref(&pack));
@@ -257,7 +257,7 @@ fn an_audit_is_not_content_with_what_was_overwritten_nor_with_no_snapshot_at_all
     // Overwritten with the original contents, it is as good as before.
     fake.pass(10);
     place.client.put(&pack, fixture.get(&pack)).unwrap();
-    assert!(audited(&references).is_met());
+    assert!(audited(&references).is_satisfied());
 }
 
 #[test]
@@ -265,12 +265,12 @@ fn that_all_snapshots_have_vanished_is_told_and_that_there_never_was_one_is_not(
     let fake = Fake::locking();
     let place = place(fake.store(LOCK));
     put(&place, "config");
-    assert_eq!(versions::vanished(&place).unwrap(), None);
+    assert_eq!(versions::check_vanished_snapshots(&place).unwrap(), None);
     let snapshot = &snapshot_name("h", 1);
     put(&place, snapshot);
     fake.pass(10);
     place.client.delete(&key(snapshot)).unwrap();
-    let failure = versions::vanished(&place).unwrap().unwrap();
+    let failure = versions::check_vanished_snapshots(&place).unwrap().unwrap();
     assert!(failure.why.contains("1 were deleted"), "{failure:?}");
 }
 
@@ -289,14 +289,14 @@ fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when
     let mut ledger = LockCache::default();
     let step = testutils::campaign::stride(3);
     for day in (0..120).step_by(step) {
-        let mut keys = scope::records(&place, QUESTION.keep_evidence, fake.time()).unwrap();
+        let mut keys = scope::record_keys(&place, QUESTION.keep_evidence, fake.time()).unwrap();
         keys.extend(fixture.keys(""));
         renew(&fake, &place, &keys, &mut ledger);
         let audit = audited();
         // Evidence beyond its period is no longer examined; runbooks have no limit.
         let objects = if day > 100 { 1 } else { 2 };
         assert_eq!(audit.records, RecordLockCounts { objects, ..RecordLockCounts::default() }, "day {day}");
-        assert!(audit.is_met() && audit.due == 0, "day {day}: {audit:?}");
+        assert!(audit.is_satisfied() && audit.due == 0, "day {day}: {audit:?}");
         fake.pass(step as i64 * DAY);
     }
     assert_eq!(until(&place, drill).filter(|until| *until > fake.time()), None, "nobody renews it any more");
@@ -307,7 +307,7 @@ fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when
     renew(&fake, &place, &fixture.keys(""), &mut ledger);
     let audit = audited();
     assert_eq!(audit.records, RecordLockCounts { objects: 2, losing: 0, uncovered: 2 }, "{audit:?}");
-    assert!(!audit.is_met() && audit.due == 2, "{audit:?}");
+    assert!(!audit.is_satisfied() && audit.due == 2, "{audit:?}");
     assert!(audit.snapshots.iter().all(|one| one.cover == LockStatus::Covered), "{audit:?}");
 }
 
@@ -325,7 +325,7 @@ fn evidence_and_runbooks_that_somebody_deleted_are_told() {
             .unwrap();
     assert_eq!(audit.records, RecordLockCounts { objects: 2, losing: 0, uncovered: 2 }, "{audit:?}");
     assert!(
-        !audit.is_met() && audit.snapshots.iter().all(|one| one.cover == LockStatus::Covered),
+        !audit.is_satisfied() && audit.snapshots.iter().all(|one| one.cover == LockStatus::Covered),
         "{audit:?}"
     );
     let missing: Vec<&str> =
@@ -343,7 +343,7 @@ fn a_condemned_pack_is_not_renewed_unless_a_snapshot_needs_it_after_all() {
     let packs = fixture.packs_of(ChunkKind::Data);
     let condemned = pack_name(packs[0].as_str()).unwrap();
     let newest = epoch_store::newest(&fixture.client, &fixture.keyring).unwrap();
-    let list = epoch_store::write_list(&fixture.client, newest.next, vec![condemned.0]).unwrap();
+    let list = epoch_store::write_list(&fixture.client, newest.next_number, vec![condemned.0]).unwrap();
     let epoch = epoch_store::successor(&newest, "one", Timestamp::default()).condemn(list);
     assert!(epoch_store::write(&fixture.client, &fixture.keyring, &epoch).unwrap());
     let repository = load_index(fixture.open().repository().clone()).unwrap();

@@ -23,9 +23,9 @@ pub struct LockAges {
 }
 
 impl LockWindows {
-    /// The default window for snapshots is the longest lock duration among `places`.
-    pub fn resolve(self, places: &[LockStore]) -> LockAges {
-        let longest = places.iter().filter_map(|place| Some(place.policy()?.duration)).max();
+    /// The default window for snapshots is the longest lock duration among `stores`.
+    pub fn resolve(self, stores: &[LockStore]) -> LockAges {
+        let longest = stores.iter().filter_map(|place| Some(place.policy()?.duration)).max();
         LockAges {
             snapshots: self.snapshots.or(longest).unwrap_or(SNAPSHOTS_DEFAULT),
             evidence: self.evidence.unwrap_or(EVIDENCE_DEFAULT),

@@ -8,10 +8,10 @@ use serde::Serialize;
 
 use crate::base::limits;
 use crate::base::time::Timestamp;
-use crate::maintain::lock::versions::is_ours;
+use crate::maintain::lock::versions::is_repository_object;
 use crate::maintain::lock::{LockStore, contents};
 use crate::store::ObjectMeta;
-use crate::store::as_of::{AsOfStore, StoredVersion, by_key};
+use crate::store::as_of::{AsOfStore, StoredVersion, group_by_key};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
@@ -39,12 +39,12 @@ pub enum ObjectChange {
 #[derive(Clone, Debug)]
 pub struct VersionStack {
     /// An index into [`VersionHistory::stores`].
-    pub store: usize,
+    pub store_index: usize,
     /// Newest first; never empty.
     pub versions: Vec<ObjectVersion>,
     /// The version that belongs to the repository. Until it is verified, that is the oldest: nobody else can
     /// know the name of an object before it is written.
-    pub valid: Option<usize>,
+    pub valid_index: Option<usize>,
 }
 
 impl VersionStack {
@@ -53,21 +53,21 @@ impl VersionStack {
     }
 
     pub fn valid(&self) -> Option<&ObjectVersion> {
-        self.valid.map(|at| &self.versions[at])
+        self.valid_index.map(|at| &self.versions[at])
     }
 
     pub fn is_hidden(&self) -> bool {
-        self.versions[0].is_marker
+        self.versions[0].is_delete_marker
     }
 
-    /// Whether the version `at` has the contents of the valid one.
-    pub(crate) fn is_valid(&self, at: usize) -> bool {
-        self.valid().is_some_and(|valid| are_same(valid, &self.versions[at]))
+    /// Whether the version `index` has the contents of the valid one.
+    pub(crate) fn is_valid(&self, index: usize) -> bool {
+        self.valid().is_some_and(|valid| are_same(valid, &self.versions[index]))
     }
 
     /// How the object differs from its valid version. Junk that is hidden already has no change.
     pub fn change(&self) -> Option<ObjectChange> {
-        match (self.valid, self.is_hidden()) {
+        match (self.valid_index, self.is_hidden()) {
             (Some(_), true) => Some(ObjectChange::Deleted),
             (Some(_), false) => (!self.is_valid(0)).then_some(ObjectChange::Overwritten),
             (None, hidden) => (!hidden).then_some(ObjectChange::Planted),
@@ -86,25 +86,25 @@ impl VersionStack {
     }
 
     /// When it was first stored.
-    pub fn created(&self) -> Timestamp {
+    pub fn created_at(&self) -> Timestamp {
         self.valid().or(self.versions.last()).unwrap_or(&self.versions[0]).modified
     }
 
     /// The indices of the versions with different contents, oldest first.
-    pub(crate) fn distinct(&self) -> Vec<usize> {
-        let mut found: Vec<usize> = Vec::new();
-        for (at, version) in self.versions.iter().enumerate().rev().filter(|(_, one)| !one.is_marker) {
-            if !found.iter().any(|known| are_same(&self.versions[*known], version)) {
-                found.push(at);
+    pub(crate) fn distinct_indices(&self) -> Vec<usize> {
+        let mut indices: Vec<usize> = Vec::new();
+        for (at, version) in self.versions.iter().enumerate().rev().filter(|(_, one)| !one.is_delete_marker) {
+            if !indices.iter().any(|known| are_same(&self.versions[*known], version)) {
+                indices.push(at);
             }
         }
-        found
+        indices
     }
 }
 
 fn are_same(one: &ObjectVersion, other: &ObjectVersion) -> bool {
     let has_same_tag = one.size == other.size && one.etag.is_some() && one.etag == other.etag;
-    !one.is_marker && !other.is_marker && (one.id == other.id || has_same_tag)
+    !one.is_delete_marker && !other.is_delete_marker && (one.id == other.id || has_same_tag)
 }
 
 #[derive(Clone, Debug)]
@@ -115,26 +115,28 @@ pub struct VersionHistory {
 }
 
 impl VersionHistory {
-    /// Lists the versions in `places`, which must not be empty. An unversioned store contributes its current objects.
+    /// Lists the versions in `stores`, which must not be empty. An unversioned store contributes its current objects.
     /// Versions newer than `until` are omitted.
-    pub fn read(places: Vec<LockStore>, until: Option<Timestamp>) -> Result<Self, StoreError> {
+    pub fn read(stores: Vec<LockStore>, until: Option<Timestamp>) -> Result<Self, StoreError> {
         let mut objects: BTreeMap<ObjectKey, Vec<VersionStack>> = BTreeMap::new();
-        for (at, place) in places.iter().enumerate() {
-            let mut all = match place.client.store().vault() {
-                Some(vault) => contents::versions(place, vault, "")?,
-                None => place.client.list("")?.into_iter().map(only_version).collect(),
+        for (store_index, store) in stores.iter().enumerate() {
+            let mut all = match store.client.store().vault() {
+                Some(vault) => contents::list_versions(store, vault, "")?,
+                None => store.client.list("")?.into_iter().map(only_version).collect(),
             };
-            all.retain(|one| is_ours(&one.key) && until.is_none_or(|until| one.modified <= until));
-            for versions in by_key(&all) {
-                let valid = versions.iter().rposition(|one| !one.is_marker);
-                let stack = VersionStack { store: at, versions: versions.to_vec(), valid };
+            all.retain(|one| {
+                is_repository_object(&one.key) && until.is_none_or(|until| one.modified <= until)
+            });
+            for versions in group_by_key(&all) {
+                let valid = versions.iter().rposition(|one| !one.is_delete_marker);
+                let stack = VersionStack { store_index, versions: versions.to_vec(), valid_index: valid };
                 objects.entry(stack.key().clone()).or_default().push(stack);
             }
         }
-        let mut history = Self { stores: places, objects };
+        let mut history = Self { stores, objects };
         // The hidden redundant copy of a destroyed pack would never be undeleted, so no snapshot may rely on it.
         let is_destroyed = |object: ObjectKey| {
-            object.kind() == ObjectKind::Pack && history.created(object.as_str()).is_none()
+            object.kind() == ObjectKind::Pack && history.created_at(object.as_str()).is_none()
         };
         let is_remnant = |key: &&ObjectKey| {
             sidecar::object_of(key).is_some_and(is_destroyed) && !history.is_visible(key.as_str())
@@ -151,12 +153,12 @@ impl VersionHistory {
     /// The stacks of `key` that have a valid version.
     pub(crate) fn valid_stacks<'a>(&'a self, key: &str) -> impl Iterator<Item = &'a VersionStack> + use<'a> {
         let stacks = ObjectKey::new(key).ok().and_then(|key| self.objects.get(&key));
-        stacks.into_iter().flatten().filter(|stack| stack.valid.is_some())
+        stacks.into_iter().flatten().filter(|stack| stack.valid_index.is_some())
     }
 
     /// When a valid version of `key` was first stored.
-    pub fn created(&self, key: &str) -> Option<Timestamp> {
-        self.valid_stacks(key).map(VersionStack::created).min()
+    pub fn created_at(&self, key: &str) -> Option<Timestamp> {
+        self.valid_stacks(key).map(VersionStack::created_at).min()
     }
 
     /// Whether any store shows `key`, even with different contents.
@@ -172,12 +174,12 @@ impl VersionHistory {
     /// Declares that no version of the selected objects belongs to the repository.
     pub(crate) fn reject(&mut self, is_selected: impl Fn(&ObjectKey) -> bool) {
         let selected = self.objects.iter_mut().filter(|(key, _)| is_selected(key));
-        selected.flat_map(|(_, stacks)| stacks).for_each(|stack| stack.valid = None);
+        selected.flat_map(|(_, stacks)| stacks).for_each(|stack| stack.valid_index = None);
     }
 
-    /// Reads the version `at` of `stack`.
-    pub(crate) fn read_version(&self, stack: &VersionStack, at: usize) -> Result<Bytes, StoreError> {
-        let (client, version) = (&self.stores[stack.store].client, &stack.versions[at]);
+    /// Reads the version `index` of `stack`.
+    pub(crate) fn read_version(&self, stack: &VersionStack, index: usize) -> Result<Bytes, StoreError> {
+        let (client, version) = (&self.stores[stack.store_index].client, &stack.versions[index]);
         let (location, key, size) = (client.location(), version.key.to_string(), version.size);
         if size > BODY_MAX_BYTES {
             return Err(StoreError::TooLarge { location, key, size, max: BODY_MAX_BYTES });
@@ -192,24 +194,28 @@ impl VersionHistory {
         }
     }
 
-    /// A read-only store with the valid version of each object that `is_shown` accepts, even if deleted. Temporary
+    /// A read-only store with the valid version of each object that `is_included` accepts, even if deleted. Temporary
     /// objects are included only if they are not deleted.
-    pub(crate) fn view(&self, is_shown: impl Fn(&ObjectKey) -> bool) -> Result<Client, StoreError> {
-        let held = |stacks: &[VersionStack]| {
-            let is_over =
+    pub(crate) fn view(&self, is_included: impl Fn(&ObjectKey) -> bool) -> Result<Client, StoreError> {
+        let valid_version = |stacks: &[VersionStack]| {
+            let is_deleted_temporary =
                 |stack: &VersionStack| stack.is_hidden() && stack.key().kind().properties().is_temporary;
-            let stack = stacks.iter().find(|stack| stack.valid.is_some() && !is_over(stack))?;
-            let store = Arc::clone(self.stores[stack.store].client.store());
+            let stack =
+                stacks.iter().find(|stack| stack.valid_index.is_some() && !is_deleted_temporary(stack))?;
+            let store = Arc::clone(self.stores[stack.store_index].client.store());
             Some(StoredVersion { store, version: stack.valid()?.clone() })
         };
-        let shown = self.objects.iter().filter(|(key, _)| is_shown(key));
+        let included = self.objects.iter().filter(|(key, _)| is_included(key));
         let first = Arc::clone(self.stores[0].client.store());
-        Client::new(Arc::new(AsOfStore::from_versions(first, shown.filter_map(|(_, stacks)| held(stacks)))))
+        Client::new(Arc::new(AsOfStore::from_versions(
+            first,
+            included.filter_map(|(_, stacks)| valid_version(stacks)),
+        )))
     }
 }
 
 fn only_version(meta: ObjectMeta) -> ObjectVersion {
     let (id, modified) = (VersionId(String::new()), meta.modified.unwrap_or_default());
     let ObjectMeta { key, size, .. } = meta;
-    ObjectVersion { key, id, size, modified, is_latest: true, is_marker: false, etag: None }
+    ObjectVersion { key, id, size, modified, is_latest: true, is_delete_marker: false, etag: None }
 }

@@ -18,12 +18,12 @@ use crate::store::kind::ObjectKind;
 
 /// Chooses the valid versions of the config and of everything below `keys/`. Returns the slots whose removal is undone,
 /// by this recovery or an earlier one.
-pub(super) fn choose(
+pub(super) fn choose_valid_versions(
     history: &mut VersionHistory,
-    request: &RecoverOptions,
+    options: &RecoverOptions,
     context: &LockContext<'_>,
 ) -> Result<BTreeSet<String>, RecoverError> {
-    let Some(config) = config_of(history, request)? else { return Ok(BTreeSet::new()) };
+    let Some(config) = config_of(history, options)? else { return Ok(BTreeSet::new()) };
     let kinds = [ObjectKind::Config, ObjectKind::Generation, ObjectKind::Slot];
     let is_good = |key: &ObjectKey, body: &Bytes| {
         if key.kind() == ObjectKind::Config {
@@ -32,69 +32,73 @@ pub(super) fn choose(
         let public = &config.public;
         companions::is_valid_for(&public.signer, public.id, key.as_str(), body) != Some(false)
     };
-    valid::choose(history, |stack| kinds.contains(&stack.key().kind()), is_good, context)?;
+    valid::choose_valid_versions(history, |stack| kinds.contains(&stack.key().kind()), is_good, context)?;
 
     // Only its holder can verify a slot, but one with another repository's certificate is not ours.
     let is_foreign = |slot: &&str| {
-        let certificate = certificates::name_of(slot);
+        let certificate = certificates::certificate_key(slot);
         history.valid_stacks(&certificate).next().is_none()
             && history.objects.keys().any(|key| key.as_str() == certificate)
             && history.valid_stacks(&format!("{certificate}.spare")).next().is_none()
     };
-    let all = || history.objects.keys().filter_map(|key| slots::slot_name(key.as_str()));
-    let foreign: BTreeSet<String> = all().filter(is_foreign).map(str::to_owned).collect();
+    let slot_names = || history.objects.keys().filter_map(|key| slots::slot_name(key.as_str()));
+    let foreign: BTreeSet<String> = slot_names().filter(is_foreign).map(str::to_owned).collect();
     let undone: BTreeSet<String> =
-        all().filter(|slot| is_removal_undone(history, slot, request)).map(str::to_owned).collect();
+        slot_names().filter(|slot| is_removal_undone(history, slot, options)).map(str::to_owned).collect();
     history.reject(|key| {
         let name = spare::original_of(key.as_str()).unwrap_or(key.as_str());
-        let is_of = |slots: &BTreeSet<String>| slots::owner_of(name).is_some_and(|slot| slots.contains(slot));
-        is_of(&foreign) || name.ends_with(removal::SUFFIX) && is_of(&undone)
+        let belongs_to =
+            |slots: &BTreeSet<String>| slots::owner_of(name).is_some_and(|slot| slots.contains(slot));
+        belongs_to(&foreign) || name.ends_with(removal::SUFFIX) && belongs_to(&undone)
     });
     Ok(undone)
 }
 
 /// When `slot` was removed, if a signed record says so.
 pub(super) fn removed_at(history: &VersionHistory, slot: &str) -> Option<Timestamp> {
-    history.created(&removal::name_of(slot))
+    history.created_at(&removal::record_key(slot))
 }
 
 /// A recovery that undoes a removal rewrites the slot, so that later recoveries can detect it.
-fn is_removal_undone(history: &VersionHistory, slot: &str, request: &RecoverOptions) -> bool {
+fn is_removal_undone(history: &VersionHistory, slot: &str, options: &RecoverOptions) -> bool {
     let Some(removed) = removed_at(history, slot) else { return false };
     let is_rewritten = |stack: &VersionStack| {
-        let mut later = (0..stack.valid.unwrap_or(0)).filter(|at| stack.is_valid(*at));
+        let mut later = (0..stack.valid_index.unwrap_or(0)).filter(|at| stack.is_valid(*at));
         later.any(|at| stack.versions[at].modified >= removed)
     };
-    let key = slots::name_of(slot);
-    request.restores_keys && request.as_of.is_some_and(|time| time < removed)
-        || !history.is_visible(&removal::name_of(slot)) && history.valid_stacks(&key).any(is_rewritten)
+    let key = slots::slot_key_string(slot);
+    options.restores_keys && options.as_of.is_some_and(|time| time < removed)
+        || !history.is_visible(&removal::record_key(slot)) && history.valid_stacks(&key).any(is_rewritten)
 }
 
 /// A repository, and the period during which the store held it.
 struct RepositoryTenure {
     config: Config,
-    first: Timestamp,
+    first_seen: Timestamp,
     /// The last time at which it is known to have been there.
-    last: Timestamp,
+    last_seen: Timestamp,
 }
 
 /// Oldest first.
 fn tenures(history: &VersionHistory) -> Result<Vec<RepositoryTenure>, RecoverError> {
-    let mut tenants: Vec<RepositoryTenure> = Vec::new();
+    let mut tenures: Vec<RepositoryTenure> = Vec::new();
     for stack in history.stacks().filter(|stack| stack.key().kind() == ObjectKind::Config) {
-        for at in stack.distinct() {
-            let Some(config) = decode(history, stack, at)? else { continue };
+        for at in stack.distinct_indices() {
+            let Some(config) = decode_config(history, stack, at)? else { continue };
             let first = stack.versions[at].modified;
             let replaced = at.checked_sub(1).map(|newer| stack.versions[newer].modified);
             let last = replaced.map_or(first, |time| time.minus(Duration::from_secs(1)).max(first));
-            match tenants.iter_mut().find(|one| one.config.fingerprint() == config.fingerprint()) {
-                Some(known) => (known.first, known.last) = (known.first.min(first), known.last.max(last)),
-                None => tenants.push(RepositoryTenure { config, first, last }),
+            match tenures.iter_mut().find(|one| one.config.fingerprint() == config.fingerprint()) {
+                Some(known) => {
+                    (known.first_seen, known.last_seen) =
+                        (known.first_seen.min(first), known.last_seen.max(last))
+                }
+                None => tenures.push(RepositoryTenure { config, first_seen: first, last_seen: last }),
             }
         }
     }
-    tenants.sort_by_key(|one| one.first);
-    Ok(tenants)
+    tenures.sort_by_key(|one| one.first_seen);
+    Ok(tenures)
 }
 
 /// The fingerprint of a repository that was in the store before that of `config` took its place.
@@ -102,34 +106,41 @@ pub(super) fn predecessor(history: &VersionHistory, config: &Config) -> Result<O
     let tenants = tenures(history)?;
     let (own, others): (Vec<_>, Vec<_>) =
         tenants.iter().partition(|one| one.config.fingerprint() == config.fingerprint());
-    let is_earlier = |other: &&RepositoryTenure| own.iter().all(|own| other.first <= own.first);
+    let is_earlier = |other: &&RepositoryTenure| own.iter().all(|own| other.first_seen <= own.first_seen);
     Ok(others.into_iter().find(is_earlier).map(|other| other.config.fingerprint().to_string()))
 }
 
 /// The config of the repository to recover; `None` if no version of any is left.
-fn config_of(history: &VersionHistory, request: &RecoverOptions) -> Result<Option<Config>, RecoverError> {
+fn config_of(history: &VersionHistory, options: &RecoverOptions) -> Result<Option<Config>, RecoverError> {
     let tenants = tenures(history)?;
     let is_pinned = |one: &&RepositoryTenure| {
-        request.pinned.as_ref().is_some_and(|pin| one.config.fingerprint().check_pinned(pin, "").is_ok())
+        options
+            .pinned_fingerprint
+            .as_ref()
+            .is_some_and(|pin| one.config.fingerprint().check_pinned(pin, "").is_ok())
     };
-    if let Some(pinned) = request.pinned.clone().filter(|_| !tenants.is_empty())
+    if let Some(pinned) = options.pinned_fingerprint.clone().filter(|_| !tenants.is_empty())
         && !tenants.iter().any(|one| is_pinned(&one))
     {
         return Err(RecoverError::Displaced { location: history.stores[0].client.location(), pinned });
     }
-    let then = request.as_of.and_then(|time| tenants.iter().rfind(|one| one.first <= time));
-    match (tenants.iter().find(is_pinned).or(then), &tenants[..]) {
+    let tenure_as_of = options.as_of.and_then(|time| tenants.iter().rfind(|one| one.first_seen <= time));
+    match (tenants.iter().find(is_pinned).or(tenure_as_of), &tenants[..]) {
         (Some(one), _) | (None, [one]) => Ok(Some(one.config.clone())),
         (None, []) => Ok(None),
-        (None, several) => Err(RecoverError::Several {
+        (None, several) => Err(RecoverError::MultipleRepositories {
             location: history.stores[0].client.location(),
-            found: several.iter().map(|one| (one.config.fingerprint().to_string(), one.last)).collect(),
+            found: several.iter().map(|one| (one.config.fingerprint().to_string(), one.last_seen)).collect(),
         }),
     }
 }
 
-fn decode(history: &VersionHistory, stack: &VersionStack, at: usize) -> Result<Option<Config>, StoreError> {
-    let body = match history.read_version(stack, at) {
+fn decode_config(
+    history: &VersionHistory,
+    stack: &VersionStack,
+    index: usize,
+) -> Result<Option<Config>, StoreError> {
+    let body = match history.read_version(stack, index) {
         Err(StoreError::TooLarge { .. } | StoreError::NotFound { .. }) => return Ok(None),
         body => body?,
     };

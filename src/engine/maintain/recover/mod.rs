@@ -37,7 +37,7 @@ pub struct RecoverOptions {
     /// Undo the removals of key slots since `as_of`.
     pub restores_keys: bool,
     /// The repository's fingerprint, if it is known.
-    pub pinned: Option<String>,
+    pub pinned_fingerprint: Option<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -60,7 +60,7 @@ pub enum RecoverError {
     Check(#[from] CheckError),
     /// Each with its fingerprint and the last time at which its config was the current one, oldest first.
     #[error("{location} has contained {} different repositories", .found.len())]
-    Several { location: String, found: Vec<(String, Timestamp)> },
+    MultipleRepositories { location: String, found: Vec<(String, Timestamp)> },
     #[error("{location} contains a different repository, and no version of the config of {pinned} is left")]
     Displaced { location: String, pinned: String },
 }
@@ -76,7 +76,7 @@ impl RecoverError {
             RecoverError::Decision(error) => error.kind(),
             RecoverError::Collect(error) => error.kind(),
             RecoverError::Check(error) => error.kind(),
-            RecoverError::Several { .. } => ErrorKind::Usage,
+            RecoverError::MultipleRepositories { .. } => ErrorKind::Usage,
             RecoverError::Displaced { .. } => ErrorKind::Damage,
         }
     }

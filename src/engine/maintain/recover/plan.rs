@@ -39,29 +39,29 @@ pub struct RecoverPlan {
     /// The slots whose removal is undone.
     pub(super) reinstated_slots: BTreeSet<String>,
     /// Hidden key slots that stay hidden.
-    pub left_out: Vec<ObjectKey>,
+    pub skipped_slots: Vec<ObjectKey>,
     pub revival: RevivalPlan,
 }
 
 impl RecoverPlan {
-    pub fn make(
+    pub fn build(
         survey: VersionSurvey,
-        request: &RecoverOptions,
+        options: &RecoverOptions,
         now: Timestamp,
         context: &LockContext<'_>,
     ) -> Result<Self, RecoverError> {
-        let hidden = survey.hidden();
+        let hidden = survey.hidden_keys();
         let view = survey.history.view(|_| true)?;
         let config = Config::load(&view).ok();
-        let (mut indexed, mut revival, mut void) = (None, RevivalPlan::default(), BTreeSet::new());
+        let (mut indexed, mut revival, mut void_records) = (None, RevivalPlan::default(), BTreeSet::new());
         let needs = match &survey.opened {
             Some(repository) => {
                 let statuses = compute::of_all_versions(repository, Vec::new())?;
                 let loaded = indexed.insert(repository.clone().load_index()?);
-                revival = RevivalPlan::choose(&survey.history, (loaded, &statuses), request, now, context)?;
+                revival = RevivalPlan::choose(&survey.history, (loaded, &statuses), options, now, context)?;
                 let revived: Vec<Snapshot> = revival.revived.iter().map(|one| one.snapshot.clone()).collect();
                 let verdicts = survey.classify((repository, statuses), &revived, now, context)?;
-                void = verdicts.void;
+                void_records = verdicts.void_records;
                 verdicts.needs
             }
             None => match &config {
@@ -69,18 +69,19 @@ impl RecoverPlan {
                 None => ObjectNeeds::without_key(&hidden),
             },
         };
-        let VersionSurvey { history, reinstated_slots: unremoved, .. } = survey;
+        let VersionSurvey { history, reinstated_slots: reinstated, .. } = survey;
         let own_slot = indexed.as_ref().map(|indexed| indexed.repository().keyring().origin());
         let is_legacy = config.is_some_and(|one| one.is_legacy());
-        let filter = RecoverFilter { history: &history, needs: &needs, request, own_slot, is_legacy };
-        let returning = hidden.iter().filter(|key| !void.contains(*key) && filter.should_undelete(key));
-        let returning: BTreeSet<String> = returning.cloned().collect();
-        let left_out =
-            hidden.iter().filter(|key| slots::slot_name(key).is_some() && !returning.contains(*key));
-        let left_out = left_out.filter(|key| history.hidden_since(key) > request.as_of);
-        let left_out = left_out.map(ObjectKey::new).collect::<Result<_, _>>()?;
+        let filter = RecoverFilter { history: &history, needs: &needs, options, own_slot, is_legacy };
+        let to_undelete =
+            hidden.iter().filter(|key| !void_records.contains(*key) && filter.should_undelete(key));
+        let to_undelete: BTreeSet<String> = to_undelete.cloned().collect();
+        let skipped_slots =
+            hidden.iter().filter(|key| slots::slot_name(key).is_some() && !to_undelete.contains(*key));
+        let skipped_slots = skipped_slots.filter(|key| history.hidden_since(key) > options.as_of);
+        let skipped_slots = skipped_slots.map(ObjectKey::new).collect::<Result<_, _>>()?;
         let mut plan =
-            Self { history, indexed, to_undelete: returning, reinstated_slots: unremoved, left_out, revival };
+            Self { history, indexed, to_undelete, reinstated_slots: reinstated, skipped_slots, revival };
         plan.complete_index()?;
         plan.add_sidecars(&hidden);
         plan.reinstate_keys()?;
@@ -93,21 +94,21 @@ impl RecoverPlan {
         let Some(indexed) = &self.indexed else { return Ok(()) };
         let (repository, index) = (indexed.repository(), indexed.index());
         let excluded = epoch_store::read_state(repository.client(), repository.keyring())?.excluded;
-        let (back, visible): (HashSet<SegmentName>, HashSet<SegmentName>) = {
+        let (undeleted, visible): (HashSet<SegmentName>, HashSet<SegmentName>) = {
             let all = || self.history.objects.keys().map(ObjectKey::as_str);
-            let back = all().filter(|key| self.to_undelete.contains(*key)).filter_map(segment_name);
+            let undeleted = all().filter(|key| self.to_undelete.contains(*key)).filter_map(segment_name);
             (
-                back.collect(),
+                undeleted.collect(),
                 all().filter(|key| self.history.is_visible(key)).filter_map(segment_name).collect(),
             )
         };
         let described = index.described_in(&visible);
-        for pack in &(&described | &index.described_in(&back)) - &excluded {
+        for pack in &(&described | &index.described_in(&undeleted)) - &excluded {
             let key = pack_key(&pack);
             if self.history.hidden_since(&key).is_some() {
                 self.to_undelete.insert(key);
             } else if !self.history.is_visible(&key) && !described.contains(&pack) {
-                self.revival.amendment.gone.push(pack);
+                self.revival.amendment.missing_packs.push(pack);
             }
         }
         Ok(())
@@ -116,8 +117,9 @@ impl RecoverPlan {
     /// A sidecar is recovered with its object, or alone if it is all that is left of a snapshot's record.
     fn add_sidecars(&mut self, hidden: &BTreeSet<String>) {
         let is_wanted = |object: ObjectKey| {
-            self.has(&object)
-                || parse_key(object.as_str()).is_some_and(|(_, id)| self.revival.wanted.contains(&id))
+            self.contains(&object)
+                || parse_key(object.as_str())
+                    .is_some_and(|(_, id)| self.revival.expected_snapshots.contains(&id))
         };
         let sidecars = hidden.iter().filter(|key| {
             ObjectKey::new(*key).ok().as_ref().and_then(sidecar::object_of).is_some_and(is_wanted)
@@ -139,7 +141,7 @@ impl RecoverPlan {
             .filter_map(|slot| certificates::certificate_of(client, public, slot).ok());
         let keys =
             certificates.map(|one| one.public_key).filter(|key| epoch.removed_keys().any(|one| one == key));
-        self.revival.amendment.keys = keys.collect();
+        self.revival.amendment.reinstated_keys = keys.collect();
         Ok(())
     }
 
@@ -148,27 +150,27 @@ impl RecoverPlan {
     pub fn renew_slots(&self, repository: &Repository) -> Result<Vec<String>, SlotError> {
         let (client, public) = (repository.client(), &repository.config().public);
         let newest = generations::key_of(public.generations.len() as u32).ok();
-        let Some(rotated) = newest.and_then(|key| self.history.created(key.as_str())) else {
+        let Some(rotated) = newest.and_then(|key| self.history.created_at(key.as_str())) else {
             return Ok(Vec::new());
         };
-        let mut left = Vec::new();
+        let mut stale_slots = Vec::new();
         for slot in slots::list_slots(client)? {
-            let stored = self.history.created(&slots::name_of(&slot.name)).unwrap_or(rotated);
+            let stored = self.history.created_at(&slots::slot_key_string(&slot.name)).unwrap_or(rotated);
             let Ok(certificate) = certificates::certificate_of(client, public, &slot.name) else { continue };
             if !rotate::missed_rotation(client, public, &slot.name, (stored, rotated)) {
                 continue;
             }
             if certificate.role == Role::Writer && repository.keyring().role() == Role::Restorer {
-                rotate::catch_up(client, public, repository.keyring(), &slot.name)?;
+                rotate::ensure_newest_keys(client, public, repository.keyring(), &slot.name)?;
             } else {
-                left.push(slot.name);
+                stale_slots.push(slot.name);
             }
         }
-        Ok(left)
+        Ok(stale_slots)
     }
 
     /// Whether the recovered repository has the object `key`.
-    pub(crate) fn has(&self, key: &ObjectKey) -> bool {
+    pub(crate) fn contains(&self, key: &ObjectKey) -> bool {
         !key.kind().properties().is_temporary
             && (self.history.is_visible(key.as_str()) && !self.is_hidden_anywhere(key)
                 || self.to_undelete.contains(key.as_str()))
@@ -178,10 +180,10 @@ impl RecoverPlan {
         self.history.valid_stacks(key.as_str()).any(VersionStack::is_hidden)
     }
 
-    /// What has to be undone in the store `place`.
-    pub fn steps(&self, place: usize) -> impl Iterator<Item = (&VersionStack, ObjectChange)> {
-        let own = self.history.stacks().filter(move |stack| stack.store == place);
-        own.filter_map(|stack| Some((stack, stack.change()?))).filter(|(stack, change)| match change {
+    /// What has to be undone in the store `store_index`.
+    pub fn steps(&self, store_index: usize) -> impl Iterator<Item = (&VersionStack, ObjectChange)> {
+        let stacks = self.history.stacks().filter(move |stack| stack.store_index == store_index);
+        stacks.filter_map(|stack| Some((stack, stack.change()?))).filter(|(stack, change)| match change {
             ObjectChange::Deleted => self.to_undelete.contains(stack.key().as_str()),
             ObjectChange::Overwritten => !stack.key().kind().properties().is_temporary,
             // If its redundant copy is valid, `repair` rewrites the object from that.
@@ -192,7 +194,7 @@ impl RecoverPlan {
 
     fn has_valid_spare(&self, key: &ObjectKey) -> bool {
         let spare = spare::spare_key(key).ok().filter(|_| spare::has_spare(key.as_str()));
-        spare.is_some_and(|spare| self.has(&spare))
+        spare.is_some_and(|spare| self.contains(&spare))
     }
 
     /// True if the repository needs no changes.
@@ -205,7 +207,7 @@ impl RecoverPlan {
 struct RecoverFilter<'a> {
     history: &'a VersionHistory,
     needs: &'a ObjectNeeds,
-    request: &'a RecoverOptions,
+    options: &'a RecoverOptions,
     /// The slot that has opened the view, if one has.
     own_slot: Option<&'a str>,
     /// The first release removed a slot by deleting it, and left no record.
@@ -215,18 +217,21 @@ struct RecoverFilter<'a> {
 impl RecoverFilter<'_> {
     fn should_undelete(&self, key: &str) -> bool {
         let since = self.history.hidden_since(key);
-        let is_since_then = self.request.as_of.is_none_or(|time| since.is_none_or(|since| since > time));
-        match (ObjectKind::of(key), self.needs.of(key)) {
+        let is_hidden_after_as_of =
+            self.options.as_of.is_none_or(|time| since.is_none_or(|since| since > time));
+        match (ObjectKind::of(key), self.needs.need_of(key)) {
             (_, ObjectNeed::Needed) => true,
             (ObjectKind::Slot, ObjectNeed::Unknown) => {
-                let is_own = slots::owner_of(spare::original_of(key).unwrap_or(key)) == self.own_slot;
-                is_own || is_since_then && (!self.is_legacy || self.request.restores_keys)
+                let is_own_slot = slots::owner_of(spare::original_of(key).unwrap_or(key)) == self.own_slot;
+                is_own_slot || is_hidden_after_as_of && (!self.is_legacy || self.options.restores_keys)
             }
             // If no prune has ever run, there was no legitimate reason to delete it.
-            (_, ObjectNeed::Unknown) => self.own_slot.is_some() || is_since_then || !self.was_pruned(),
+            (_, ObjectNeed::Unknown) => {
+                self.own_slot.is_some() || is_hidden_after_as_of || !self.was_pruned()
+            }
             // An attacker's base backup may have shortened the recovery window, so that the WAL only seems to have
             // expired.
-            (ObjectKind::Log, ObjectNeed::Garbage) => is_since_then,
+            (ObjectKind::Log, ObjectNeed::Garbage) => is_hidden_after_as_of,
             (_, ObjectNeed::Garbage | ObjectNeed::Optional) => false,
         }
     }

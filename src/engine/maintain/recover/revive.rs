@@ -23,21 +23,21 @@ use crate::store::kind::ObjectKind;
 pub struct DroppedSnapshot {
     pub snapshot: Snapshot,
     /// When it was forgotten or deleted, by the store's clock.
-    pub since: Option<Timestamp>,
+    pub dropped_at: Option<Timestamp>,
 }
 
 /// What a recovery does about snapshots.
 #[derive(Clone, Debug, Default)]
 pub struct RevivalPlan {
     /// The snapshots that the recovered repository must list, oldest first.
-    pub wanted: Vec<SnapshotId>,
+    pub expected_snapshots: Vec<SnapshotId>,
     pub revived: Vec<DroppedSnapshot>,
     /// Snapshots that cannot be revived because some of their data is missing.
     pub broken: Vec<DroppedSnapshot>,
     /// True if a `broken` snapshot had a protection that had not expired.
     pub has_broken_protected: bool,
     /// Number of complete snapshots that stay forgotten because of `as_of`.
-    pub earlier: usize,
+    pub earlier_count: usize,
     /// The protections to reinstate, with their expiry times.
     pub protections: BTreeMap<SnapshotId, Option<Timestamp>>,
     pub amendment: EpochAmendment,
@@ -48,14 +48,14 @@ impl RevivalPlan {
     pub(super) fn choose(
         history: &VersionHistory,
         (indexed, statuses): (&IndexedRepository, &SnapshotStatuses),
-        request: &RecoverOptions,
+        options: &RecoverOptions,
         now: Timestamp,
         context: &LockContext<'_>,
     ) -> Result<Self, RecoverError> {
         let (repository, visibility) = (indexed.repository(), statuses.visibility());
         let mut candidates: Vec<DroppedSnapshot> = Vec::new();
         let mut ledgers = None;
-        for (entry, standing) in statuses.stored() {
+        for (entry, status) in statuses.stored() {
             let Ok(snapshot) = &entry.snapshot else { continue };
             // A snapshot signed by a removed key is revived only if it was still valid after the removal.
             if visibility.is_revoked(snapshot) {
@@ -69,9 +69,9 @@ impl RevivalPlan {
                     continue;
                 }
             }
-            if standing != SnapshotStatus::Visible {
-                let since = dropped_at(history, entry, &visibility.decisions, request.as_of);
-                candidates.push(DroppedSnapshot { snapshot: snapshot.clone(), since });
+            if status != SnapshotStatus::Visible {
+                let since = dropped_at(history, entry, &visibility.decisions, options.as_of);
+                candidates.push(DroppedSnapshot { snapshot: snapshot.clone(), dropped_at: since });
             }
         }
         let snapshots = candidates.iter().map(|one| one.snapshot.clone()).collect();
@@ -81,27 +81,28 @@ impl RevivalPlan {
         let faulty: HashSet<SnapshotId> = faulty.map(|(root, ..)| root.id).collect();
 
         let mut revival = Self {
-            wanted: statuses.snapshots(SnapshotStatus::Visible).map(|one| one.id).collect(),
+            expected_snapshots: statuses.snapshots(SnapshotStatus::Visible).map(|one| one.id).collect(),
             ..Self::default()
         };
-        for one in candidates {
-            let is_earlier = one.since.zip(request.as_of).is_some_and(|(since, time)| since <= time);
-            match (is_earlier, faulty.contains(&one.snapshot.id)) {
-                (false, false) => revival.revived.push(one),
+        for candidate in candidates {
+            let is_earlier =
+                candidate.dropped_at.zip(options.as_of).is_some_and(|(since, time)| since <= time);
+            match (is_earlier, faulty.contains(&candidate.snapshot.id)) {
+                (false, false) => revival.revived.push(candidate),
                 // A backup that a prune has invalidated was never acknowledged.
-                (false, true) if one.since.is_some() => revival.broken.push(one),
-                (true, false) => revival.earlier += 1,
+                (false, true) if candidate.dropped_at.is_some() => revival.broken.push(candidate),
+                (true, false) => revival.earlier_count += 1,
                 _ => {}
             }
         }
         let protections = visibility.decisions.all.iter().filter(|one| one.kind == DecisionKind::Protect);
         let protections = Decisions::of(protections.cloned().collect());
         let was_protected = |one: &DroppedSnapshot| {
-            protections.protected(one.since.unwrap_or(now)).contains_key(&one.snapshot.id)
+            protections.protected(one.dropped_at.unwrap_or(now)).contains_key(&one.snapshot.id)
         };
         revival.has_broken_protected = revival.broken.iter().any(was_protected);
-        revival.wanted.extend(revival.revived.iter().map(|one| one.snapshot.id));
-        revival.protections = revival.protections(history, &visibility.decisions, request, now);
+        revival.expected_snapshots.extend(revival.revived.iter().map(|one| one.snapshot.id));
+        revival.protections = revival.protections(history, &visibility.decisions, options, now);
         let void = revival.revived.iter().map(|one| &one.snapshot).filter(|one| !visibility.is_valid(one));
         revival.amendment.snapshots = void.cloned().collect();
         revival.amendment.forged_records = planted_predecessors(history, statuses, context)?;
@@ -113,20 +114,24 @@ impl RevivalPlan {
         &self,
         history: &VersionHistory,
         decisions: &Decisions,
-        request: &RecoverOptions,
+        options: &RecoverOptions,
         now: Timestamp,
     ) -> BTreeMap<SnapshotId, Option<Timestamp>> {
-        let counts = |one: &&Decision| {
-            let is_in_time = |time| history.created(&decisions::name_of(&one.name)) <= Some(time);
-            one.kind == DecisionKind::Protect || request.as_of.is_some_and(is_in_time)
+        let is_relevant = |one: &&Decision| {
+            let is_in_time = |time| history.created_at(&decisions::name_of(&one.name)) <= Some(time);
+            one.kind == DecisionKind::Protect || options.as_of.is_some_and(is_in_time)
         };
-        let then = Decisions::of(decisions.all.iter().filter(counts).cloned().collect()).protected(now);
-        let meant: HashSet<SnapshotId> = match request.as_of {
-            Some(_) => self.wanted.iter().copied().collect(),
+        let protected_as_of =
+            Decisions::of(decisions.all.iter().filter(is_relevant).cloned().collect()).protected(now);
+        let eligible: HashSet<SnapshotId> = match options.as_of {
+            Some(_) => self.expected_snapshots.iter().copied().collect(),
             None => self.revived.iter().map(|one| one.snapshot.id).collect(),
         };
-        let standing = decisions.protected(now);
-        then.into_iter().filter(|(id, _)| meant.contains(id) && !standing.contains_key(id)).collect()
+        let protected_now = decisions.protected(now);
+        protected_as_of
+            .into_iter()
+            .filter(|(id, _)| eligible.contains(id) && !protected_now.contains_key(id))
+            .collect()
     }
 
     /// True if nothing has to be signed.
@@ -142,7 +147,12 @@ impl RevivalPlan {
         let forgotten: Vec<SnapshotId> = revived.filter(|id| decisions.is_forgotten(id)).collect();
         // Decisions come first: a collection would drop a forgotten snapshot from the ledger again.
         if !forgotten.is_empty() {
-            decisions::decide(client, keyring, decisions.undo(DecisionKind::Forget, &forgotten), now)?;
+            decisions::write_decision(
+                client,
+                keyring,
+                decisions.undo(DecisionKind::Forget, &forgotten),
+                now,
+            )?;
         }
         for until in self.protections.values().collect::<BTreeSet<_>>() {
             let ids = self.protections.iter().filter(|(_, end)| *end == until).map(|(id, _)| *id);
@@ -159,15 +169,16 @@ fn dropped_at(
     decisions: &Decisions,
     as_of: Option<Timestamp>,
 ) -> Option<Timestamp> {
-    let is_about = |one: &&Decision| one.kind == DecisionKind::Forget && one.snapshots.contains(&entry.id);
-    let forgets = decisions.all.iter().filter(is_about).filter(|_| decisions.is_forgotten(&entry.id));
+    let forgets_entry =
+        |one: &&Decision| one.kind == DecisionKind::Forget && one.snapshots.contains(&entry.id);
+    let forgets = decisions.all.iter().filter(forgets_entry).filter(|_| decisions.is_forgotten(&entry.id));
     let was_hidden = |key: &str| history.hidden_since(key).is_some_and(|since| Some(since) <= as_of);
     let record = snapshot_key(&entry.host, &entry.id);
     // If a decision was deleted before its snapshot, it had been undone, even though the undo record may be gone.
     let names = forgets
         .map(|one| decisions::name_of(&one.name))
         .filter(|key| !was_hidden(key) || was_hidden(&record));
-    names.filter_map(|key| history.created(&key)).max().or_else(|| history.hidden_since(&record))
+    names.filter_map(|key| history.created_at(&key)).max().or_else(|| history.hidden_since(&record))
 }
 
 /// The hashes of planted or overwritten records that a backup has named as its predecessor: a writer cannot read
@@ -179,17 +190,21 @@ fn planted_predecessors(
 ) -> Result<Vec<ObjectHash>, RecoverError> {
     let stored: HashSet<ObjectHash> = statuses.stored().map(|(entry, _)| entry.hash).collect();
     let links = statuses.stored().filter_map(|(entry, _)| entry.snapshot.as_ref().ok()?.previous);
-    let open: HashSet<ObjectHash> =
+    let dangling: HashSet<ObjectHash> =
         links.filter(|hash| !stored.contains(hash) && !statuses.has_deleted(hash)).collect();
     let records =
-        history.stacks().filter(|stack| stack.key().kind() == ObjectKind::Snapshot && !open.is_empty());
+        history.stacks().filter(|stack| stack.key().kind() == ObjectKind::Snapshot && !dangling.is_empty());
     let junk_of = |stack: &'_ VersionStack| {
-        stack.distinct().into_iter().filter(|at| !stack.is_valid(*at)).collect::<Vec<_>>()
+        stack.distinct_indices().into_iter().filter(|at| !stack.is_valid(*at)).collect::<Vec<_>>()
     };
     let junk: Vec<(&VersionStack, usize)> =
         records.flat_map(|stack| junk_of(stack).into_iter().map(move |at| (stack, at))).collect();
     let hash = |(stack, at): &(&VersionStack, usize)| {
         history.read_version(stack, *at).ok().map(|body| ObjectHash(*blake3::hash(&body).as_bytes()))
     };
-    Ok(parallel_map(&junk, context, hash)?.into_iter().flatten().filter(|hash| open.contains(hash)).collect())
+    Ok(parallel_map(&junk, context, hash)?
+        .into_iter()
+        .flatten()
+        .filter(|hash| dangling.contains(hash))
+        .collect())
 }

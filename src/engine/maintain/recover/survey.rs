@@ -30,7 +30,7 @@ pub enum UnopenedReason<E> {
     /// The key cannot read snapshots, or lacks the keys from the last rotation.
     InsufficientKey,
     /// The key's slot was removed, and was still there at this time.
-    Removed { slot: String, before: Timestamp },
+    Removed { slot: String, valid_at: Timestamp },
 }
 
 /// Opens the repository in a view with a person's key, and with local files that are thrown away.
@@ -49,7 +49,7 @@ pub struct VersionSurvey {
     pub(super) reinstated_slots: BTreeSet<String>,
     /// The view of all valid versions; `None` without a key that can verify them.
     pub opened: Option<Repository>,
-    merged: HashSet<SegmentName>,
+    merged_segments: HashSet<SegmentName>,
 }
 
 /// A survey, and why no key has opened its view, if none has.
@@ -74,35 +74,36 @@ impl<E> From<RecoverError> for SurveyError<E> {
 #[derive(Debug)]
 pub(super) struct HiddenNeeds {
     pub needs: ObjectNeeds,
-    pub kept: RetainedSet,
+    pub retained: RetainedSet,
     /// The hidden records of void snapshots that stay hidden.
-    pub void: BTreeSet<String>,
+    pub void_records: BTreeSet<String>,
 }
 
 impl VersionSurvey {
     /// Finds the valid versions in `history`. Without a key, only the config and the slots are verified.
-    pub fn take<O: ViewOpener>(
+    pub fn run<O: ViewOpener>(
         mut history: VersionHistory,
-        request: &RecoverOptions,
+        options: &RecoverOptions,
         opener: &O,
         context: &LockContext<'_>,
     ) -> Result<SurveyResult<O::Error>, SurveyError<O::Error>> {
         context.monitor.event(MonitorEvent::Stage("verifying versions"));
-        let unremoved = keys::choose(&mut history, request, context)?;
-        let mut survey = Self { history, reinstated_slots: unremoved, opened: None, merged: HashSet::new() };
+        let reinstated = keys::choose_valid_versions(&mut history, options, context)?;
+        let mut survey =
+            Self { history, reinstated_slots: reinstated, opened: None, merged_segments: HashSet::new() };
         let repository = match survey.open(opener)? {
             Ok(repository) => repository,
             Err(why) => return Ok((survey, Some(why))),
         };
-        survey.merged = valid::verify(&mut survey.history, repository.keyring(), context)?;
+        survey.merged_segments = valid::verify(&mut survey.history, repository.keyring(), context)?;
         let view = survey.history.view(|_| true).map_err(RecoverError::from)?;
         survey.opened = Some(repository.with_client(view));
         Ok((survey, None))
     }
 
     fn open<O: ViewOpener>(&mut self, opener: &O) -> Result<OpenedView<O::Error>, SurveyError<O::Error>> {
-        let open = |history: &VersionHistory, is_shown: &dyn Fn(&ObjectKey) -> bool| {
-            opener.open(history.view(is_shown).map_err(RecoverError::from)?).map_err(SurveyError::Open)
+        let open = |history: &VersionHistory, is_included: &dyn Fn(&ObjectKey) -> bool| {
+            opener.open(history.view(is_included).map_err(RecoverError::from)?).map_err(SurveyError::Open)
         };
         let mut repository = match open(&self.history, &|_| true) {
             Ok(repository) => repository,
@@ -125,10 +126,10 @@ impl VersionSurvey {
             && self.reinstated_slots.contains(repository.keyring().origin())
         {
             // Whoever removed the slot has rotated the keys too, and nobody else can read what they seal.
-            let known = repository.keyring().contents().keys.len();
+            let known_key_count = repository.keyring().contents().keys.len();
             self.history.reject(|key| {
                 let name = spare::original_of(key.as_str()).unwrap_or(key.as_str());
-                generations::number_of(name).is_some_and(|number| number as usize > known)
+                generations::number_of(name).is_some_and(|number| number as usize > known_key_count)
             });
             repository = open(&self.history, &|_| true)?;
         }
@@ -139,13 +140,13 @@ impl VersionSurvey {
 
     fn removal_of<E>(&self, repository: &Repository) -> Option<UnopenedReason<E>> {
         let slot = repository.keyring().origin().to_owned();
-        let before = keys::removed_at(&self.history, &slot)?.minus(Duration::from_secs(1));
-        Some(UnopenedReason::Removed { slot, before })
+        let valid_at = keys::removed_at(&self.history, &slot)?.minus(Duration::from_secs(1));
+        Some(UnopenedReason::Removed { slot, valid_at })
     }
 
     /// The objects with a valid version that some store hides.
-    pub(super) fn hidden(&self) -> BTreeSet<String> {
-        let hidden = self.history.stacks().filter(|stack| stack.valid.is_some() && stack.is_hidden());
+    pub(super) fn hidden_keys(&self) -> BTreeSet<String> {
+        let hidden = self.history.stacks().filter(|stack| stack.valid_index.is_some() && stack.is_hidden());
         hidden.map(|stack| stack.key().to_string()).collect()
     }
 
@@ -166,10 +167,12 @@ impl VersionSurvey {
         let void: BTreeSet<String> = void.filter(|key| !self.history.is_visible(key)).collect();
         // The prune that deleted them may be too old to be on record, in which case they would look like losses.
         let repository = repository.with_client(self.history.view(|key| !void.contains(key.as_str()))?);
-        let mut kept = RetainedSet::of(&compute::of_all_versions(&repository, statuses.into_listed())?, now);
-        kept.after_undeleting(revived);
-        let hidden = &self.hidden() - &void;
-        let needs = needs::classify(&repository, &kept, &hidden, Some(&self.merged), context.interrupt)?;
-        Ok(HiddenNeeds { needs, kept, void })
+        let mut retained =
+            RetainedSet::of(&compute::of_all_versions(&repository, statuses.into_listed())?, now);
+        retained.apply_undelete(revived);
+        let hidden = &self.hidden_keys() - &void;
+        let needs =
+            needs::classify(&repository, &retained, &hidden, Some(&self.merged_segments), context.interrupt)?;
+        Ok(HiddenNeeds { needs, retained, void_records: void })
     }
 }

@@ -55,7 +55,7 @@ impl ViewOpener for Bucket {
         let paths = LocalPaths {
             cache: dir.join("cache"),
             state: dir.join("state"),
-            listener: SharedMonitor::default(),
+            monitor: SharedMonitor::default(),
         };
         let config = Config::load(&client).map_err(OpenError::from)?;
         Ok(Repository::from_parts(client, config, self.fixture.keyring.clone(), None, paths)?)
@@ -83,11 +83,11 @@ impl Bucket {
 
     fn survey(&self, place: &LockStore) -> VersionSurvey {
         let history = VersionHistory::read(vec![place.clone()], None).unwrap();
-        VersionSurvey::take(history, &RecoverOptions::default(), self, &context()).unwrap().0
+        VersionSurvey::run(history, &RecoverOptions::default(), self, &context()).unwrap().0
     }
 
     fn plan(&self, place: &LockStore) -> RecoverPlan {
-        RecoverPlan::make(self.survey(place), &RecoverOptions::default(), self.fake.time(), &context())
+        RecoverPlan::build(self.survey(place), &RecoverOptions::default(), self.fake.time(), &context())
             .unwrap()
     }
 
@@ -195,7 +195,7 @@ fn the_result_is_copied_without_what_is_foreign_and_a_copy_goes_on() {
     assert!(copied.objects == all - 1 && copied.failures[0].why.contains("already exists"), "{copied:?}");
     target.delete(&pack).unwrap();
     let copied = plan.copy(&target, &context()).unwrap();
-    assert_eq!((copied.objects, copied.present, target.list("").unwrap().len() as u64), (1, all - 1, all));
+    assert_eq!((copied.objects, copied.existing, target.list("").unwrap().len() as u64), (1, all - 1, all));
     bucket.assert_is_whole(&target);
 }
 
@@ -207,7 +207,7 @@ fn of_several_repositories_in_one_place_a_time_or_a_fingerprint_chooses() {
     other.keys("").iter().for_each(|key| bucket.owner.client.put(key, other.get(key)).unwrap());
     let survey = |request: RecoverOptions| {
         let history = VersionHistory::read(vec![bucket.owner.clone()], None).unwrap();
-        VersionSurvey::take(history, &request, &bucket, &context()).map(|(survey, _)| survey.opened).map_err(
+        VersionSurvey::run(history, &request, &bucket, &context()).map(|(survey, _)| survey.opened).map_err(
             |error| match error {
                 SurveyError::Recover(error) => *error,
                 SurveyError::Open(error) => error,
@@ -215,12 +215,12 @@ fn of_several_repositories_in_one_place_a_time_or_a_fingerprint_chooses() {
         )
     };
     assert!(
-        matches!(survey(RecoverOptions::default()), Err(RecoverError::Several { found, .. }) if found.len() == 2)
+        matches!(survey(RecoverOptions::default()), Err(RecoverError::MultipleRepositories { found, .. }) if found.len() == 2)
     );
     let pinned = Some(bucket.fixture.open().repository().config().fingerprint().to_string());
     for request in [
         RecoverOptions { as_of: Some(then), ..RecoverOptions::default() },
-        RecoverOptions { pinned, ..RecoverOptions::default() },
+        RecoverOptions { pinned_fingerprint: pinned, ..RecoverOptions::default() },
     ] {
         assert_eq!(survey(request).unwrap().unwrap().id(), bucket.fixture.keyring.repository());
     }
@@ -249,7 +249,7 @@ fn a_sweep_takes_garbage_that_was_hidden_long_ago_and_is_free_and_nothing_comes_
     let [old, locked] = ["1", "2"].map(|digit| format!("packs/{0}{0}/{1}", digit, digit.repeat(32)));
     [&old, &locked, "sessions/old", "sessions/young"].iter().for_each(|name| bucket.put(name, "body"));
     let long = ObjectRetention { mode: LockMode::Governance, until: bucket.fake.time().plus(AGES.evidence) };
-    client.block_on(vault.retain(&key(&locked), long)).unwrap();
+    client.block_on(vault.set_retention(&key(&locked), long)).unwrap();
     [&old, &locked, "sessions/old"].iter().for_each(|name| client.delete(&key(name)).unwrap());
     assert_eq!(bucket.sweep(&bucket.plan_sweep()), (0, 0, 0));
     bucket.fake.pass(31 * DAY);
@@ -270,14 +270,17 @@ fn a_sweep_keeps_what_is_needed_and_what_was_brought_back_since_its_plan() {
     [&garbage, &tree].iter().for_each(|key| client.delete(key).unwrap());
     bucket.fake.pass(40 * DAY);
     let plan = bucket.plan_sweep();
-    assert_eq!((plan.lost().collect::<Vec<_>>(), plan.versions, plan.kept), (vec![&tree, &data], 1, 2));
+    assert_eq!(
+        (plan.lost_objects().collect::<Vec<_>>(), plan.version_count, plan.kept_count),
+        (vec![&tree, &data], 1, 2)
+    );
     let marker = client.block_on(vault.versions(garbage.as_str())).unwrap().remove(0);
     client.block_on(vault.delete_version(&garbage, &marker.id)).unwrap();
     assert_eq!(bucket.sweep(&plan), (0, 0, 0));
     bucket.recover(&bucket.owner);
     bucket.fake.pass(31 * DAY);
     let plan = bucket.plan_sweep();
-    assert_eq!((plan.lost().count(), bucket.sweep(&plan)), (0, (2, 0, 0)));
+    assert_eq!((plan.lost_objects().count(), bucket.sweep(&plan)), (0, (2, 0, 0)));
     bucket.assert_is_whole(client);
 }
 

@@ -52,7 +52,7 @@ fn is_reused(kind: ObjectKind) -> bool {
 
 /// Reads the selected stacks, and marks the first version that `is_good` as valid. A redundant copy is verified by the
 /// object that it contains.
-pub(super) fn choose(
+pub(super) fn choose_valid_versions(
     history: &mut VersionHistory,
     is_selected: impl Fn(&VersionStack) -> bool,
     is_good: impl Fn(&ObjectKey, &Bytes) -> bool + Sync,
@@ -64,29 +64,33 @@ pub(super) fn choose(
         _ => is_good(key, body),
     };
     let first_good = |stack: &&VersionStack| {
-        let mut order = stack.distinct();
+        let mut order = stack.distinct_indices();
         if is_reused(stack.key().kind()) {
-            order = (0..stack.versions.len()).filter(|at| !stack.versions[*at].is_marker).collect();
+            order = (0..stack.versions.len()).filter(|at| !stack.versions[*at].is_delete_marker).collect();
         }
         for at in order {
             match history.read_version(stack, at) {
                 Ok(body) if is_valid(stack.key(), &body) => return Ok(Some(at)),
                 Ok(_) | Err(StoreError::TooLarge { .. }) => {}
                 // It was deleted since the listing.
-                Err(StoreError::NotFound { .. }) => return Ok(stack.valid.filter(|_| !stack.is_hidden())),
+                Err(StoreError::NotFound { .. }) => {
+                    return Ok(stack.valid_index.filter(|_| !stack.is_hidden()));
+                }
                 Err(error) => return Err(error),
             }
         }
         Ok(None)
     };
     let selected: Vec<&VersionStack> =
-        history.stacks().filter(|stack| stack.valid.is_some() && is_selected(stack)).collect();
+        history.stacks().filter(|stack| stack.valid_index.is_some() && is_selected(stack)).collect();
     let chosen = parallel_map(&selected, context, first_good)?;
-    let places: Vec<(ObjectKey, usize)> =
-        selected.iter().map(|stack| (stack.key().clone(), stack.store)).collect();
-    for ((key, place), sound) in places.into_iter().zip(chosen) {
-        let (stacks, sound) = (history.objects.get_mut(&key).into_iter().flatten(), sound?);
-        stacks.filter(|stack| stack.store == place).for_each(|stack| stack.valid = sound);
+    let stack_ids: Vec<(ObjectKey, usize)> =
+        selected.iter().map(|stack| (stack.key().clone(), stack.store_index)).collect();
+    for ((key, store_index), valid_index) in stack_ids.into_iter().zip(chosen) {
+        let (stacks, valid_index) = (history.objects.get_mut(&key).into_iter().flatten(), valid_index?);
+        stacks
+            .filter(|stack| stack.store_index == store_index)
+            .for_each(|stack| stack.valid_index = valid_index);
     }
     Ok(())
 }
@@ -107,7 +111,7 @@ pub(super) fn verify(
         | ObjectKind::Evidence
         | ObjectKind::Runbook => true,
         ObjectKind::Session => !stack.is_hidden(),
-        ObjectKind::Log | ObjectKind::Parity => stack.distinct().len() > 1,
+        ObjectKind::Log | ObjectKind::Parity => stack.distinct_indices().len() > 1,
         // `keys` has done these, and `apply` verifies a pack when it writes one.
         ObjectKind::Config | ObjectKind::Generation | ObjectKind::Slot | ObjectKind::Pack => false,
         ObjectKind::Probe
@@ -124,10 +128,10 @@ pub(super) fn verify(
             let mut merged = merged.lock().unwrap_or_else(PoisonError::into_inner);
             return segment.map(|segment| merged.extend(segment.header.replaces)).is_some();
         }
-        verify_copy(keyring, &|_| None, key, body) != CopyValidity::Bad
+        verify_copy(keyring, &|_| None, key, body) != CopyValidity::Invalid
             && !epoch_store::is_ignored(keyring, key.as_str(), body)
     };
-    choose(history, is_selected, is_good, context)?;
+    choose_valid_versions(history, is_selected, is_good, context)?;
     // Rejecting a file exposes its neighbours as new suspects, so repeat until none is left.
     let mut verified = HashSet::new();
     loop {
@@ -136,7 +140,7 @@ pub(super) fn verify(
             reject_planted_wal_sidecars(history);
             return Ok(merged.into_inner().unwrap_or_else(PoisonError::into_inner));
         }
-        choose(history, |stack| suspects.contains(stack.key()), is_good, context)?;
+        choose_valid_versions(history, |stack| suspects.contains(stack.key()), is_good, context)?;
         verified.extend(suspects);
     }
 }
@@ -144,7 +148,7 @@ pub(super) fn verify(
 /// The sidecar of a planted segment would make the WAL look as if its end were lost.
 fn reject_planted_wal_sidecars(history: &mut VersionHistory) {
     let is_planted =
-        |key: &&ObjectKey| key.kind() == ObjectKind::Log && history.created(key.as_str()).is_none();
+        |key: &&ObjectKey| key.kind() == ObjectKind::Log && history.created_at(key.as_str()).is_none();
     let sidecars: HashSet<ObjectKey> =
         history.objects.keys().filter(is_planted).filter_map(sidecar::key_of).collect();
     history.reject(|key| sidecars.contains(key));
@@ -154,25 +158,29 @@ fn reject_planted_wal_sidecars(history: &mut VersionHistory) {
 /// of each run of segments. Reading all would take as long as a restore.
 fn wal_suspects(history: &VersionHistory) -> HashSet<ObjectKey> {
     let mut systems: BTreeMap<u64, Vec<(WalObject, ObjectMeta)>> = BTreeMap::new();
-    let sound = history.objects.iter().filter(|(_, stacks)| stacks.iter().any(|one| one.valid.is_some()));
-    for stored in sound.filter_map(|(key, _)| WalObject::parse(key)) {
+    let valid_objects =
+        history.objects.iter().filter(|(_, stacks)| stacks.iter().any(|one| one.valid_index.is_some()));
+    for stored in valid_objects.filter_map(|(key, _)| WalObject::parse(key)) {
         let meta = ObjectMeta { key: stored.key.clone(), size: 0, modified: None };
-        systems.entry(stored.system).or_default().push((stored, meta));
+        systems.entry(stored.system_id).or_default().push((stored, meta));
     }
     let mut suspects = HashSet::new();
     for (system, files) in systems {
-        let log = WalArchive::of(system, files, Vec::new());
-        let place = |stored: &WalObject| match stored.file {
-            WalFile::Segment(place) => Some((place.timeline, place.number(log.size_bits))),
+        let archive = WalArchive::of(system, files, Vec::new());
+        let position = |stored: &WalObject| match stored.file {
+            WalFile::Segment(place) => Some((place.timeline, place.number(archive.size_bits))),
             WalFile::History(_) | WalFile::Other(_) => None,
         };
-        let taken: HashSet<(u32, u64)> = log.files.iter().filter_map(|(stored, _)| place(stored)).collect();
-        let is_inside = |(timeline, number): (u32, u64)| {
-            [number.wrapping_sub(1), number + 1].iter().all(|next| taken.contains(&(timeline, *next)))
+        let positions: HashSet<(u32, u64)> =
+            archive.files.iter().filter_map(|(stored, _)| position(stored)).collect();
+        let has_both_neighbours = |(timeline, number): (u32, u64)| {
+            [number.wrapping_sub(1), number + 1].iter().all(|next| positions.contains(&(timeline, *next)))
         };
-        let is_suspect =
-            |one: &&WalObject| log.conflicts.contains(&one.name) || !place(one).is_some_and(is_inside);
-        suspects.extend(log.files.iter().map(|(one, _)| one).filter(is_suspect).map(|one| one.key.clone()));
+        let is_suspect = |one: &&WalObject| {
+            archive.conflicts.contains(&one.name) || !position(one).is_some_and(has_both_neighbours)
+        };
+        suspects
+            .extend(archive.files.iter().map(|(one, _)| one).filter(is_suspect).map(|one| one.key.clone()));
     }
     suspects
 }

@@ -17,12 +17,12 @@ use crate::repo::objects::quarantine;
 use crate::repo::objects::spare::{self, SparePairState, spare_key};
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::status::permit::QuarantinePermit;
-use crate::repo::validity::decisions::{DecisionKind, Decisions, decide};
+use crate::repo::validity::decisions::{DecisionKind, Decisions, write_decision};
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 
 /// Rewrites whichever of an object and its redundant copy is damaged or missing.
-pub fn repair_small(
+pub fn repair_small_objects(
     repository: &Repository,
     report: &mut RepairReport,
     is_dry_run: bool,
@@ -32,7 +32,7 @@ pub fn repair_small(
     for (key, state) in pairs::inspect(repository, &client.list("")?)? {
         let name = key.to_string();
         match &state {
-            PairState::Intact | PairState::SlotGone(_) => continue,
+            PairState::Intact | PairState::SlotMissing(_) => continue,
             PairState::Repairable(_) | PairState::Lost(PairLoss::Config) => report.objects_mended.push(name),
             PairState::Leftover | PairState::Lost(PairLoss::Harmless) => report.leftovers_deleted.push(name),
             PairState::Lost(PairLoss::Decision) => report.decisions_dropped += 1,
@@ -47,7 +47,7 @@ pub fn repair_small(
     let generations = &repository.config().public.generations;
     let newest = generations.len() as u32;
     if newest > generations::newest(client)?.unwrap_or(1) {
-        if !is_dry_run && let Ok(root) = keyring.root("writing the list of newer keys") {
+        if !is_dry_run && let Ok(root) = keyring.root_key("writing the list of newer keys") {
             generations::add(client, root, generations)?;
         }
         report.objects_mended.push(generations::key_of(newest)?.to_string());
@@ -62,13 +62,13 @@ fn repair_one(
     report: &mut RepairReport,
     now: Timestamp,
 ) -> Result<(), CollectError> {
-    let (client, copy) = (repository.client(), spare_key(key)?);
-    let mut keep =
+    let (client, spare) = (repository.client(), spare_key(key)?);
+    let mut quarantine =
         |keys: &[&ObjectKey]| QuarantinePermit::quarantine(repository, keys, &mut report.kept_aside);
     match state {
         PairState::Repairable(pair) => {
-            keep(&[if matches!(pair, SparePairState::NoSpare(_) | SparePairState::SpareDamaged(_)) {
-                &copy
+            quarantine(&[if matches!(pair, SparePairState::NoSpare(_) | SparePairState::SpareDamaged(_)) {
+                &spare
             } else {
                 key
             }])?;
@@ -78,21 +78,21 @@ fn repair_one(
             removal::delete_leftover(client, key)?
         }
         PairState::Leftover | PairState::Lost(PairLoss::Harmless) => {
-            match keep(&[&copy, key])?.delete(client) {
+            match quarantine(&[&spare, key])?.delete(client) {
                 // A restorer's policy may not allow it; `prune` deletes old records in time.
                 Err(StoreError::Denied { .. }) => drop(report.leftovers_deleted.pop()),
                 deleted => deleted?,
             }
         }
         PairState::Lost(PairLoss::Config) => {
-            keep(&[key, &copy])?;
+            quarantine(&[key, &spare])?;
             init::rebuild_config(repository)?;
         }
         PairState::Lost(PairLoss::Decision) => {
-            let kept = keep(&[&copy, key])?;
-            report.snapshots_returned += drop_decision(repository, kept, now)?;
+            let permit = quarantine(&[&spare, key])?;
+            report.snapshots_returned += drop_decision(repository, permit, now)?;
         }
-        PairState::Intact | PairState::SlotGone(_) | PairState::Lost(_) | PairState::Unreadable(_) => {}
+        PairState::Intact | PairState::SlotMissing(_) | PairState::Lost(_) | PairState::Unreadable(_) => {}
     }
     Ok(())
 }
@@ -112,25 +112,25 @@ pub fn repair_pairs(
         Ok(spare::compare(client, &key)? == SparePairState::Intact)
     };
     let paired = damaged.iter().filter(|key| key.kind().properties().has_spare);
-    let tried =
+    let results =
         paired.map(|key| (key.clone(), repair(key))).filter(|(_, is_intact)| !matches!(is_intact, Ok(false)));
-    tried.map(|(key, is_intact)| (key, is_intact.map(drop))).collect()
+    results.map(|(key, is_intact)| (key, is_intact.map(drop))).collect()
 }
 
 /// Deletes an unreadable decision. Because it may have undone a `forget`, all forgotten snapshots that still
 /// exist are made visible again. Returns their number.
 fn drop_decision(
     repository: &Repository,
-    kept: QuarantinePermit,
+    permit: QuarantinePermit,
     now: Timestamp,
 ) -> Result<u64, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let decisions = Decisions::read(client, keyring)?;
     let forgotten = decisions.forgotten();
     if !forgotten.is_empty() {
-        decide(client, keyring, decisions.undo(DecisionKind::Forget, &forgotten), now)?;
+        write_decision(client, keyring, decisions.undo(DecisionKind::Forget, &forgotten), now)?;
     }
-    kept.delete(client)?;
+    permit.delete(client)?;
     Ok(forgotten.len() as u64)
 }
 
@@ -143,12 +143,12 @@ pub fn restore_slot(
 ) -> Result<Option<ObjectKey>, CollectError> {
     let client = repository.client();
     let is_requested =
-        |(_, state): &(ObjectKey, PairState)| matches!(state, PairState::SlotGone(gone) if gone == slot);
+        |(_, state): &(ObjectKey, PairState)| matches!(state, PairState::SlotMissing(gone) if gone == slot);
     let Some((key, _)) = pairs::inspect(repository, &client.list("")?)?.into_iter().find(is_requested) else {
         return Ok(None);
     };
     if !is_dry_run {
-        rotate::catch_up(client, &repository.config().public, repository.keyring(), slot)
+        rotate::ensure_newest_keys(client, &repository.config().public, repository.keyring(), slot)
             .map_err(OpenError::Slot)?;
         if let pair @ SparePairState::Missing(_) = spare::compare(client, &key)? {
             spare::repair(client, &key, &pair)?;

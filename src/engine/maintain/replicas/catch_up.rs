@@ -24,32 +24,33 @@ use crate::store::replicas::status::ReplicaSetState;
 use crate::store::replicas::{Replica, SyncContext};
 
 /// How long to wait for background work at the end of a command.
-const SETTLE_LIMIT: Duration = Duration::from_secs(10);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long to wait for snapshots that another host may be storing right now.
 const COMMIT_GRACE: Duration = Duration::from_secs(2);
 /// How long a backup may spend on writes that replicas have missed.
-const DRAIN_LIMIT: Duration = Duration::from_secs(300);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(300);
 /// The same limit for a disk that has been disconnected. It may be weeks behind, and must not be unplugged half synced.
-const DISK_SYNC_LIMIT: Duration = Duration::from_secs(4 * 3600);
+const DISK_SYNC_TIMEOUT: Duration = Duration::from_secs(4 * 3600);
 
 /// Like [`finish`], but also compares the contents of disk replicas, so that each one reported as up to date can
 /// restore on its own.
 pub fn finish_with_disks(repository: &Repository, interrupt: &Interrupt) -> Option<ReplicaSetState> {
     let client = repository.client();
-    let members = client.store().replicas()?.set().members();
+    let members = client.store().replicas()?.replica_set().members();
     flush_queues(client, interrupt);
     // A replica that was unreachable may still have a removed slot, which must not spread. `replica sync` reports a
     // failure.
     let _ = removal::delete_all_leftovers(client);
-    let left_over = sync_disks(client, |_| true, interrupt);
-    if left_over.iter().any(|key| needs::may_be_needed(key))
+    let mirror_only_keys = sync_disks(client, |_| true, interrupt);
+    if mirror_only_keys.iter().any(|key| needs::may_be_needed(key))
         && repository.keyring().role() >= Role::Maintainer
     {
-        if let Err(error) = prune_mirrors(repository, &left_over, interrupt) {
-            repository
-                .listener()
-                .warn(&format!("a mirror still has data that was pruned while it was offline: {}", chain(&error)));
+        if let Err(error) = prune_mirrors(repository, &mirror_only_keys, interrupt) {
+            repository.monitor().warn(&format!(
+                "a mirror still has data that was pruned while it was offline: {}",
+                chain(&error)
+            ));
         }
         // There may be room now for what did not fit.
         sync_disks(client, |_| true, interrupt);
@@ -57,20 +58,21 @@ pub fn finish_with_disks(repository: &Repository, interrupt: &Interrupt) -> Opti
     // Objects read from a mirror alone were queued for the other replicas. They may have been deleted since, and a full
     // mirror could not be queried.
     if members.iter().any(|one| one.is_disk_mirror()) {
-        drain_within(client, interrupt, Duration::ZERO, SETTLE_LIMIT);
+        drain_within(client, interrupt, Duration::ZERO, SETTLE_TIMEOUT);
     }
     state(client)
 }
 
 /// To be called before anything is forgotten or deleted. Syncs the disk mirrors, and excludes any that still lacks
 /// data.
-pub fn before_deleting(client: &Client, interrupt: &Interrupt) {
+pub fn prepare_for_deletion(client: &Client, interrupt: &Interrupt) {
     sync_mirrors(client, interrupt);
-    let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members());
+    let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.replica_set().members());
     for mirror in members.filter(|one| one.is_disk_mirror() && one.store().is_some()) {
-        if mirror.lacks_data.load(Ordering::Relaxed) {
+        if mirror.is_missing_data.load(Ordering::Relaxed) {
             mirror.exclude(
-                "it is missing newer data, so its older snapshots are kept; run `lifeboat replica sync`".into(),
+                "it is missing newer data, so its older snapshots are kept; run `lifeboat replica sync`"
+                    .into(),
             );
         }
     }
@@ -79,15 +81,17 @@ pub fn before_deleting(client: &Client, interrupt: &Interrupt) {
 /// Copies missing objects to the disk mirrors. Returns false if any mirror is still incomplete.
 pub fn sync_mirrors(client: &Client, interrupt: &Interrupt) -> bool {
     sync_disks(client, |one| !one.is_required(), interrupt);
-    let mut members = client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members());
-    members.all(|one| one.unqueued_missing.load(Ordering::Relaxed) == 0)
+    let mut members =
+        client.store().replicas().into_iter().flat_map(|replicas| replicas.replica_set().members());
+    members.all(|one| one.unqueued_missing_count.load(Ordering::Relaxed) == 0)
 }
 
-/// Copies missing objects to the `wanted` disk replicas. Returns the keys that only mirrors have.
-fn sync_disks(client: &Client, wanted: fn(&Replica) -> bool, interrupt: &Interrupt) -> BTreeSet<String> {
-    let until = Some(Instant::now() + DISK_SYNC_LIMIT);
-    let filling = SyncContext { spare_rules: spare::SPARE_RULES, monitor: &NullMonitor, interrupt, until };
-    client.with_replicas_interruptible(|set| set.sync_disks(wanted, &filling)).unwrap_or_default()
+/// Copies missing objects to the `is_selected` disk replicas. Returns the keys that only mirrors have.
+fn sync_disks(client: &Client, is_selected: fn(&Replica) -> bool, interrupt: &Interrupt) -> BTreeSet<String> {
+    let until = Some(Instant::now() + DISK_SYNC_TIMEOUT);
+    let sync_context =
+        SyncContext { spare_rules: spare::SPARE_RULES, monitor: &NullMonitor, interrupt, deadline: until };
+    client.with_replicas_interruptible(|set| set.sync_disks(is_selected, &sync_context)).unwrap_or_default()
 }
 
 fn prune_mirrors(
@@ -97,31 +101,36 @@ fn prune_mirrors(
 ) -> Result<(), CollectError> {
     let needs = needs::classify_now(repository, keys, interrupt)?;
     let Some(permit) = &needs.permit else { return Ok(()) };
-    Ok(clear_mirrors(repository.client(), (permit, &needs.with(ObjectNeed::Garbage)), &|_| true, interrupt)?)
+    Ok(clear_mirrors(
+        repository.client(),
+        (permit, &needs.keys_with(ObjectNeed::Garbage)),
+        &|_| true,
+        interrupt,
+    )?)
 }
 
-/// Deletes `garbage` from the `wanted` mirrors on disks alone. A running backup may be about to store some of it on the
+/// Deletes `garbage` from the `is_selected` mirrors on disks alone. A running backup may be about to store some of it on the
 /// others, so the mirrors have to be synced afterwards.
 pub fn clear_mirrors(
     client: &Client,
     (permit, garbage): (&PrunePermit, &BTreeSet<String>),
-    wanted: &dyn Fn(&Replica) -> bool,
+    is_selected: &dyn Fn(&Replica) -> bool,
     interrupt: &Interrupt,
 ) -> Result<(), StoreError> {
     let Some(replicas) = client.store().replicas() else { return Ok(()) };
     let garbage = garbage.iter().flat_map(ObjectKey::new);
     // Delete a snapshot before its data, and before the decision that hides it.
-    let (snapshots, rest): (Vec<ObjectKey>, Vec<ObjectKey>) =
+    let (snapshots, other_keys): (Vec<ObjectKey>, Vec<ObjectKey>) =
         garbage.partition(|key| key.kind() == ObjectKind::Snapshot);
     for mirror in replicas
-        .set()
+        .replica_set()
         .members()
         .iter()
-        .filter(|one| one.is_disk_mirror() && wanted(one))
+        .filter(|one| one.is_disk_mirror() && is_selected(one))
         .filter_map(|one| one.store())
     {
         let mirror = Client::new(mirror)?.with_interrupt(interrupt);
-        permit.delete(&mirror, &snapshots).and_then(|()| permit.delete(&mirror, &rest))?;
+        permit.delete(&mirror, &snapshots).and_then(|()| permit.delete(&mirror, &other_keys))?;
     }
     Ok(())
 }
@@ -133,13 +142,13 @@ pub fn finish(client: &Client, interrupt: &Interrupt) -> Option<ReplicaSetState>
 }
 
 fn flush_queues(client: &Client, interrupt: &Interrupt) {
-    client.with_replicas_interruptible(|set| set.await_background_writes(SETTLE_LIMIT));
+    client.with_replicas_interruptible(|set| set.await_background_writes(SETTLE_TIMEOUT));
     client.with_replicas_interruptible(|set| set.exclude_unresponsive());
-    drain_within(client, interrupt, Duration::ZERO, DRAIN_LIMIT);
+    drain_within(client, interrupt, Duration::ZERO, DRAIN_TIMEOUT);
 }
 
 fn state(client: &Client) -> Option<ReplicaSetState> {
-    let set = client.store().replicas()?.set();
+    let set = client.store().replicas()?.replica_set();
     client.with_replicas(|set| set.count_under_replicated());
     if set.state().thin_snapshots > 0 {
         thread::sleep(COMMIT_GRACE);
@@ -148,18 +157,24 @@ fn state(client: &Client) -> Option<ReplicaSetState> {
     Some(set.state())
 }
 
-/// Waits up to `settling` for the writes in flight, and drains the queues for up to `draining`.
-pub fn drain_within(client: &Client, interrupt: &Interrupt, settling: Duration, draining: Duration) {
-    let Some(set) = client.store().replicas().map(|replicas| replicas.set()) else { return };
-    client.with_replicas_interruptible(|set| set.await_background_writes(settling));
-    let until = Some(Instant::now() + draining);
-    let filling = SyncContext { spare_rules: spare::SPARE_RULES, monitor: &NullMonitor, interrupt, until };
+/// Waits up to `settle_timeout` for the writes in flight, and drains the queues for up to `drain_timeout`.
+pub fn drain_within(
+    client: &Client,
+    interrupt: &Interrupt,
+    settle_timeout: Duration,
+    drain_timeout: Duration,
+) {
+    let Some(set) = client.store().replicas().map(|replicas| replicas.replica_set()) else { return };
+    client.with_replicas_interruptible(|set| set.await_background_writes(settle_timeout));
+    let until = Some(Instant::now() + drain_timeout);
+    let sync_context =
+        SyncContext { spare_rules: spare::SPARE_RULES, monitor: &NullMonitor, interrupt, deadline: until };
     for (at, member) in set.members().iter().enumerate() {
         // A replica that still stalls or fails is left to `replica sync` and the next backup.
         let is_healthy =
             member.state() == BreakerState::Closed && member.background_writes.load(Ordering::SeqCst) == 0;
         if !member.queue.is_empty() && is_healthy {
-            client.with_replicas(|set| set.drain(at, &filling));
+            client.with_replicas(|set| set.drain_queue(at, &sync_context));
         }
     }
 }

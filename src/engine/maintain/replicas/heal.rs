@@ -43,13 +43,13 @@ pub struct HealReport {
 }
 
 /// Compares the copies to this `depth`, and replaces bad ones with good ones; packs need a restorer's key.
-/// Each bad copy is first handed to `keep`, which returns false if it must not be replaced.
+/// Each bad copy is first handed to `quarantine`, which returns false if it must not be replaced.
 pub fn heal(
     repository: &Repository,
     depth: CompareDepth,
     is_dry_run: bool,
     (monitor, interrupt): (&dyn Monitor, &Interrupt),
-    keep: &mut dyn FnMut(&ObjectKey, &Bytes) -> bool,
+    quarantine: &mut dyn FnMut(&ObjectKey, &Bytes) -> bool,
 ) -> Result<HealReport, CollectError> {
     let indexed = repository.clone().load_index()?;
     let client = indexed.repository().client();
@@ -58,10 +58,10 @@ pub fn heal(
     let comparison = compare(client, depth, monitor, interrupt)?;
     let differing: BTreeSet<&String> =
         comparison.replicas.iter().flat_map(|one| one.different.iter().chain(&one.unreadable)).collect();
-    let mut healed = HealReport::default();
+    let mut report = HealReport::default();
     for name in differing {
         let Ok(key) = ObjectKey::new(name.clone()) else { continue };
-        let spares = spares(client, &key);
+        let spares = spare_contents(client, &key);
         // A pack that is not in the index is verified by its own directory.
         let row = |name: &PackName, body: &Bytes| {
             let kind = if is_meta_name(name) { ChunkKind::Meta } else { ChunkKind::Data };
@@ -69,25 +69,25 @@ pub fn heal(
         };
         let verify = |body: &Bytes| match spares.is_empty() {
             true => verify_copy(indexed.repository().keyring(), &|name| Some(row(name, body)), &key, body),
-            false if spares.contains(body) => CopyValidity::Good,
-            false => CopyValidity::Bad,
+            false if spares.contains(body) => CopyValidity::Valid,
+            false => CopyValidity::Invalid,
         };
         match good_copy(client, &key, &verify).and_then(|good| {
             if is_dry_run {
                 Ok(())
             } else {
-                replace_copies(client, &key, &good, keep).map_err(HealFailure::Other)
+                replace_copies(client, &key, &good, quarantine).map_err(HealFailure::Other)
             }
         }) {
-            Ok(()) => healed.repaired.push(name.clone()),
+            Ok(()) => report.repaired.push(name.clone()),
             Err(failure) => {
                 let why = if let HealFailure::Other(why) = failure { why } else { "all copies are damaged" };
                 let is_lost = failure == HealFailure::AllDamaged;
-                healed.unrepaired.push(UnrepairedObject { key: name.clone(), why, is_lost });
+                report.unrepaired.push(UnrepairedObject { key: name.clone(), why, is_lost });
             }
         }
     }
-    Ok(healed)
+    Ok(report)
 }
 
 /// Compares the replicas of `client` to this `depth`. A single store has nothing to compare.
@@ -103,15 +103,15 @@ pub fn compare(
 }
 
 /// The contents of `key` according to each of its intact redundant copies.
-fn spares(client: &Client, key: &ObjectKey) -> Vec<Bytes> {
-    let mut found = Vec::new();
+fn spare_contents(client: &Client, key: &ObjectKey) -> Vec<Bytes> {
+    let mut contents = Vec::new();
     if let Some(name) = (spare::SPARE_RULES.spare_of)(key) {
         client.for_each_copy(&name, limits::SNAPSHOT_MAX_BYTES, |copy| {
-            found.extend(spare::decode(key, &copy));
+            contents.extend(spare::decode(key, &copy));
             false
         });
     }
-    found
+    contents
 }
 
 /// A verified copy of `key`.
@@ -130,7 +130,7 @@ fn good_copy(
     let good: Vec<&Bytes> = copies
         .iter()
         .zip(&verdicts)
-        .filter(|(_, one)| **one == CopyValidity::Good)
+        .filter(|(_, one)| **one == CopyValidity::Valid)
         .map(|(body, _)| body)
         .collect();
     let votes = |body: &Bytes| copies.iter().filter(|other| *other == body).count();
@@ -140,9 +140,7 @@ fn good_copy(
             Some(most) => most,
             None if good.iter().all(|body| body == first) => first,
             None => {
-                return Err(HealFailure::Other(
-                    "several valid copies differ, and none has a majority",
-                ));
+                return Err(HealFailure::Other("several valid copies differ, and none has a majority"));
             }
         },
         // A majority proves nothing: a damaged copy may have been copied, or a power cut has hit two disks.
@@ -159,18 +157,18 @@ fn replace_copies(
     client: &Client,
     key: &ObjectKey,
     good: &Bytes,
-    keep: &mut dyn FnMut(&ObjectKey, &Bytes) -> bool,
+    quarantine: &mut dyn FnMut(&ObjectKey, &Bytes) -> bool,
 ) -> Result<(), &'static str> {
-    let mut is_kept = true;
+    let mut is_quarantined = true;
     client.for_each_copy(key, limits::PACK_MAX_BYTES, |body| {
-        is_kept &= body == good || keep(key, &body);
+        is_quarantined &= body == good || quarantine(key, &body);
         false
     });
-    if !is_kept {
+    if !is_quarantined {
         return Err("a bad copy cannot be quarantined");
     }
     match client.repair_copies(key, limits::PACK_MAX_BYTES, &|body| body == good) {
-        Some(rescued) if rescued.is_everywhere => Ok(()),
+        Some(rescued) if rescued.is_on_all_replicas => Ok(()),
         Some(_) => Err("a replica could not be reached, or its copy could not be replaced"),
         None => Err("the good copy can no longer be read"),
     }

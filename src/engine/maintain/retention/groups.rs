@@ -45,24 +45,25 @@ pub struct SnapshotGroup {
     pub outdated: HashMap<SnapshotId, SnapshotId>,
 }
 
-/// Groups `snapshots`, given oldest first. Read `collected` after listing the snapshots.
+/// Groups `snapshots`, given oldest first. Read `visibility` after listing the snapshots.
 pub fn group(
     snapshots: Vec<Snapshot>,
-    collected: &Visibility,
+    visibility: &Visibility,
     repository: RepositoryId,
 ) -> Vec<SnapshotGroup> {
     let mut groups: BTreeMap<_, Vec<Snapshot>> = BTreeMap::new();
     for snapshot in snapshots {
         // A job keeps its group even if its sources change.
         let sources = if snapshot.job.is_some() { Vec::new() } else { snapshot.sources.clone() };
-        let of = (sources, snapshot.trusted_import().is_none());
-        groups.entry((snapshot.job.clone(), host_of(&snapshot), of)).or_default().push(snapshot);
+        let source_key = (sources, snapshot.trusted_import().is_none());
+        groups.entry((snapshot.job.clone(), host_of(&snapshot), source_key)).or_default().push(snapshot);
     }
     let group = |((job, title, _), snapshots): (_, Vec<Snapshot>)| {
         let newest = snapshots.last();
         let sources = newest.map(|newest| newest.sources.clone()).unwrap_or_default();
         let host = newest.map(|newest| newest.host.clone()).unwrap_or_default();
-        let undecided = snapshots.iter().filter(|one| !collected.is_decided(one)).map(|one| one.id).collect();
+        let undecided =
+            snapshots.iter().filter(|one| !visibility.is_decided(one)).map(|one| one.id).collect();
         let outdated = outdated(&snapshots, repository);
         SnapshotGroup { job, host, title, sources, snapshots, undecided, damaged: HashSet::new(), outdated }
     };
@@ -74,41 +75,45 @@ fn outdated(snapshots: &[Snapshot], repository: RepositoryId) -> HashMap<Snapsho
     let mut best: HashMap<SnapshotOrigin, &Snapshot> = HashMap::new();
     let rank = |one: &Snapshot| (one.faults, Reverse(one.sequence));
     for snapshot in snapshots {
-        let known = best.entry(snapshot.original(repository)).or_insert(snapshot);
-        if rank(snapshot) < rank(known) {
-            *known = snapshot;
+        let current_best = best.entry(snapshot.original(repository)).or_insert(snapshot);
+        if rank(snapshot) < rank(current_best) {
+            *current_best = snapshot;
         }
     }
-    let better = |one: &Snapshot| Some((one.id, best.get(&one.original(repository))?.id));
-    let copies = snapshots.iter().filter_map(better).filter(|(old, new)| old != new);
+    let replacement = |one: &Snapshot| Some((one.id, best.get(&one.original(repository))?.id));
+    let copies = snapshots.iter().filter_map(replacement).filter(|(old, new)| old != new);
     copies.chain(snapshots.iter().filter_map(|new| Some((new.replaces?, new.id)))).collect()
 }
 
 /// The last snapshot before each recent mass change: it may be the only one that an intruder has not encrypted.
 fn before_mass_changes(snapshots: &[&Snapshot], now: Timestamp) -> Vec<(SnapshotId, &'static str)> {
-    const WHY: &str =
-        "the last before a mass change; kept for 30 days and until the change is acknowledged, or until --force";
-    const HELD: &str = "the last before some files became high-entropy data; kept in case more follow";
+    const BEFORE_MASS_CHANGE_REASON: &str = "the last before a mass change; kept for 30 days and until the change is acknowledged, or until --force";
+    const HIGH_ENTROPY_REASON: &str =
+        "the last before some files became high-entropy data; kept in case more follow";
     let recent = mass_change::recent(snapshots, now).into_iter();
-    let held = mass_change::to_retain(snapshots).into_iter().map(|before| (before.id, HELD));
+    let held = mass_change::snapshots_to_retain(snapshots)
+        .into_iter()
+        .map(|before| (before.id, HIGH_ENTROPY_REASON));
     recent
-        .flat_map(|[before, marked]| [(before.id, WHY), (marked.id, MASS_CHANGE_REASON)])
+        .flat_map(|[before, marked]| {
+            [(before.id, BEFORE_MASS_CHANGE_REASON), (marked.id, MASS_CHANGE_REASON)]
+        })
         .chain(held)
         .collect()
 }
 
 impl SnapshotGroup {
     /// The reason, if any, to forget nothing from this group now. `expected` is the usual time between runs.
-    pub fn skip_reason(&self, expected: Option<Duration>, now: Timestamp) -> Option<String> {
+    pub fn skip_reason(&self, expected_interval: Option<Duration>, now: Timestamp) -> Option<String> {
         let newest = self.snapshots.iter().rfind(|snapshot| snapshot.time <= now)?;
         let age = u64::try_from(now.seconds.saturating_sub(newest.time.seconds)).unwrap_or(0);
-        let is_overdue = expected.is_some_and(|expected| age > expected.as_secs());
+        let is_overdue = expected_interval.is_some_and(|expected| age > expected.as_secs());
         is_overdue.then(|| "the job is overdue".into())
     }
 
     /// The snapshots as input for a policy, excluding superseded versions.
     pub fn candidates(&self) -> Vec<RetentionCandidate> {
-        let of = |snapshot: &Snapshot| RetentionCandidate {
+        let to_candidate = |snapshot: &Snapshot| RetentionCandidate {
             id: snapshot.id,
             time: snapshot.time,
             tags: snapshot.tags.clone(),
@@ -123,7 +128,7 @@ impl SnapshotGroup {
                 finished: snapshot.finished,
             }),
         };
-        self.current().into_iter().map(of).collect()
+        self.current().into_iter().map(to_candidate).collect()
     }
 
     fn current(&self) -> Vec<&Snapshot> {
@@ -143,28 +148,29 @@ impl SnapshotGroup {
         skip_reason: Option<&str>,
         now: Timestamp,
     ) -> Vec<RetentionDecision> {
-        let mut verdicts = evaluate(policy, &self.candidates(), protected, now);
-        let is_spared =
+        let mut decisions = evaluate(policy, &self.candidates(), protected, now);
+        let is_exempt =
             !policy.includes_imported && self.snapshots.iter().any(|one| one.trusted_import().is_some());
-        if let Some(skip_reason) = skip_reason.or(is_spared.then_some("imported; only --imported forgets it"))
+        if let Some(skip_reason) = skip_reason.or(is_exempt.then_some("imported; only --imported forgets it"))
         {
-            for verdict in verdicts.iter_mut().filter(|verdict| verdict.is_forgotten) {
+            for verdict in decisions.iter_mut().filter(|verdict| verdict.is_forgotten) {
                 *verdict =
-                    RetentionDecision { is_forgotten: false, why: skip_reason.to_owned(), id: verdict.id };
+                    RetentionDecision { is_forgotten: false, reason: skip_reason.to_owned(), id: verdict.id };
             }
         }
         let current = self.current();
-        let spared = machines::kept_for_other_machines(&current, now)
+        let exempt = machines::kept_for_other_machines(&current, now)
             .into_iter()
             .chain(before_mass_changes(&current, now));
-        for (id, why) in spared.filter(|_| !policy.ignores_data_loss) {
-            for verdict in verdicts.iter_mut().filter(|verdict| verdict.id == id && verdict.is_forgotten) {
-                *verdict = RetentionDecision { id, is_forgotten: false, why: why.into() };
+        for (id, reason) in exempt.filter(|_| !policy.ignores_data_loss) {
+            for verdict in decisions.iter_mut().filter(|verdict| verdict.id == id && verdict.is_forgotten) {
+                *verdict = RetentionDecision { id, is_forgotten: false, reason: reason.into() };
             }
         }
         let anchors = window::anchors(&self.snapshots, now);
-        for verdict in verdicts.iter_mut().filter(|one| one.is_forgotten && anchors.contains(&one.id)) {
-            (verdict.is_forgotten, verdict.why) = (false, "a base backup that `point_in_time` needs".into());
+        for verdict in decisions.iter_mut().filter(|one| one.is_forgotten && anchors.contains(&one.id)) {
+            (verdict.is_forgotten, verdict.reason) =
+                (false, "a base backup that `point_in_time` needs".into());
         }
         // Keep a superseded version as long as its replacement, in case replacing it was a mistake.
         for old in self.snapshots.iter().filter(|one| self.outdated.contains_key(&one.id)) {
@@ -172,12 +178,12 @@ impl SnapshotGroup {
             for _ in 0..self.outdated.len() {
                 id = self.outdated.get(&id).copied().unwrap_or(id);
             }
-            let is_forgotten = verdicts.iter().any(|one| one.id == id && one.is_forgotten);
+            let is_forgotten = decisions.iter().any(|one| one.id == id && one.is_forgotten);
             let is_forgotten = is_forgotten && !protected.contains(&old.id);
-            let why = format!("same as its replacement, {}", id.short());
-            verdicts.push(RetentionDecision { id: old.id, is_forgotten, why });
+            let reason = format!("same as its replacement, {}", id.short());
+            decisions.push(RetentionDecision { id: old.id, is_forgotten, reason });
         }
-        verdicts
+        decisions
     }
 }
 

@@ -51,9 +51,9 @@ impl CalendarInterval {
             return Err(EXPECTED.into());
         }
         while !rest.is_empty() {
-            let digits = rest.find(|c: char| !c.is_ascii_digit()).ok_or(EXPECTED)?;
-            let count: i32 = rest[..digits].parse().map_err(|_| EXPECTED.to_owned())?;
-            let unit = &rest[digits..];
+            let digit_count = rest.find(|c: char| !c.is_ascii_digit()).ok_or(EXPECTED)?;
+            let count: i32 = rest[..digit_count].parse().map_err(|_| EXPECTED.to_owned())?;
+            let unit = &rest[digit_count..];
             let end = unit.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(unit.len());
             let (field, factor) = match &unit[..end] {
                 "min" => (&mut interval.minutes, 1),
@@ -77,7 +77,7 @@ impl CalendarInterval {
     }
 
     /// The start of the interval that ends at `now`.
-    pub(crate) fn before(&self, now: Timestamp, zone: Zone) -> i64 {
+    pub(crate) fn start_before(&self, now: Timestamp, zone: Zone) -> i64 {
         let day = zone
             .to_local(now.seconds)
             .and_then(|clock| clock.checked_sub_months(Months::new(self.months.unsigned_abs())))

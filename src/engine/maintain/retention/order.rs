@@ -31,13 +31,13 @@ pub(crate) struct CreationOrder {
 
 /// The positions of all snapshots. Only the snapshots indexed by `eligible` influence others.
 pub(crate) fn creation_order(snapshots: &[RetentionCandidate], eligible: &[usize]) -> Vec<CreationOrder> {
-    let dated = |one: &RetentionCandidate| CreationOrder { created: one.time, number: 0, rank: 0 };
-    let mut positions: Vec<CreationOrder> = snapshots.iter().map(dated).collect();
+    let initial_position = |one: &RetentionCandidate| CreationOrder { created: one.time, number: 0, rank: 0 };
+    let mut positions: Vec<CreationOrder> = snapshots.iter().map(initial_position).collect();
     let numbered = eligible.iter().filter_map(|at| Some((snapshots[*at].sequence?, *at)));
     let mut numbered: Vec<(SequenceNumber, usize)> = numbered.collect();
     numbered.sort_by_key(|(one, at)| (one.since, one.number, *at));
     for series in numbered.chunk_by(|(one, _), (next, _)| one.since == next.since) {
-        let (mut latest, mut last_chosen, mut rank) = (Timestamp::default(), Timestamp::default(), 1);
+        let (mut latest, mut last_backdated, mut rank) = (Timestamp::default(), Timestamp::default(), 1);
         for (SequenceNumber { number, finished, .. }, at) in series {
             let position = &mut positions[*at];
             position.number = *number;
@@ -45,8 +45,8 @@ pub(crate) fn creation_order(snapshots: &[RetentionCandidate], eligible: &[usize
             if is_late || position.created < latest && *finished >= latest {
                 // A step back in time starts a new backdated series, which must not displace the previous
                 // one.
-                rank += u32::from(position.created < last_chosen);
-                (last_chosen, position.rank) = (position.created, rank);
+                rank += u32::from(position.created < last_backdated);
+                (last_backdated, position.rank) = (position.created, rank);
             } else {
                 latest = latest.max(position.created);
                 position.created = latest;

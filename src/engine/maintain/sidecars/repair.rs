@@ -67,7 +67,7 @@ pub struct SidecarRepairReport {
 
 impl SidecarRepairReport {
     /// Brings the `known` damage up to date. The next check finds out what a lost object affects.
-    pub fn update(&self, known: &mut KnownDamage, now: Timestamp) {
+    pub fn update_known_damage(&self, known: &mut KnownDamage, now: Timestamp) {
         for key in &self.repaired {
             known.mended.record_repaired(key.as_str(), now);
             known.log.remove(key.as_str());
@@ -84,29 +84,29 @@ impl SidecarRepairReport {
     }
 }
 
-/// Repairs the objects in the scope of `request`, the damaged objects first. After an interrupt, it returns what it has
+/// Repairs the objects in the scope of `options`, the damaged objects first. After an interrupt, it returns what it has
 /// done.
 pub fn repair_objects(
     indexed: &IndexedRepository,
-    request: &SidecarRepairOptions<'_>,
+    options: &SidecarRepairOptions<'_>,
 ) -> Result<SidecarRepairReport, CollectError> {
     let inspector = SidecarInspector::new(indexed);
-    let work = choose(&inspector, request)?;
-    let (monitor, report) = (request.monitor, Mutex::new(SidecarRepairReport::default()));
+    let work = select_objects(&inspector, options)?;
+    let (monitor, report) = (options.monitor, Mutex::new(SidecarRepairReport::default()));
     let bytes_of = |sizes: &SidecarSizes| sizes.object.max(sizes.sidecar).unwrap_or(0);
     monitor.event(MonitorEvent::Stage("repairing and adding parity"));
     let bytes = work.iter().map(|(.., sizes)| bytes_of(sizes)).fold(0, u64::saturating_add);
     monitor.event(MonitorEvent::Total { files: work.len() as u64, bytes });
     let memory = MemoryPool::new(MEMORY_MAX_BYTES.min(budget::MemoryBudget::current().limit_bytes() / 2));
-    let threads = inspector.client().concurrency(work.len()).max(parallel::workers(0));
+    let threads = inspector.client().concurrency(work.len()).max(parallel::worker_count(0));
     parallel::try_map(threads, &work, |(scope, key, sizes)| {
-        let _held = memory.reserve(bytes_of(sizes).saturating_mul(2));
+        let _reservation = memory.reserve(bytes_of(sizes).saturating_mul(2));
         // The other replicas may still take it.
         let is_refused =
             sizes.sidecar.is_none() && !has_replicas(inspector.client()) && lock(&report).refusal.is_some();
-        let is_late = request.until.is_some_and(|until| Instant::now() >= until);
-        if !request.interrupt.is_set() && (*scope == RepairScope::Damaged || !is_late && !is_refused) {
-            monitor.event(MonitorEvent::Current(key.as_str()));
+        let is_late = options.until.is_some_and(|until| Instant::now() >= until);
+        if !options.interrupt.is_set() && (*scope == RepairScope::Damaged || !is_late && !is_refused) {
+            monitor.event(MonitorEvent::CurrentItem(key.as_str()));
             repair_one(&inspector, key, &report)?;
             monitor.event(MonitorEvent::Advance { files: 1, bytes: bytes_of(sizes) });
         }
@@ -116,23 +116,23 @@ pub fn repair_objects(
 }
 
 /// The objects to read, each with the reason, in the order of the reasons.
-fn choose(
+fn select_objects(
     inspector: &SidecarInspector<'_>,
-    request: &SidecarRepairOptions<'_>,
+    options: &SidecarRepairOptions<'_>,
 ) -> Result<Vec<(RepairScope, ObjectKey, SidecarSizes)>, CollectError> {
     let client = inspector.client();
-    let going = epoch_store::read_state(client, inspector.indexed.repository().keyring())?.excluded;
-    let reason = |(key, sizes): (ObjectKey, SidecarSizes)| {
-        let scope = if sidecar::key_of(&key).iter().chain([&key]).any(|key| request.damaged.contains(key)) {
+    let doomed = epoch_store::read_state(client, inspector.indexed.repository().keyring())?.excluded;
+    let with_scope = |(key, sizes): (ObjectKey, SidecarSizes)| {
+        let scope = if sidecar::key_of(&key).iter().chain([&key]).any(|key| options.damaged.contains(key)) {
             RepairScope::Damaged
-        } else if inspector.is_unprotected(&key, sizes, &going) {
+        } else if inspector.is_unprotected(&key, sizes, &doomed) {
             RepairScope::Unprotected
         } else {
             sizes.object.and(sizes.sidecar).map(|_| RepairScope::All)?
         };
-        (scope <= request.scope).then_some((scope, key, sizes))
+        (scope <= options.scope).then_some((scope, key, sizes))
     };
-    let mut work: Vec<_> = inventory(&client.list("")?).into_iter().filter_map(reason).collect();
+    let mut work: Vec<_> = inventory(&client.list("")?).into_iter().filter_map(with_scope).collect();
     work.sort_by_key(|(scope, ..)| *scope);
     Ok(work)
 }
@@ -143,7 +143,7 @@ fn repair_one(
     key: &ObjectKey,
     report: &Mutex<SidecarRepairReport>,
 ) -> Result<(), StoreError> {
-    let record = |key: ObjectKey, written: Result<(), StoreError>| match written {
+    let record = |key: ObjectKey, result: Result<(), StoreError>| match result {
         Ok(()) => lock(report).repaired.extend([key]),
         Err(error) => lock(report).failed.extend([(key, error)]),
     };
@@ -169,7 +169,7 @@ fn repair_one(
         SidecarState::Intact
         | SidecarState::Repairable(_)
         | SidecarState::Mismatch
-        | SidecarState::Gone
+        | SidecarState::Deleted
         | SidecarState::Unverified => {}
     }
     Ok(())
@@ -193,12 +193,14 @@ fn write_back(inspector: &SidecarInspector<'_>, key: &ObjectKey, object: Bytes) 
 fn write_sidecar(inspector: &SidecarInspector<'_>, key: &ObjectKey, object: &[u8]) -> Result<(), StoreError> {
     let (client, size) = (inspector.client(), object.len() as u64);
     // Existing parity is maintained, even if this machine adds none.
-    let usual = || ShardLayout::choose(inspector.sidecar_for(key)?, ParityRatio::DEFAULT, size);
-    let Some(layout) = inspector.layout(key, size).or_else(usual) else { return Ok(()) };
+    let default_layout = || ShardLayout::choose(inspector.sidecar_for(key)?, ParityRatio::DEFAULT, size);
+    let Some(layout) = inspector.layout(key, size).or_else(default_layout) else { return Ok(()) };
     let body = file::encode(layout, object);
     client.store_sidecar(key, body.clone())?;
-    if let Some(replica) =
-        client.store().replicas().and_then(|all| all.set().refusing_sidecars().next()?.store())
+    if let Some(replica) = client
+        .store()
+        .replicas()
+        .and_then(|all| all.replica_set().members_refusing_sidecars().next()?.store())
     {
         return Err(StoreError::Denied {
             location: replica.location(),

@@ -21,19 +21,19 @@ use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::sys::parallel::lock;
 use crate::sys::process;
 
-/// The window of a new stream. It grows by `GROWTH` times what is read, up to a third of the cache.
+/// The window of a new stream. It grows by `WINDOW_GROWTH_FACTOR` times what is read, up to a third of the cache.
 const INITIAL_WINDOW_BYTES: u64 = 2 << 20;
-const GROWTH: u64 = 3;
+const WINDOW_GROWTH_FACTOR: u64 = 3;
 /// Blocks are handed to the fetchers in batches of this size.
 const BATCH_BYTES: u64 = 12 << 20;
 /// The window cost of an entry or chunk, and of a directory, so that every walk terminates.
-const STEP_BYTES: u64 = 256;
-const DIRECTORY_BYTES: u64 = 16 << 10;
-const PLANNERS: usize = 2;
+const STEP_COST_BYTES: u64 = 256;
+const DIRECTORY_COST_BYTES: u64 = 16 << 10;
+const PLANNER_THREADS: usize = 2;
 const REMOTE_FETCHERS: usize = 12;
 const LOCAL_FETCHERS_MAX: usize = 8;
 /// Maximum streams that wait for a planner; further ones are not advanced.
-const WAITING_MAX: usize = 64;
+const QUEUED_STREAMS_MAX: usize = 64;
 
 /// The stream that has planned for a block.
 #[derive(Default)]
@@ -45,9 +45,9 @@ pub(crate) struct ReadAheadMarker {
 
 /// Positions in a stream count the bytes of its blocks.
 struct ReadAheadStream {
-    read: AtomicU64,
-    planned: AtomicU64,
-    is_waiting: AtomicBool,
+    read_position: AtomicU64,
+    planned_position: AtomicU64,
+    is_queued: AtomicBool,
     cursor: Mutex<ReadAheadCursor>,
 }
 
@@ -59,31 +59,31 @@ pub(crate) struct ReadAheadCursor {
     /// The entry after the current file.
     next_entry: Option<(Arc<MountedDir>, u32)>,
     /// The position at which the first file ends, once it is planned.
-    first_end: Option<u64>,
+    first_file_end: Option<u64>,
 }
 
 impl ReadAheadCursor {
     /// At the chunk `next_id` of the file at `index` in `dir`.
     pub(crate) fn new(dir: &Arc<MountedDir>, index: u32, ids: &Arc<Vec<ChunkId>>, next_id: usize) -> Self {
         let next_entry = Some((Arc::clone(dir), index.saturating_add(1)));
-        Self { ids: Arc::clone(ids), next_id, next_entry, first_end: None }
+        Self { ids: Arc::clone(ids), next_id, next_entry, first_file_end: None }
     }
 
     /// Steps to the next entry, and returns its window cost; `None` at the end.
     fn step(&mut self, trees: &MountTreeCache, repository: &IndexedRepository) -> Option<u64> {
         let (dir, index) = self.next_entry.take()?;
-        let Some(entry) = trees.of(&dir).ok().and_then(|tree| tree.get(index)) else {
+        let Some(entry) = trees.tree_of(&dir).ok().and_then(|tree| tree.get(index)) else {
             self.next_entry = dir.parent.clone().map(|(parent, index)| (parent, index.saturating_add(1)));
-            return Some(STEP_BYTES);
+            return Some(STEP_COST_BYTES);
         };
         if entry.kind == EntryKind::Dir {
             self.next_entry = Some((dir.child(index, &entry), 0));
-            return Some(DIRECTORY_BYTES);
+            return Some(DIRECTORY_COST_BYTES);
         }
         // Only the start of a huge file is planned. Reading beyond it starts a new stream.
         self.next_entry = (!entry.chunks.indirect).then(|| (dir, index.saturating_add(1)));
         (self.ids, self.next_id) = (Arc::new(first_ids(entry, repository)), 0);
-        Some(STEP_BYTES)
+        Some(STEP_COST_BYTES)
     }
 }
 
@@ -97,59 +97,66 @@ fn first_ids(entry: TreeEntry, repository: &IndexedRepository) -> Vec<ChunkId> {
 
 /// The threads that read ahead. They end when this is dropped.
 pub(crate) struct ReadAheadPool {
-    waiting: Sender<Arc<ReadAheadStream>>,
+    stream_queue: Sender<Arc<ReadAheadStream>>,
     window_max_bytes: u64,
 }
 
 impl ReadAheadPool {
     pub(crate) fn start(blocks: &Arc<MountBlockCache>, trees: &Arc<MountTreeCache>) -> Self {
         let window_max_bytes = blocks.limit_bytes / 3;
-        let (waiting, streams) = bounded(WAITING_MAX);
+        let (stream_queue, streams) = bounded(QUEUED_STREAMS_MAX);
         let (fetchers, spans) = unbounded::<ClaimedSpan>();
         let is_remote = blocks.source.current().is_remote();
         // If threads cannot be started, readers fetch their blocks themselves.
-        for _ in 0..if is_remote { REMOTE_FETCHERS } else { process::cpus().clamp(2, LOCAL_FETCHERS_MAX) } {
+        for _ in
+            0..if is_remote { REMOTE_FETCHERS } else { process::cpu_count().clamp(2, LOCAL_FETCHERS_MAX) }
+        {
             let (source, spans) = (Arc::clone(&blocks.source), spans.clone());
             let work = move || spans.iter().for_each(|span| fetch(&source.current(), &span));
             let _ = thread::Builder::new().name("mount-fetch".into()).spawn(work);
         }
-        for _ in 0..PLANNERS {
+        for _ in 0..PLANNER_THREADS {
             let (blocks, trees, fetchers) = (Arc::clone(blocks), Arc::clone(trees), fetchers.clone());
             let (planner, streams) =
                 (ReadAheadPlanner { blocks, trees, fetchers, window_max_bytes }, streams.clone());
-            let _ = thread::Builder::new().name("mount-scout".into()).spawn(move || planner.work(&streams));
+            let _ = thread::Builder::new().name("mount-scout".into()).spawn(move || planner.run(&streams));
         }
-        Self { waiting, window_max_bytes }
+        Self { stream_queue, window_max_bytes }
     }
 
     /// Begins a stream after a block that a reader has missed.
     pub(crate) fn begin(&self, cursor: ReadAheadCursor) {
-        let (read, planned, is_waiting) = Default::default();
-        self.send(Arc::new(ReadAheadStream { read, planned, is_waiting, cursor: Mutex::new(cursor) }));
+        let (read_position, planned_position, is_queued) = Default::default();
+        self.enqueue(Arc::new(ReadAheadStream {
+            read_position,
+            planned_position,
+            is_queued,
+            cursor: Mutex::new(cursor),
+        }));
     }
 
     /// Notes that a reader has come to `block`.
     pub(crate) fn record_read(&self, block: &CachedBlock) {
         let Some((stream, position)) = lock(&block.marker).unread.take() else { return };
-        let read = stream.read.fetch_max(position, Ordering::Relaxed).max(position);
+        let read = stream.read_position.fetch_max(position, Ordering::Relaxed).max(position);
         let window = window_bytes(read, self.window_max_bytes);
         // Advancing in large steps lets neighbouring blocks share a request.
-        if stream.planned.load(Ordering::Relaxed) <= read + window / 4 * 3 {
-            self.send(stream);
+        if stream.planned_position.load(Ordering::Relaxed) <= read + window / 4 * 3 {
+            self.enqueue(stream);
         }
     }
 
-    fn send(&self, stream: Arc<ReadAheadStream>) {
-        if !stream.is_waiting.swap(true, Ordering::AcqRel)
-            && let Err(refused) = self.waiting.try_send(stream)
+    fn enqueue(&self, stream: Arc<ReadAheadStream>) {
+        if !stream.is_queued.swap(true, Ordering::AcqRel)
+            && let Err(refused) = self.stream_queue.try_send(stream)
         {
-            refused.into_inner().is_waiting.store(false, Ordering::Release);
+            refused.into_inner().is_queued.store(false, Ordering::Release);
         }
     }
 }
 
-fn window_bytes(read: u64, max_bytes: u64) -> u64 {
-    read.saturating_mul(GROWTH).saturating_add(INITIAL_WINDOW_BYTES).min(max_bytes)
+fn window_bytes(read_bytes: u64, max_bytes: u64) -> u64 {
+    read_bytes.saturating_mul(WINDOW_GROWTH_FACTOR).saturating_add(INITIAL_WINDOW_BYTES).min(max_bytes)
 }
 
 struct ReadAheadPlanner {
@@ -160,9 +167,9 @@ struct ReadAheadPlanner {
 }
 
 impl ReadAheadPlanner {
-    fn work(&self, streams: &Receiver<Arc<ReadAheadStream>>) {
+    fn run(&self, streams: &Receiver<Arc<ReadAheadStream>>) {
         for stream in streams {
-            stream.is_waiting.store(false, Ordering::Release);
+            stream.is_queued.store(false, Ordering::Release);
             let (mut cursor, repository) = (lock(&stream.cursor), self.blocks.source.current());
             let mut has_room = true;
             while has_room {
@@ -183,38 +190,42 @@ impl ReadAheadPlanner {
         repository: &IndexedRepository,
         claims: &mut ClaimedSpan,
     ) -> bool {
-        let begun = stream.planned.load(Ordering::Relaxed);
-        let mut planned = begun;
-        while planned < begun + BATCH_BYTES {
-            let is_crowded = self.blocks.claimed_bytes.load(Ordering::Relaxed) > self.blocks.limit_bytes / 2;
-            if is_crowded || planned >= self.limit(stream, cursor) {
+        let batch_start = stream.planned_position.load(Ordering::Relaxed);
+        let mut planned = batch_start;
+        while planned < batch_start + BATCH_BYTES {
+            let is_backlogged =
+                self.blocks.claimed_bytes.load(Ordering::Relaxed) > self.blocks.limit_bytes / 2;
+            if is_backlogged || planned >= self.plan_limit(stream, cursor) {
                 return false;
             }
             planned += match cursor.ids.get(cursor.next_id).copied() {
                 Some(id) => {
                     cursor.next_id += 1;
-                    self.mark(stream, planned, repository, &id, claims).unwrap_or(STEP_BYTES)
+                    self.plan_block(stream, planned, repository, &id, claims).unwrap_or(STEP_COST_BYTES)
                 }
                 None => {
-                    cursor.first_end.get_or_insert(planned);
+                    cursor.first_file_end.get_or_insert(planned);
                     let Some(bytes) = cursor.step(&self.trees, repository) else { return false };
                     bytes
                 }
             };
-            stream.planned.store(planned, Ordering::Relaxed);
+            stream.planned_position.store(planned, Ordering::Relaxed);
         }
         true
     }
 
     /// How far `stream` may be planned. Reading one long file is no sign that the next ones will be read.
-    fn limit(&self, stream: &ReadAheadStream, cursor: &ReadAheadCursor) -> u64 {
-        let read = stream.read.load(Ordering::Relaxed);
+    fn plan_limit(&self, stream: &ReadAheadStream, cursor: &ReadAheadCursor) -> u64 {
+        let read = stream.read_position.load(Ordering::Relaxed);
         let limit = read + window_bytes(read, self.window_max_bytes);
-        cursor.first_end.filter(|end| read <= *end).map_or(limit, |end| limit.min(end + INITIAL_WINDOW_BYTES))
+        cursor
+            .first_file_end
+            .filter(|end| read <= *end)
+            .map_or(limit, |end| limit.min(end + INITIAL_WINDOW_BYTES))
     }
 
     /// Adds the block of the chunk `id` to `stream` at `position`, and returns its size, unless it is already planned.
-    fn mark(
+    fn plan_block(
         &self,
         stream: &Arc<ReadAheadStream>,
         position: u64,
@@ -228,7 +239,7 @@ impl ReadAheadPlanner {
         if std::ptr::eq(marker.stream.as_ptr(), Arc::as_ptr(stream)) {
             return None;
         }
-        let bytes = u64::from(location.raw_len).max(STEP_BYTES);
+        let bytes = u64::from(location.raw_len).max(STEP_COST_BYTES);
         *marker = ReadAheadMarker {
             stream: Arc::downgrade(stream),
             unread: Some((Arc::clone(stream), position + bytes)),

@@ -9,17 +9,17 @@ use crate::store::error::StoreError;
 pub enum ImportError {
     #[error("the restic repository cannot be read")]
     Store(#[from] StoreError),
-    #[error("there is no restic repository at {location}{instead}")]
-    NotRestic { location: String, instead: &'static str },
+    #[error("there is no restic repository at {location}{hint}")]
+    NotRestic { location: String, hint: &'static str },
     #[error(
         "wrong password for the restic repository at {location}; set the correct one with RESTIC_PASSWORD, \
          RESTIC_PASSWORD_FILE or RESTIC_PASSWORD_COMMAND"
     )]
-    Password { location: String },
+    WrongPassword { location: String },
     #[error("the restic repository at {location} is damaged: {what}; run `restic check` for details")]
     Damaged { location: String, what: String },
     #[error("the restic repository at {location} has format {version}; only formats 1 and 2 can be imported")]
-    Format { location: String, version: u32 },
+    UnsupportedFormat { location: String, version: u32 },
     #[error("{name} is compressed with {program}; run `{program} -dc FILE | lifeboat import tar -`")]
     Compressed { name: String, program: &'static str },
     #[error("{name} is not a tar archive")]
@@ -37,13 +37,13 @@ impl ImportError {
         match self {
             ImportError::Store(error) => error.kind(),
             ImportError::NotRestic { .. } => ErrorKind::NoRepository,
-            ImportError::Password { .. } => ErrorKind::Key,
+            ImportError::WrongPassword { .. } => ErrorKind::Key,
             ImportError::Damaged { .. } => ErrorKind::Damage,
             // Errors that do not come from the system come from a decoder.
             ImportError::Archive { source, .. } if source.raw_os_error().is_none() => ErrorKind::Damage,
-            ImportError::Archive { .. } | ImportError::Format { .. } | ImportError::Empty { .. } => {
-                ErrorKind::Failed
-            }
+            ImportError::Archive { .. }
+            | ImportError::UnsupportedFormat { .. }
+            | ImportError::Empty { .. } => ErrorKind::Failed,
             ImportError::Compressed { .. } | ImportError::NotTar { .. } | ImportError::Open { .. } => {
                 ErrorKind::Usage
             }

@@ -24,18 +24,18 @@ impl ImportHistory {
     pub(crate) fn read(repository: &Repository, now: Timestamp) -> Result<Self, RemakeError> {
         let (client, keyring) = (repository.client(), repository.keyring());
         let visibility = Visibility::read(client, keyring)?;
-        let mut known =
+        let mut history =
             Self { protected: protections::in_force(repository, &visibility, now), ..Self::default() };
         let stored = listing::list_all(client, keyring)?.into_iter().filter_map(|entry| entry.snapshot.ok());
         for snapshot in stored.filter(|one| visibility.is_valid(one) && one.trusted_import().is_some()) {
             let is_forgotten = visibility.decisions.is_forgotten(&snapshot.id);
-            known.add(snapshot, is_forgotten);
+            history.add(snapshot, is_forgotten);
         }
-        Ok(known)
+        Ok(history)
     }
 
     fn add(&mut self, snapshot: Snapshot, is_forgotten: bool) {
-        let Some(identity) = snapshot.imported.as_ref().map(|mark| mark.identity.clone()) else { return };
+        let Some(identity) = snapshot.imported.as_ref().map(|source| source.identity.clone()) else { return };
         let rank = |(snapshot, is_forgotten): &(Snapshot, bool)| (*is_forgotten, snapshot.faults);
         let new = (snapshot, is_forgotten);
         let (better, worse) = match self.imports.remove(&identity) {
@@ -52,7 +52,7 @@ impl ImportHistory {
 
     /// Records a new import, which takes the place of any earlier one.
     pub(crate) fn replace(&mut self, new: Snapshot) {
-        let Some(identity) = new.imported.as_ref().map(|mark| mark.identity.clone()) else { return };
+        let Some(identity) = new.imported.as_ref().map(|source| source.identity.clone()) else { return };
         if let Some((old, false)) = self.imports.insert(identity, (new, false))
             && !self.protected.contains_key(&old.id)
         {
@@ -69,17 +69,17 @@ impl ImportHistory {
     /// that would bring back what was removed from it.
     pub(crate) fn plan(&self, identity: &str) -> ImportOutcome {
         match self.imports.get(identity) {
-            None => ImportOutcome::of(ImportStatus::Planned, None),
-            Some((one, true)) => ImportOutcome::of(ImportStatus::Forgotten, Some(one.id)),
+            None => ImportOutcome::new(ImportStatus::Planned, None),
+            Some((one, true)) => ImportOutcome::new(ImportStatus::Forgotten, Some(one.id)),
             Some((one, _)) if one.faults > 0 && one.replaces.is_none() => {
-                ImportOutcome::of(ImportStatus::Planned, None)
+                ImportOutcome::new(ImportStatus::Planned, None)
             }
-            Some((one, _)) => ImportOutcome::of(ImportStatus::Present, Some(one.id)),
+            Some((one, _)) => ImportOutcome::new(ImportStatus::Present, Some(one.id)),
         }
     }
 
     /// The import of `identity`, if another one with `faults` would be no better.
-    pub(crate) fn at_least_as_good(&self, identity: &str, faults: u64) -> Option<SnapshotId> {
+    pub(crate) fn find_at_least_as_good(&self, identity: &str, faults: u64) -> Option<SnapshotId> {
         self.get(identity).filter(|one| one.faults <= faults).map(|one| one.id)
     }
 

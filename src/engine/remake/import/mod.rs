@@ -47,13 +47,13 @@ pub struct ImportOutcome {
 }
 
 impl ImportOutcome {
-    fn of(result: ImportStatus, snapshot: Option<SnapshotId>) -> Self {
+    fn new(result: ImportStatus, snapshot: Option<SnapshotId>) -> Self {
         Self { result, snapshot, stored_bytes: 0, lost: LostEntries::default(), is_damaged: false }
     }
 }
 
 /// The record of an import, without contents. Its session fills in id and number.
-fn record(host: &str, time: Timestamp, tags: &[String], imported: ImportSource) -> Snapshot {
+fn new_snapshot_record(host: &str, time: Timestamp, tags: &[String], imported: ImportSource) -> Snapshot {
     let mut tags = tags.to_vec();
     tags.sort();
     tags.dedup();
@@ -61,7 +61,7 @@ fn record(host: &str, time: Timestamp, tags: &[String], imported: ImportSource) 
 }
 
 /// Hashes the `parts` that identify a snapshot. The result is stored, so it must never change.
-fn identity(host: &str, time: Timestamp, parts: &[&[u8]]) -> String {
+fn hash_identity(host: &str, time: Timestamp, parts: &[&[u8]]) -> String {
     let mut hasher = blake3::Hasher::new_derive_key("lifeboat v1 imported snapshot");
     hasher.update(&time.seconds.to_le_bytes()).update(&time.nanos.to_le_bytes());
     for part in [host.as_bytes()].iter().chain(parts) {

@@ -49,10 +49,10 @@ impl fmt::Display for ForeignTool {
 pub enum StoreContents {
     /// This repository, identified by its config or the redundant copy.
     Repository(RepositoryId),
-    /// A repository without a config that this release can read; `folder` is the first that has objects.
-    MissingConfig { folder: &'static str, objects: usize },
+    /// A repository without a config that this release can read; `prefix` is the first that has objects.
+    MissingConfig { prefix: &'static str, object_count: usize },
     /// Key slots and nothing else, as an interrupted `init` leaves them.
-    InterruptedInit { objects: usize },
+    InterruptedInit { object_count: usize },
     /// The repository of another program.
     Foreign(ForeignTool),
     /// Something else that has a file named `config`, which must not be overwritten.
@@ -64,31 +64,32 @@ pub enum StoreContents {
 /// Detects the contents of `store`, which is the store of `client` or one of its replicas. Read-only.
 pub fn detect_contents(client: &Client, store: &dyn Store) -> Result<StoreContents, StoreError> {
     let inspector = StoreInspector { client, store };
-    let id = |body: &Bytes| Some(Config::decode(body, CONFIG_KEY).ok()?.public.id);
+    let parse_id = |body: &Bytes| Some(Config::decode(body, CONFIG_KEY).ok()?.public.id);
     let config = inspector.read(&config_key())?;
-    if let Some(id) = config.as_ref().and_then(id) {
+    if let Some(id) = config.as_ref().and_then(parse_id) {
         return Ok(StoreContents::Repository(id));
     }
     let keys = inspector.names(KEYS_PREFIX)?;
     // Lifeboat's names are half as long as restic's.
-    let remains = inspector.find_data_objects(|name| hex::decode::<16>(name).is_some())?;
+    let data_objects = inspector.find_data_objects(|name| hex::decode::<16>(name).is_some())?;
     // A redundant copy and key slots alone are not enough to treat another program's config as a damaged one of ours.
-    if let Some(program) = inspector.foreign_tool(config.as_ref(), &keys)?.filter(|_| remains.is_none()) {
+    if let Some(program) = inspector.foreign_tool(config.as_ref(), &keys)?.filter(|_| data_objects.is_none())
+    {
         return Ok(StoreContents::Foreign(program));
     }
     let copy = inspector.read(&spare::spare_key(&config_key())?)?;
-    if let Some(id) = copy.as_ref().and_then(|copy| id(&spare::decode(&config_key(), copy)?)) {
+    if let Some(id) = copy.as_ref().and_then(|copy| parse_id(&spare::decode(&config_key(), copy)?)) {
         return Ok(StoreContents::Repository(id));
     }
-    let objects = keys.iter().filter(|name| name.ends_with(".age") || name.ends_with(".spare")).count();
-    Ok(match (remains, config) {
+    let object_count = keys.iter().filter(|name| name.ends_with(".age") || name.ends_with(".spare")).count();
+    Ok(match (data_objects, config) {
         (Some(remains), _) => remains,
-        (None, Some(body)) if objects > 0 || body.starts_with(CONFIG_MAGIC) => {
-            StoreContents::MissingConfig { folder: KEYS_PREFIX, objects }
+        (None, Some(body)) if object_count > 0 || body.starts_with(CONFIG_MAGIC) => {
+            StoreContents::MissingConfig { prefix: KEYS_PREFIX, object_count }
         }
         (None, Some(_)) => StoreContents::Occupied,
-        (None, None) if objects > 0 => {
-            inspector.find_data_objects(|_| true)?.unwrap_or(StoreContents::InterruptedInit { objects })
+        (None, None) if object_count > 0 => {
+            inspector.find_data_objects(|_| true)?.unwrap_or(StoreContents::InterruptedInit { object_count })
         }
         (None, None) => StoreContents::Empty,
     })
@@ -111,19 +112,19 @@ impl StoreInspector<'_> {
         }
     }
 
-    /// The last parts of the keys below `folder`.
-    fn names(&self, folder: &str) -> Result<Vec<String>, StoreError> {
-        let listed = self.client.block_on(self.store.list(folder))?;
+    /// The last parts of the keys below `prefix`.
+    fn names(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        let listed = self.client.block_on(self.store.list(prefix))?;
         Ok(listed.iter().map(|meta| meta.key.split().1.to_owned()).collect())
     }
 
     /// Looks for snapshots, segments or packs whose names match the predicate.
-    fn find_data_objects(&self, counts: fn(&str) -> bool) -> Result<Option<StoreContents>, StoreError> {
-        for folder in [ObjectKind::Snapshot.prefix(), ObjectKind::Segment.prefix(), ObjectKind::Pack.prefix()]
+    fn find_data_objects(&self, is_match: fn(&str) -> bool) -> Result<Option<StoreContents>, StoreError> {
+        for prefix in [ObjectKind::Snapshot.prefix(), ObjectKind::Segment.prefix(), ObjectKind::Pack.prefix()]
         {
-            let objects = self.names(folder)?.iter().filter(|name| counts(name)).count();
-            if objects > 0 {
-                return Ok(Some(StoreContents::MissingConfig { folder, objects }));
+            let object_count = self.names(prefix)?.iter().filter(|name| is_match(name)).count();
+            if object_count > 0 {
+                return Ok(Some(StoreContents::MissingConfig { prefix, object_count }));
             }
         }
         Ok(None)

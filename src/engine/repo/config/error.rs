@@ -22,15 +22,15 @@ pub enum ConfigError {
     Exists { location: String },
     /// There are objects of a repository, but no config.
     #[error(
-        "{location} has no config, but has {objects} objects in {folder}: the config is lost, or `lifeboat \
+        "{location} has no config, but has {object_count} objects in {prefix}: the config is lost, or `lifeboat \
          init` was interrupted; restore the config from another copy of the repository, or recreate it with an \
          exported key: lifeboat repair --identity FILE"
     )]
     Missing {
         location: String,
         /// The first folder that is not empty.
-        folder: &'static str,
-        objects: usize,
+        prefix: &'static str,
+        object_count: usize,
     },
     /// The config was deleted, but the bucket still has an old version.
     #[error(
@@ -42,10 +42,10 @@ pub enum ConfigError {
         time: String,
     },
     #[error(
-        "the config of {location} is damaged: {what}; restore it from another copy of the repository, or \
+        "the config of {location} is damaged: {reason}; restore it from another copy of the repository, or \
          recreate it with an exported key: lifeboat repair --identity FILE"
     )]
-    Damaged { location: String, what: &'static str },
+    Damaged { location: String, reason: &'static str },
     /// The JSON is not a valid config.
     #[error(
         "the config of {location} is damaged; restore it from another copy of the repository, or recreate it \
@@ -57,19 +57,19 @@ pub enum ConfigError {
         "the repository at {location} was created by a newer version of lifeboat: its format is {format}, \
          and this version reads up to {FORMAT_VERSION}; install a newer lifeboat"
     )]
-    Newer { location: String, format: u32 },
+    NewerFormat { location: String, format: u32 },
     #[error(
-        "this is not the repository that is pinned in {place}: its fingerprint is {found}, and \
+        "this is not the repository that is pinned in {pinned_in}: its fingerprint is {found}, and \
          {expected} is pinned; somebody may have replaced its config; nothing was read or written"
     )]
-    Fingerprint {
+    FingerprintMismatch {
         found: String,
         /// The pinned fingerprint, as displayed.
         expected: String,
-        place: String,
+        pinned_in: String,
     },
-    #[error("the text pinned in {place} is not a fingerprint, which has 32 or 64 hexadecimal digits")]
-    PinSyntax { place: String },
+    #[error("the text pinned in {pinned_in} is not a fingerprint, which has 32 or 64 hexadecimal digits")]
+    PinSyntax { pinned_in: String },
     /// The store failed before anything about the repository was known.
     #[error(transparent)]
     Store { source: Box<StoreError> },
@@ -91,8 +91,8 @@ impl ConfigError {
             ConfigError::Missing { .. } | ConfigError::Damaged { .. } | ConfigError::Syntax { .. } => {
                 ErrorKind::Damage
             }
-            ConfigError::Exists { .. } | ConfigError::Newer { .. } => ErrorKind::Failed,
-            ConfigError::Fingerprint { .. } => ErrorKind::Key,
+            ConfigError::Exists { .. } | ConfigError::NewerFormat { .. } => ErrorKind::Failed,
+            ConfigError::FingerprintMismatch { .. } => ErrorKind::Key,
             ConfigError::PinSyntax { .. } => ErrorKind::Usage,
             ConfigError::Store { source } => source.kind(),
         }

@@ -15,18 +15,18 @@ impl Fingerprint {
         hex::encode(&self.0)
     }
 
-    /// Compares with a fingerprint that was pinned in `place` (a file's name, "the configuration").
+    /// Compares with a fingerprint that was pinned in `pinned_in` (a file's name, "the configuration").
     ///
     /// `pinned` has either the 32 displayed digits or all 64; groups may be separated by `-`, `:` or spaces.
-    pub fn check_pinned(&self, pinned: &str, place: &str) -> Result<(), ConfigError> {
+    pub fn check_pinned(&self, pinned: &str, pinned_in: &str) -> Result<(), ConfigError> {
         let Some(digits) = digits(pinned) else {
-            return Err(ConfigError::PinSyntax { place: place.into() });
+            return Err(ConfigError::PinSyntax { pinned_in: pinned_in.into() });
         };
         if !self.to_hex().starts_with(&digits) {
-            return Err(ConfigError::Fingerprint {
+            return Err(ConfigError::FingerprintMismatch {
                 found: self.to_string(),
-                expected: grouped(&digits[..32]),
-                place: place.into(),
+                expected: group_digits(&digits[..32]),
+                pinned_in: pinned_in.into(),
             });
         }
         Ok(())
@@ -41,7 +41,7 @@ pub fn digits(pinned: &str) -> Option<String> {
     (is_hex && matches!(digits.len(), 32 | 64)).then_some(digits)
 }
 
-fn grouped(digits: &str) -> String {
+fn group_digits(digits: &str) -> String {
     // Hexadecimal digits are one byte each.
     let groups: Vec<&str> =
         digits.as_bytes().chunks(4).filter_map(|group| std::str::from_utf8(group).ok()).collect();
@@ -51,7 +51,7 @@ fn grouped(digits: &str) -> String {
 /// Eight groups of four digits.
 impl fmt::Display for Fingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&grouped(&hex::encode(&self.0[..16])))
+        f.write_str(&group_digits(&hex::encode(&self.0[..16])))
     }
 }
 

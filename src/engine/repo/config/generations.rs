@@ -43,7 +43,7 @@ pub(crate) fn newest(client: &Client) -> Result<Option<u32>, StoreError> {
 /// Reads generation `number` into `public`, after checking that it continues the known ones.
 pub(super) fn extend(client: &Client, number: u32, public: &mut PublicParams) -> Result<(), ConfigError> {
     let location = client.location();
-    let damaged = |what| ConfigError::Damaged { location: location.clone(), what };
+    let damaged = |reason| ConfigError::Damaged { location: location.clone(), reason };
     let decode =
         |body: &Bytes| decode(body, &public.signer).ok_or("its list of newer keys is damaged or forged");
     let read = spare::get_verified(client, &key_of(number)?, limits::CONFIG_MAX_BYTES, decode);
@@ -75,7 +75,7 @@ fn decode(body: &[u8], signer: &PublicKey) -> Option<Vec<KeyGeneration>> {
 
 /// The generations of this `number` that were published once, and that are now behind a delete marker in a versioned
 /// bucket.
-pub(crate) fn hidden(
+pub(crate) fn deleted_generations(
     client: &Client,
     signer: &PublicKey,
     number: u32,
@@ -85,7 +85,8 @@ pub(crate) fn hidden(
     // Credentials that cannot list old versions could not recover them either.
     for version in client.block_on(vault.versions(key.as_str())).unwrap_or_default() {
         let body = client.block_on(vault.get_version(&key, &version.id, limits::CONFIG_MAX_BYTES)).ok();
-        found.extend(body.filter(|_| !version.is_marker).and_then(|body| decode(&body, signer)?.pop()));
+        found
+            .extend(body.filter(|_| !version.is_delete_marker).and_then(|body| decode(&body, signer)?.pop()));
     }
     Ok(found)
 }

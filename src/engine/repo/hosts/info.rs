@@ -49,7 +49,7 @@ pub struct HostNotes {
     /// Objects that are damaged or not authorised.
     pub invalid: Vec<ObjectKey>,
     /// The number of notes that are listed but cannot be fetched.
-    pub unread: usize,
+    pub unreadable_count: usize,
     /// The object keys of all notes.
     pub listed: Vec<ObjectKey>,
 }
@@ -61,14 +61,14 @@ impl HostNotes {
         let listed = notes::list(client, None)?;
         let stored: HashSet<&str> = listed.iter().map(ObjectKey::as_str).collect();
         let mut valid: Vec<HostNote> = read_cache_file(repository, NOTES_FILE);
-        let before = valid.len();
+        let cached_count = valid.len();
         valid.retain(|note| stored.contains(note.key.as_str()));
-        let known: HashSet<&str> = valid.iter().map(|note| note.key.as_str()).collect();
-        let new: Vec<ObjectKey> =
-            listed.iter().filter(|key| !known.contains(key.as_str())).cloned().collect();
-        let read = notes::read(client, keyring, &new)?;
-        read.unread.iter().for_each(|why| repository.listener().warn(why));
-        if valid.len() != before || !read.notes.is_empty() {
+        let cached_keys: HashSet<&str> = valid.iter().map(|note| note.key.as_str()).collect();
+        let new_keys: Vec<ObjectKey> =
+            listed.iter().filter(|key| !cached_keys.contains(key.as_str())).cloned().collect();
+        let read = notes::read(client, keyring, &new_keys)?;
+        read.fetch_errors.iter().for_each(|why| repository.monitor().warn(why));
+        if valid.len() != cached_count || !read.notes.is_empty() {
             valid.extend(read.notes);
             write_cache_file(repository, NOTES_FILE, &valid);
         }
@@ -76,37 +76,40 @@ impl HostNotes {
             valid,
             invalid: read.invalid.into_iter().map(|(key, _)| key).collect(),
             listed,
-            unread: read.unread.len(),
+            unreadable_count: read.fetch_errors.len(),
         })
     }
 
     /// The keys of the objects that nobody needs any more.
     pub(crate) fn obsolete(&self, revoked: &BTreeSet<PublicKey>) -> Vec<ObjectKey> {
-        let spent = notes::partition_current(&self.valid, revoked).1.into_iter();
-        spent.flat_map(|note| ObjectKey::new(note.key.clone())).chain(self.invalid.iter().cloned()).collect()
+        let obsolete_notes = notes::partition_current(&self.valid, revoked).1.into_iter();
+        obsolete_notes
+            .flat_map(|note| ObjectKey::new(note.key.clone()))
+            .chain(self.invalid.iter().cloned())
+            .collect()
     }
 }
 
-/// Re-signs the current directives that were signed by one of the `leaving` keys, so that they stay valid after those
+/// Re-signs the current directives that were signed by one of the `removed_keys` keys, so that they stay valid after those
 /// keys are revoked. Returns them with their hosts.
 pub fn re_sign_directives(
     repository: &Repository,
-    leaving: &HashSet<PublicKey>,
+    removed_keys: &HashSet<PublicKey>,
     now: Timestamp,
 ) -> Result<Vec<(String, HostDirective)>, HostsError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let revoked = &epoch_store::newest_intact(client, keyring)?.revoked;
-    let (HostNotes { valid, mut listed, .. }, mut adopted) = (HostNotes::read(repository)?, Vec::new());
-    let theirs = notes::partition_current(&valid, revoked)
+    let (HostNotes { valid, mut listed, .. }, mut re_signed) = (HostNotes::read(repository)?, Vec::new());
+    let affected_notes = notes::partition_current(&valid, revoked)
         .0
         .into_iter()
-        .filter(|note| leaving.contains(&note.signer.public_key));
-    for (note, mark) in theirs.filter_map(|note| Some((note, note.body.directive()?))) {
+        .filter(|note| removed_keys.contains(&note.signer.public_key));
+    for (note, directive) in affected_notes.filter_map(|note| Some((note, note.body.directive()?))) {
         let key = notes::write(client, keyring, (&note.host, &listed), &note.body, now)?;
         listed.push(key);
-        adopted.push((note.host.clone(), mark.clone()));
+        re_signed.push((note.host.clone(), directive.clone()));
     }
-    Ok(adopted)
+    Ok(re_signed)
 }
 
 /// Updates the `snapshots` of each renamed host to its current name. Snapshots created after the old name was reused
@@ -122,8 +125,8 @@ pub fn follow_renames(
     }
     annotate_renames(repository, snapshots, revoked, |_| true)?;
     for snapshot in snapshots.iter_mut() {
-        let Some(new) = snapshot.renamed_to.take() else { continue };
-        snapshot.host = new;
+        let Some(new_name) = snapshot.renamed_to.take() else { continue };
+        snapshot.host = new_name;
         if let Some(machine) = &mut snapshot.machine {
             // The user has declared this to be the same machine. But each host name has its own sequence numbers, and
             // numbers are compared only if `since` is equal, so change it.
@@ -144,12 +147,13 @@ pub fn annotate_renames(
     mut is_wanted: impl FnMut((&str, &str)) -> bool,
 ) -> Result<(), HostsError> {
     let notes = HostNotes::read(repository)?;
-    let marks = notes::partition_current(&notes.valid, revoked)
+    let directives = notes::partition_current(&notes.valid, revoked)
         .0
         .into_iter()
         .filter_map(|note| Some((note, note.body.directive()?)));
-    let mut renames: Vec<_> =
-        marks.filter_map(|(note, mark)| Some((mark.time, &note.host, mark.renamed_to.as_ref()?))).collect();
+    let mut renames: Vec<_> = directives
+        .filter_map(|(note, mark)| Some((mark.time, &note.host, mark.renamed_to.as_ref()?)))
+        .collect();
     renames.sort();
     for (time, old, new) in renames.into_iter().filter(|(_, old, new)| is_wanted((old, new))) {
         let earlier = snapshots.iter_mut().filter(|one| one.current_host() == old && one.time <= time);
@@ -166,25 +170,25 @@ pub fn copy_notes(
     now: Timestamp,
 ) -> Result<bool, HostsError> {
     let revoked = &epoch_store::newest_intact(source.client(), source.keyring())?.revoked;
-    let (theirs, mut ours) = (HostNotes::read(source)?, HostNotes::read(target)?);
-    let here = notes::partition_current(&ours.valid, &BTreeSet::new()).0;
-    let wanted = notes::partition_current(&theirs.valid, revoked).0;
-    for note in wanted.into_iter().rev().filter(|note| hosts.contains(note.host.as_str())) {
-        let is_there = |one: &&HostNote| match (&one.body, &note.body) {
-            _ if one.host != note.host => false,
+    let (source_notes, mut target_notes) = (HostNotes::read(source)?, HostNotes::read(target)?);
+    let current_in_target = notes::partition_current(&target_notes.valid, &BTreeSet::new()).0;
+    let current_in_source = notes::partition_current(&source_notes.valid, revoked).0;
+    for note in current_in_source.into_iter().rev().filter(|note| hosts.contains(note.host.as_str())) {
+        let is_duplicate = |existing: &&HostNote| match (&existing.body, &note.body) {
+            _ if existing.host != note.host => false,
             (HostNoteBody::Mark(one), HostNoteBody::Mark(mark))
             | (HostNoteBody::MachineMark(one), HostNoteBody::MachineMark(mark)) => {
                 one.subject() == mark.subject() && one.time >= mark.time
             }
             (one, body) => one == body,
         };
-        if note.body != HostNoteBody::Unknown && !here.iter().any(is_there) {
-            let about = (note.host.as_str(), ours.listed.as_slice());
-            let key = notes::write(target.client(), target.keyring(), about, &note.body, now)?;
-            ours.listed.push(key);
+        if note.body != HostNoteBody::Unknown && !current_in_target.iter().any(is_duplicate) {
+            let host_and_keys = (note.host.as_str(), target_notes.listed.as_slice());
+            let key = notes::write(target.client(), target.keyring(), host_and_keys, &note.body, now)?;
+            target_notes.listed.push(key);
         }
     }
-    Ok(theirs.unread == 0)
+    Ok(source_notes.unreadable_count == 0)
 }
 
 /// The key slots, by name.
@@ -199,21 +203,21 @@ struct SlotInventory {
 impl SlotInventory {
     fn read(repository: &Repository) -> Result<Self, HostsError> {
         let (client, public) = (repository.client(), &repository.config().public);
-        let known: Self = read_cache_file(repository, SLOTS_FILE);
+        let cached: Self = read_cache_file(repository, SLOTS_FILE);
         let listed = client.list(KEYS_PREFIX)?;
         let keys = || listed.iter().map(|meta| meta.key.as_str());
-        let called_removed =
+        let claimed_removed =
             keys().filter_map(|key| key.strip_prefix(KEYS_PREFIX)?.strip_suffix(removal::SUFFIX));
-        let called_removed: Vec<&str> = called_removed.collect();
-        let removed = parallel::map(client.concurrency(called_removed.len()), &called_removed, |slot| {
-            let is_removed = known.removed.contains(*slot) || removal::is_removed(client, public, slot);
+        let claimed_removed: Vec<&str> = claimed_removed.collect();
+        let removed = parallel::map(client.concurrency(claimed_removed.len()), &claimed_removed, |slot| {
+            let is_removed = cached.removed.contains(*slot) || removal::is_removed(client, public, slot);
             is_removed.then(|| (*slot).to_owned())
         });
         let removed: BTreeSet<String> = removed.into_iter().flatten().collect();
         let names: Vec<&str> = keys().filter_map(slot_name).filter(|slot| !removed.contains(*slot)).collect();
         let present = parallel::try_map(client.concurrency(names.len()), &names, |slot| {
             let is_writer = SlotName::parse(slot).is_some_and(|name| name.role == Role::Writer);
-            let certificate = match known.present.get(*slot).cloned().flatten() {
+            let certificate = match cached.present.get(*slot).cloned().flatten() {
                 None if is_writer => match stored_certificate(client, public, slot) {
                     // `check` reports it.
                     Err(SlotError::Certificate { .. }) => None,
@@ -224,7 +228,7 @@ impl SlotInventory {
             Ok::<_, SlotError>(((*slot).to_owned(), certificate))
         })?;
         let slots = Self { present: present.into_iter().collect(), removed };
-        if slots != known {
+        if slots != cached {
             write_cache_file(repository, SLOTS_FILE, &slots);
         }
         Ok(slots)
@@ -232,15 +236,15 @@ impl SlotInventory {
 
     /// Whether `host` had its own key, `signer`, deliberately removed. A key shared by many hosts does not count.
     fn has_removed(&self, host: &str, signer: &Certificate, revoked: &BTreeSet<PublicKey>) -> bool {
-        let is_its = |slot: &String| {
+        let is_signer_slot = |slot: &String| {
             SlotName::parse(slot).is_some_and(|name| name.role == signer.role && name.label == signer.label)
         };
         let is_successor = |(slot, certificate): (&String, &Option<Certificate>)| match certificate {
             Some(certificate) => certificate.host == host,
-            None => is_its(slot) || SlotName::parse(slot).is_some_and(|name| name.label == host),
+            None => is_signer_slot(slot) || SlotName::parse(slot).is_some_and(|name| name.label == host),
         };
         (signer.host == host || signer.label == host)
-            && (revoked.contains(&signer.public_key) || self.removed.iter().any(is_its))
+            && (revoked.contains(&signer.public_key) || self.removed.iter().any(is_signer_slot))
             && !self.present.iter().any(is_successor)
     }
 }
@@ -265,47 +269,47 @@ impl HostRegistry {
 
     /// The hosts that have a writer's key or a note.
     pub(crate) fn hosts(&self) -> BTreeSet<String> {
-        let noted = self.notes.valid.iter().map(|note| &note.host);
-        self.writers().map(|certificate| &certificate.host).chain(noted).cloned().collect()
+        let hosts_with_notes = self.notes.valid.iter().map(|note| &note.host);
+        self.writers().map(|certificate| &certificate.host).chain(hosts_with_notes).cloned().collect()
     }
 
     /// `signers` has the hosts with snapshots, each with the signer of its newest.
-    pub(crate) fn members(
+    pub(crate) fn host_infos(
         &self,
         signers: &BTreeMap<&str, Option<&Certificate>>,
         revoked: &BTreeSet<PublicKey>,
     ) -> Vec<HostInfo> {
-        let mut members: BTreeMap<&str, HostInfo> =
+        let mut host_infos: BTreeMap<&str, HostInfo> =
             signers.keys().map(|host| (*host, HostInfo::default())).collect();
         for certificate in self.writers() {
-            let member = members.entry(&certificate.host).or_default();
-            member.key_since = member.key_since.max(Some(certificate.created));
+            let info = host_infos.entry(&certificate.host).or_default();
+            info.key_since = info.key_since.max(Some(certificate.created));
         }
         let mut reporters: BTreeMap<&str, &Certificate> = BTreeMap::new();
         for note in notes::partition_current(&self.notes.valid, revoked).0 {
             match &note.body {
                 HostNoteBody::Statement { jobs } => {
-                    let member = members.entry(&note.host).or_default();
-                    member.stated.get_or_insert(note.time);
+                    let info = host_infos.entry(&note.host).or_default();
+                    info.stated.get_or_insert(note.time);
                     reporters.entry(&note.host).or_insert(&note.signer);
                     for job in jobs {
-                        if member.duties.iter().all(|newer| newer.name != job.name) {
-                            member.duties.push(job.clone());
+                        if info.duties.iter().all(|newer| newer.name != job.name) {
+                            info.duties.push(job.clone());
                         }
                     }
                 }
                 HostNoteBody::Mark(mark) | HostNoteBody::MachineMark(mark) => {
-                    members.entry(&note.host).or_default().marks.push(mark.clone());
+                    host_infos.entry(&note.host).or_default().marks.push(mark.clone());
                 }
                 HostNoteBody::Unknown => {}
             }
         }
-        let complete = |(host, member): (&str, HostInfo)| {
+        let complete = |(host, info): (&str, HostInfo)| {
             let signer = signers.get(host).copied().flatten().or(reporters.get(host).copied());
-            let is_key_removed = member.key_since.is_none()
+            let is_key_removed = info.key_since.is_none()
                 && signer.is_some_and(|signer| self.slots.has_removed(host, signer, revoked));
-            HostInfo { host: host.to_owned(), is_key_removed, ..member }
+            HostInfo { host: host.to_owned(), is_key_removed, ..info }
         };
-        members.into_iter().map(complete).collect()
+        host_infos.into_iter().map(complete).collect()
     }
 }

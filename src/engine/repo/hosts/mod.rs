@@ -63,7 +63,7 @@ pub struct HostsOverview {
     /// tree nor sources.
     pub snapshots: Vec<Snapshot>,
     /// Every host with a writer's key, a note or a snapshot, by name.
-    pub members: Vec<HostInfo>,
+    pub hosts: Vec<HostInfo>,
     /// True if a snapshot is lost, and nobody has accepted that.
     pub has_loss: bool,
 }
@@ -78,13 +78,14 @@ pub fn overview(repository: &Repository, now: Timestamp) -> Result<HostsOverview
     let statuses = compute::with_listing(repository, || summaries.list(repository, registry.hosts(), now))?;
     let has_loss = statuses.unaccepted_losses().next().is_some();
     let revoked = statuses.visibility().epoch.revoked.clone();
-    let counts: Vec<bool> = statuses.stored().map(|(_, status)| status == SnapshotStatus::Visible).collect();
+    let is_visible: Vec<bool> =
+        statuses.stored().map(|(_, status)| status == SnapshotStatus::Visible).collect();
     let listed = statuses.into_listed();
     summaries.save(repository, &listed);
-    let visible = listed.into_iter().zip(counts).filter(|(_, counts)| *counts);
+    let visible = listed.into_iter().zip(is_visible).filter(|(_, is_visible)| *is_visible);
     let mut snapshots: Vec<Snapshot> = visible.filter_map(|(entry, _)| entry.snapshot.ok()).collect();
     machines::label_clones(snapshots.iter_mut());
-    Ok(HostsOverview { members: members_of(&registry, &snapshots, &revoked), snapshots, has_loss })
+    Ok(HostsOverview { hosts: host_infos(&registry, &snapshots, &revoked), snapshots, has_loss })
 }
 
 /// Whether this machine has an earlier [`overview`] to build on.
@@ -97,18 +98,18 @@ pub fn is_cached(repository: &Repository) -> bool {
 pub fn overview_of(repository: &Repository, snapshots: Vec<Snapshot>) -> Result<HostsOverview, HostsError> {
     let revoked = epoch_store::newest_intact(repository.client(), repository.keyring())?.revoked;
     Ok(HostsOverview {
-        members: members_of(&HostRegistry::read(repository)?, &snapshots, &revoked),
+        hosts: host_infos(&HostRegistry::read(repository)?, &snapshots, &revoked),
         snapshots,
         has_loss: false,
     })
 }
 
-fn members_of(
+fn host_infos(
     registry: &HostRegistry,
     snapshots: &[Snapshot],
     revoked: &BTreeSet<PublicKey>,
 ) -> Vec<HostInfo> {
     let signers: BTreeMap<&str, Option<&Certificate>> =
         snapshots.iter().map(|one| (one.host.as_str(), one.signer.as_ref())).collect();
-    registry.members(&signers, revoked)
+    registry.host_infos(&signers, revoked)
 }

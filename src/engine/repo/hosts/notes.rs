@@ -104,8 +104,8 @@ pub struct HostDirective {
 }
 
 impl HostDirective {
-    pub fn new(deed: HostAction, time: Timestamp) -> Self {
-        Self { deed, job: None, time, until: None, reason: None, machine: None, renamed_to: None }
+    pub fn new(action: HostAction, time: Timestamp) -> Self {
+        Self { deed: action, job: None, time, until: None, reason: None, machine: None, renamed_to: None }
     }
 
     /// The machine and job that it applies to. For each subject, the latest directive wins.
@@ -115,8 +115,12 @@ impl HostDirective {
 }
 
 impl HostNoteBody {
-    pub fn of(mark: HostDirective) -> Self {
-        if mark.machine.is_some() { HostNoteBody::MachineMark(mark) } else { HostNoteBody::Mark(mark) }
+    pub fn from_directive(directive: HostDirective) -> Self {
+        if directive.machine.is_some() {
+            HostNoteBody::MachineMark(directive)
+        } else {
+            HostNoteBody::Mark(directive)
+        }
     }
 
     pub fn directive(&self) -> Option<&HostDirective> {
@@ -141,11 +145,11 @@ pub struct HostNote {
 impl JobReport {
     /// Truncates the texts to the length that readers keep.
     pub fn truncated(mut self) -> Self {
-        let cut = |text: &mut String| *text = text.chars().take(TEXT_MAX_CHARS).collect();
-        cut(&mut self.name);
-        if let Some(trouble) = &mut self.trouble {
-            cut(&mut trouble.message);
-            trouble.suspicion.iter_mut().for_each(cut);
+        let truncate = |text: &mut String| *text = text.chars().take(TEXT_MAX_CHARS).collect();
+        truncate(&mut self.name);
+        if let Some(problem) = &mut self.trouble {
+            truncate(&mut problem.message);
+            problem.suspicion.iter_mut().for_each(truncate);
         }
         self
     }
@@ -180,11 +184,11 @@ pub fn write(
         keyring.require_host(host)?;
     }
     let folder = host_for_key(host);
-    let own = earlier
+    let host_keys = earlier
         .iter()
         .filter_map(|key| parse_key(key.as_str()))
         .filter(|(of, _)| of.eq_ignore_ascii_case(&folder));
-    let number = own.map(|(_, number)| number + 1).max().unwrap_or(1).min(NUMBER_MAX);
+    let number = host_keys.map(|(_, number)| number + 1).max().unwrap_or(1).min(NUMBER_MAX);
     let name = format!("{number:08}-{}", hex::encode(&random_bytes::<8>()));
     let key = evidence::key(HOSTS_PREFIX, &[&folder, &name])?;
     let new = NewEvidence {
@@ -204,7 +208,7 @@ pub(crate) struct LoadedNotes {
     /// Objects that are damaged, or whose signer is not authorised, with the reason.
     pub invalid: Vec<(ObjectKey, String)>,
     /// Errors for notes that could not be fetched, and may be intact.
-    pub unread: Vec<String>,
+    pub fetch_errors: Vec<String>,
 }
 
 /// Reads the notes `keys`. Those that have been deleted meanwhile are left out.
@@ -213,36 +217,36 @@ pub(crate) fn read(
     keyring: &Keyring,
     keys: &[ObjectKey],
 ) -> Result<LoadedNotes, EvidenceError> {
-    let found = parallel::map(client.concurrency(keys.len()), keys, |key| read_one(client, keyring, key));
-    let mut read = LoadedNotes::default();
-    for (key, found) in keys.iter().zip(found) {
-        match found {
-            Ok(note) => read.notes.push(note),
+    let results = parallel::map(client.concurrency(keys.len()), keys, |key| read_one(client, keyring, key));
+    let mut loaded = LoadedNotes::default();
+    for (key, result) in keys.iter().zip(results) {
+        match result {
+            Ok(note) => loaded.notes.push(note),
             Err(EvidenceError::NotFound { .. }) => {}
             Err(EvidenceError::Store { source, .. }) if source.affects_one_object() => {
-                read.unread.push(chain(&source))
+                loaded.fetch_errors.push(chain(&source))
             }
             // With keys from before a rotation, an intact note looks damaged.
             Err(error) if error.is_invalid_object() && keyring.require_newest_keys().is_err() => {}
-            Err(error) if error.is_invalid_object() => read.invalid.push((key.clone(), error.to_string())),
+            Err(error) if error.is_invalid_object() => loaded.invalid.push((key.clone(), error.to_string())),
             Err(error) => return Err(error),
         }
     }
-    Ok(read)
+    Ok(loaded)
 }
 
 fn read_one(client: &Client, keyring: &Keyring, key: &ObjectKey) -> Result<HostNote, EvidenceError> {
-    let found = evidence::get::<Value>(client, keyring, key)?;
-    let (host, number) = parse_key(&found.record.key).unwrap_or_default();
-    let mut body = HostNoteBody::deserialize(&found.record.body).unwrap_or(HostNoteBody::Unknown);
-    if body.directive().is_some() || !found.signer.allows_host(host) {
-        evidence::require_signer(&found, Role::Maintainer)?;
+    let verified = evidence::get::<Value>(client, keyring, key)?;
+    let (host, number) = parse_key(&verified.record.key).unwrap_or_default();
+    let mut body = HostNoteBody::deserialize(&verified.record.body).unwrap_or(HostNoteBody::Unknown);
+    if body.directive().is_some() || !verified.signer.allows_host(host) {
+        evidence::require_signer(&verified, Role::Maintainer)?;
     }
     if let HostNoteBody::Statement { jobs } = &mut body {
         *jobs = std::mem::take(jobs).into_iter().take(JOBS_MAX).map(JobReport::truncated).collect();
     }
     let (key, host) = (key.to_string(), host.to_owned());
-    Ok(HostNote { key, host, number, time: found.record.time, signer: found.signer, body })
+    Ok(HostNote { key, host, number, time: verified.record.time, signer: verified.signer, body })
 }
 
 /// Splits `notes` into those that are still in effect, newest first, and the obsolete ones.
@@ -252,14 +256,14 @@ pub fn partition_current<'a>(
 ) -> (Vec<&'a HostNote>, Vec<&'a HostNote>) {
     let mut notes: Vec<&HostNote> = notes.iter().collect();
     notes.sort_by_key(|note| std::cmp::Reverse((note.number, note.time, note.key.clone())));
-    let (mut stated, mut marked) = (HashSet::new(), HashSet::new());
+    let (mut seen_jobs, mut seen_subjects) = (HashSet::new(), HashSet::new());
     notes.into_iter().partition(|&note| match &note.body {
         _ if revoked.contains(&note.signer.public_key) => false,
         HostNoteBody::Statement { jobs } => {
-            jobs.iter().filter(|job| stated.insert((&note.host, &job.name))).count() > 0
+            jobs.iter().filter(|job| seen_jobs.insert((&note.host, &job.name))).count() > 0
         }
         HostNoteBody::Mark(mark) | HostNoteBody::MachineMark(mark) => {
-            marked.insert((&note.host, mark.subject()))
+            seen_subjects.insert((&note.host, mark.subject()))
         }
         HostNoteBody::Unknown => true,
     })

@@ -29,8 +29,8 @@ use crate::store::kind::ObjectKind;
 use crate::sys::parallel;
 
 pub(super) const FILE: &str = "snapshot-briefs";
-const PAGE_OBJECTS: usize = 1000;
-const WHOLE_LISTING_SECONDS: i64 = 86_400;
+const OBJECTS_PER_PAGE: usize = 1000;
+const FULL_LISTING_INTERVAL_SECONDS: i64 = 86_400;
 
 /// An object's size, and the second at which it was written.
 type ObjectStamp = (u64, i64);
@@ -80,15 +80,16 @@ impl SummaryCache {
         now: Timestamp,
     ) -> Result<Vec<StoredSnapshot>, SnapshotError> {
         let client = repository.client();
-        let count: usize = self.hosts.values().flatten().map(|(_, rows)| rows.len()).sum();
+        let cached_count: usize = self.hosts.values().flatten().map(|(_, rows)| rows.len()).sum();
         hosts.extend(self.hosts.keys().cloned());
-        let is_due =
-            !(0..WHOLE_LISTING_SECONDS).contains(&now.seconds.saturating_sub(self.listed_whole.seconds));
+        let is_full_listing_due = !(0..FULL_LISTING_INTERVAL_SECONDS)
+            .contains(&now.seconds.saturating_sub(self.listed_whole.seconds));
         let rounds = hosts.len().div_ceil(client.concurrency(hosts.len()).max(1));
-        let listed = if client.is_remote() && !is_due && rounds < count / PAGE_OBJECTS {
-            by_host(client, hosts)
+        let listed = if client.is_remote() && !is_full_listing_due && rounds < cached_count / OBJECTS_PER_PAGE
+        {
+            list_by_host(client, hosts)
         } else {
-            (self.listed_whole, self.is_changed) = (now, is_due);
+            (self.listed_whole, self.is_changed) = (now, is_full_listing_due);
             snapshot::spares::list(client, repository.keyring(), ObjectKind::Snapshot.prefix())
         };
         let listed = listed.map_err(SnapshotError::Store)?;
@@ -96,17 +97,17 @@ impl SummaryCache {
             Some((parse_key(meta.key.as_str())?.1, (meta.size, meta.modified.unwrap_or_default().seconds)))
         };
         self.stamps = listed.iter().filter_map(stamp).collect();
-        let mut earlier = Vec::with_capacity(count);
+        let mut cached = Vec::with_capacity(cached_count);
         for (host, groups) in std::mem::take(&mut self.hosts) {
-            for (shared, rows) in &groups {
-                let same = rows
+            for (common, rows) in &groups {
+                let unchanged = rows
                     .iter()
                     .filter(|CachedSnapshot((id, _, stamp), ..)| self.stamps.get(id) == Some(stamp));
-                earlier.extend(same.map(|row| row.to_listed(&host, shared)));
+                cached.extend(unchanged.map(|row| row.to_stored_snapshot(&host, common)));
             }
         }
-        self.is_changed |= earlier.len() != count || self.stamps.len() != count;
-        snapshot::read_listed(client, repository.keyring(), listed, earlier)
+        self.is_changed |= cached.len() != cached_count || self.stamps.len() != cached_count;
+        snapshot::read_listed(client, repository.keyring(), listed, cached)
     }
 
     /// Keeps the intact records among `listed` for the next time.
@@ -115,35 +116,36 @@ impl SummaryCache {
             return;
         }
         for entry in listed {
-            let (Ok(one), Some(stamp)) = (&entry.snapshot, self.stamps.get(&entry.id)) else { continue };
+            let (Ok(snapshot), Some(stamp)) = (&entry.snapshot, self.stamps.get(&entry.id)) else { continue };
             let row = CachedSnapshot(
                 (entry.id, entry.hash, *stamp),
-                (one.sequence, one.previous, one.parent, one.epoch),
-                (one.time, one.finished, one.faults, one.statistics.total_bytes),
-                one.machine.as_ref().map_or((None, 0), |one| {
+                (snapshot.sequence, snapshot.previous, snapshot.parent, snapshot.epoch),
+                (snapshot.time, snapshot.finished, snapshot.faults, snapshot.statistics.total_bytes),
+                snapshot.machine.as_ref().map_or((None, 0), |one| {
                     (one.sequence, one.tally.as_ref().map_or(0, |tally| tally.count))
                 }),
             );
-            let (groups, shared) = (self.hosts.entry(entry.host.clone()).or_default(), CommonFields::of(one));
-            match groups.iter_mut().rfind(|(other, _)| *other == shared) {
+            let (groups, common) =
+                (self.hosts.entry(entry.host.clone()).or_default(), CommonFields::of(snapshot));
+            match groups.iter_mut().rfind(|(other, _)| *other == common) {
                 Some((_, rows)) => rows.push(row),
-                None => groups.push((shared, vec![row])),
+                None => groups.push((common, vec![row])),
             }
         }
         write_cache_file(repository, FILE, &self);
     }
 }
 
-fn by_host(client: &Client, hosts: BTreeSet<String>) -> Result<Vec<ObjectMeta>, StoreError> {
-    let folders: Vec<String> =
+fn list_by_host(client: &Client, hosts: BTreeSet<String>) -> Result<Vec<ObjectMeta>, StoreError> {
+    let prefixes: Vec<String> =
         hosts.iter().map(|host| format!("{}{host}/", ObjectKind::Snapshot.prefix())).collect();
     let listed =
-        parallel::try_map(client.concurrency(folders.len()), &folders, |folder| client.list(folder))?;
+        parallel::try_map(client.concurrency(prefixes.len()), &prefixes, |folder| client.list(folder))?;
     Ok(listed.into_iter().flatten().collect())
 }
 
 impl CommonFields {
-    fn of(one: &Snapshot) -> Self {
+    fn of(snapshot: &Snapshot) -> Self {
         let mut record = Snapshot {
             root: RootChunks::default(),
             sources: Vec::new(),
@@ -153,7 +155,7 @@ impl CommonFields {
             origin: None,
             replaces: None,
             dating: DateClaims::default(),
-            ..CachedSnapshot::NONE.apply_to(one)
+            ..CachedSnapshot::EMPTY.apply_to(snapshot)
         };
         record.attachments.retain(|dump| dump.fault.is_some() || has_window(dump));
 
@@ -162,7 +164,7 @@ impl CommonFields {
 }
 
 impl CachedSnapshot {
-    const NONE: Self = {
+    const EMPTY: Self = {
         let time = Timestamp { seconds: 0, nanos: 0 };
         Self(
             (SnapshotId([0; 16]), ObjectHash([0; 32]), (0, 0)),
@@ -201,9 +203,9 @@ impl CachedSnapshot {
         }
     }
 
-    fn to_listed(&self, host: &str, shared: &CommonFields) -> StoredSnapshot {
+    fn to_stored_snapshot(&self, host: &str, common: &CommonFields) -> StoredSnapshot {
         let (id, hash, _) = self.0;
-        let snapshot = Snapshot { signer: shared.signer.clone(), ..self.apply_to(&shared.record) };
+        let snapshot = Snapshot { signer: common.signer.clone(), ..self.apply_to(&common.record) };
         StoredSnapshot { id, host: host.to_owned(), hash, snapshot: Ok(snapshot) }
     }
 }

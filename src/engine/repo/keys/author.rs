@@ -18,8 +18,8 @@ pub(crate) fn is_known(client: &Client, keyring: &Keyring, snapshot: &Snapshot) 
     let (Some(author), Ok(slots)) = (&snapshot.signer, list_slots(client)) else {
         return false;
     };
-    let is_authors = |name: &SlotName| name.role == author.role && name.label == author.label;
+    let is_author_slot = |name: &SlotName| name.role == author.role && name.label == author.label;
     author.public_key == keyring.signing_key().public()
         || slots.is_empty()
-        || slots.iter().filter_map(|slot| slot.parts.as_ref()).any(is_authors)
+        || slots.iter().filter_map(|slot| slot.parts.as_ref()).any(is_author_slot)
 }

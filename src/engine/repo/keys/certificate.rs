@@ -51,12 +51,12 @@ impl Certificate {
 
     /// This key's identity in the index, including the trust group of keys that rely on its packs.
     pub(crate) fn publisher(&self) -> Publisher {
-        let circle = match (self.role, &self.group) {
+        let trust_group = match (self.role, &self.group) {
             (Role::Restorer, _) => TrustGroup::ALL,
             (_, Some(group)) => TrustGroup::of_group(group),
             (_, None) => TrustGroup::ALONE,
         };
-        Publisher { key: self.public_key.0, trust_group: circle }
+        Publisher { key: self.public_key.0, trust_group }
     }
 
     pub fn sign(&self, root: &SigningKey) -> SignedCertificate {
@@ -78,7 +78,7 @@ pub struct SignedCertificate {
 
 thread_local! {
     /// The last verified certificate, with the key that verified it. All records of a host share one certificate.
-    static VERIFIED: RefCell<Option<(PublicKey, SignedCertificate)>> = const { RefCell::new(None) };
+    static LAST_VERIFIED: RefCell<Option<(PublicKey, SignedCertificate)>> = const { RefCell::new(None) };
 }
 
 impl SignedCertificate {
@@ -92,10 +92,11 @@ impl SignedCertificate {
             return Err(CertificateError::Malformed);
         }
         let signature = signature_from_text(&self.signature).ok_or(CertificateError::Malformed)?;
-        if !VERIFIED.with_borrow(|last| last.as_ref().is_some_and(|(by, one)| by == root && one == self)) {
+        if !LAST_VERIFIED.with_borrow(|last| last.as_ref().is_some_and(|(by, one)| by == root && one == self))
+        {
             root.verify(SIGN_CONTEXT, self.statement.as_bytes(), &signature)
                 .map_err(|_| CertificateError::Signature)?;
-            VERIFIED.set(Some((*root, self.clone())));
+            LAST_VERIFIED.set(Some((*root, self.clone())));
         }
         let certificate: Certificate =
             serde_json::from_str(&self.statement).map_err(|_| CertificateError::Malformed)?;

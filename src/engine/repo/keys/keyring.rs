@@ -31,48 +31,48 @@ pub struct Keyring {
     verified_certificate: Certificate,
     /// The public keys of `config`, which may have later generations than the slot.
     public: PublicParams,
-    signing: SigningKey,
-    root: Option<SigningKey>,
+    signing_key: SigningKey,
+    root_key: Option<SigningKey>,
     /// Newest generation first, because most objects are encrypted for that generation.
-    index: Vec<Identity>,
-    meta: Vec<Identity>,
-    data: Vec<Identity>,
+    index_identities: Vec<Identity>,
+    meta_identities: Vec<Identity>,
+    data_identities: Vec<Identity>,
 }
 
 impl Keyring {
     /// Checks the contents of a slot for consistency and against `config`.
     pub fn from_contents(contents: SlotContents, config: &Config, origin: &str) -> Result<Self, KeyError> {
-        let malformed = |what| KeyError::Malformed { slot: origin.into(), what };
+        let malformed = |reason| KeyError::Malformed { slot: origin.into(), reason };
         if let Some(what) = config.public.first_mismatch(&contents.public) {
-            return Err(KeyError::Disagrees { slot: origin.into(), what });
+            return Err(KeyError::ConfigMismatch { slot: origin.into(), field: what });
         }
-        let held = contents.keys.iter().map(|keys| keys.number);
-        if !held.eq(contents.public.generations.iter().map(|generation| generation.number)) {
+        let generation_numbers = contents.keys.iter().map(|keys| keys.number);
+        if !generation_numbers.eq(contents.public.generations.iter().map(|generation| generation.number)) {
             return Err(malformed("its key generations do not match its own list"));
         }
-        let halves = contents.keys.iter().zip(&contents.public.generations);
-        if !halves.clone().all(|(keys, generation)| keys.belong_to(generation)) {
+        let key_pairs = contents.keys.iter().zip(&contents.public.generations);
+        if !key_pairs.clone().all(|(keys, generation)| keys.belong_to(generation)) {
             return Err(malformed("its private keys do not match its public keys"));
         }
         if dedup_commitment(&contents.dedup_secret.0) != contents.public.commitment.0 {
             return Err(malformed("its dedup secret does not match the config"));
         }
-        let root = contents.root_seed.as_ref().map(|seed| SigningKey::from_seed(seed.0.clone()));
-        if root.as_ref().is_some_and(|root| root.public() != contents.public.signer) {
+        let root_key = contents.root_seed.as_ref().map(|seed| SigningKey::from_seed(seed.0.clone()));
+        if root_key.as_ref().is_some_and(|root| root.public() != contents.public.signer) {
             return Err(malformed("its root key is not the repository's"));
         }
-        if role_held(&contents) != Some(contents.role) {
+        if role_from_secrets(&contents) != Some(contents.role) {
             return Err(malformed("its contents do not match its role"));
         }
-        let signing = SigningKey::from_seed(contents.signing_seed.0.clone());
-        let statement = contents
+        let signing_key = SigningKey::from_seed(contents.signing_seed.0.clone());
+        let certificate = contents
             .certificate
             .verify(&config.public.signer, config.public.id)
             .map_err(|source| KeyError::Certificate { slot: origin.into(), source })?;
-        let fits = statement.public_key == signing.public()
-            && statement.recipient == contents.identity.as_ref().map(|field| field.0.to_recipient())
-            && statement.role == contents.role;
-        if !fits {
+        let certificate_matches = certificate.public_key == signing_key.public()
+            && certificate.recipient == contents.identity.as_ref().map(|field| field.0.to_recipient())
+            && certificate.role == contents.role;
+        if !certificate_matches {
             return Err(malformed("its certificate is for another key or role"));
         }
         let identities = |pick: fn(&GenerationKeys) -> Option<&IdentityField>| {
@@ -80,14 +80,14 @@ impl Keyring {
         };
         Ok(Self {
             origin: origin.into(),
-            index: identities(|keys| Some(&keys.index)),
-            meta: identities(|keys| keys.meta.as_ref()),
-            data: identities(|keys| keys.data.as_ref()),
+            index_identities: identities(|keys| Some(&keys.index)),
+            meta_identities: identities(|keys| keys.meta.as_ref()),
+            data_identities: identities(|keys| keys.data.as_ref()),
             public: config.public.clone(),
             contents,
-            verified_certificate: statement,
-            signing,
-            root,
+            verified_certificate: certificate,
+            signing_key,
+            root_key,
         })
     }
 
@@ -132,7 +132,7 @@ impl Keyring {
         if self.verified_certificate.allows_host(host) {
             return Ok(());
         }
-        Err(KeyError::Host {
+        Err(KeyError::WrongHost {
             slot: self.origin.clone(),
             allowed: self.verified_certificate.host.clone(),
             host: host.into(),
@@ -141,11 +141,11 @@ impl Keyring {
 
     /// Signs with the slot's own key for the purpose `context`; store the `certificate` with the signature.
     pub(crate) fn sign(&self, context: &str, message: &[u8]) -> [u8; SIGNATURE_LEN] {
-        self.signing.sign(context, message)
+        self.signing_key.sign(context, message)
     }
 
     pub fn signing_key(&self) -> &SigningKey {
-        &self.signing
+        &self.signing_key
     }
 
     /// The verified contents of the certificate of the slot's signing key.
@@ -184,52 +184,57 @@ impl Keyring {
 
     /// The recipient for new contents.
     pub(crate) fn data_recipient(&self) -> &Recipient {
-        &self.current().data
+        &self.current_generation().data
     }
 
     /// The recipient for new trees and snapshots.
     pub(crate) fn meta_recipient(&self) -> &Recipient {
-        &self.current().meta
+        &self.current_generation().meta
     }
 
     /// The recipient for new segments.
     pub(crate) fn index_recipient(&self) -> &Recipient {
-        &self.current().index
+        &self.current_generation().index
     }
 
-    fn current(&self) -> &KeyGeneration {
+    fn current_generation(&self) -> &KeyGeneration {
         // A config without a generation can neither be decoded nor created.
         self.public.generations.last().expect("a config has a generation")
     }
 
     /// Identities for segments, newest generation first. Every role has them.
     pub fn index_identities(&self) -> &[Identity] {
-        &self.index
+        &self.index_identities
     }
 
-    /// Identities for trees and snapshots; `doing` completes "… needs a maintainer slot".
-    pub fn meta_identities(&self, doing: &str) -> Result<&[Identity], KeyError> {
-        self.require_role(Role::Maintainer, doing).map(|()| self.meta.as_slice())
+    /// Identities for trees and snapshots; `operation` completes "… needs a maintainer slot".
+    pub fn meta_identities(&self, operation: &str) -> Result<&[Identity], KeyError> {
+        self.require_role(Role::Maintainer, operation).map(|()| self.meta_identities.as_slice())
     }
 
-    /// Identities for contents; `doing` completes "… needs a restorer slot".
-    pub fn data_identities(&self, doing: &str) -> Result<&[Identity], KeyError> {
-        self.require_role(Role::Restorer, doing).map(|()| self.data.as_slice())
+    /// Identities for contents; `operation` completes "… needs a restorer slot".
+    pub fn data_identities(&self, operation: &str) -> Result<&[Identity], KeyError> {
+        self.require_role(Role::Restorer, operation).map(|()| self.data_identities.as_slice())
     }
 
     /// The root key, which signs config and certificates.
-    pub(crate) fn root(&self, doing: &str) -> Result<&SigningKey, KeyError> {
-        self.require_role(Role::Restorer, doing)?;
+    pub(crate) fn root_key(&self, operation: &str) -> Result<&SigningKey, KeyError> {
+        self.require_role(Role::Restorer, operation)?;
         // `from_contents` rejects a restorer's slot without a root key.
-        Ok(self.root.as_ref().expect("a restorer has the root key"))
+        Ok(self.root_key.as_ref().expect("a restorer has the root key"))
     }
 
-    /// Fails if the slot's role is below `role`; `doing` begins the message, as in "reading old data".
-    pub fn require_role(&self, role: Role, doing: &str) -> Result<(), KeyError> {
+    /// Fails if the slot's role is below `role`; `operation` begins the message, as in "reading old data".
+    pub fn require_role(&self, role: Role, operation: &str) -> Result<(), KeyError> {
         if self.role() >= role {
             return Ok(());
         }
-        Err(KeyError::Role { slot: self.origin.clone(), have: self.role(), need: role, doing: doing.into() })
+        Err(KeyError::InsufficientRole {
+            slot: self.origin.clone(),
+            actual: self.role(),
+            required: role,
+            operation: operation.into(),
+        })
     }
 
     /// Fails if the slot lacks keys of the newest generation.
@@ -254,24 +259,24 @@ impl std::fmt::Debug for Keyring {
 
 impl GenerationKeys {
     fn belong_to(&self, generation: &KeyGeneration) -> bool {
-        let fits = |held: Option<&IdentityField>, recipient: &Recipient| {
-            held.is_none_or(|field| field.0.to_recipient() == *recipient)
+        let matches_recipient = |identity: Option<&IdentityField>, recipient: &Recipient| {
+            identity.is_none_or(|field| field.0.to_recipient() == *recipient)
         };
-        fits(Some(&self.index), &generation.index)
-            && fits(self.meta.as_ref(), &generation.meta)
-            && fits(self.data.as_ref(), &generation.data)
+        matches_recipient(Some(&self.index), &generation.index)
+            && matches_recipient(self.meta.as_ref(), &generation.meta)
+            && matches_recipient(self.data.as_ref(), &generation.data)
     }
 }
 
 /// The role that matches these secrets; `None` if they match none exactly.
-fn role_held(contents: &SlotContents) -> Option<Role> {
+fn role_from_secrets(contents: &SlotContents) -> Option<Role> {
     let count = |pick: fn(&GenerationKeys) -> bool| contents.keys.iter().filter(|keys| pick(keys)).count();
     let (meta, data) = (count(|keys| keys.meta.is_some()), count(|keys| keys.data.is_some()));
-    let all = contents.keys.len();
+    let generation_count = contents.keys.len();
     match (meta, data, contents.root_seed.is_some()) {
         (0, 0, false) => Some(Role::Writer),
-        (meta, 0, false) if meta == all => Some(Role::Maintainer),
-        (meta, data, true) if meta == all && data == all => Some(Role::Restorer),
+        (meta, 0, false) if meta == generation_count => Some(Role::Maintainer),
+        (meta, data, true) if meta == generation_count && data == generation_count => Some(Role::Restorer),
         _ => None,
     }
 }
@@ -334,7 +339,7 @@ mod tests {
                 }
                 assert_eq!(*keyring.chunk_key(kind).expose(), *restorer.chunk_key(kind).expose());
             }
-            assert_eq!(keyring.root("adding a slot").is_ok(), role == Role::Restorer);
+            assert_eq!(keyring.root_key("adding a slot").is_ok(), role == Role::Restorer);
             assert!(keyring.require_role(Role::Writer, "x").is_ok());
             // Keys that the slot must not have are not in its JSON text either.
             let json = keyring.contents().encode();
@@ -371,7 +376,7 @@ mod tests {
             Keyring::from_contents(contents.clone(), config, "slot-x").expect_err("a wrong slot")
         };
         let error = refuse(&contents, &other);
-        assert!(matches!(error, KeyError::Disagrees { .. }) && error.to_string().contains("slot-x"));
+        assert!(matches!(error, KeyError::ConfigMismatch { .. }) && error.to_string().contains("slot-x"));
         assert_eq!(error.kind(), ErrorKind::Damage);
 
         type Change = fn(&mut SlotContents);

@@ -86,14 +86,18 @@ fn rules_for(kind: ObjectKind) -> &'static [GrantRule] {
 /// The permissions of `role`; `host` matters only for a writer.
 pub fn grants(role: Role, host: &str) -> Vec<ObjectGrant> {
     let host = host_for_key(host);
-    let grant = |&(_, name, act): &(Role, &'static str, ObjectAction)| {
-        let of_kind = |kind: &ObjectKind| {
-            let own = rules_for(*kind).iter().filter(move |right| (right.0, right.1) == (role, name));
-            let keys = own.map(|(.., rest)| format!("{}{}", kind.prefix(), rest.replace("HOST", &host)));
+    let grant = |&(_, name, action): &(Role, &'static str, ObjectAction)| {
+        let patterns_for_kind = |kind: &ObjectKind| {
+            let rules = rules_for(*kind).iter().filter(move |rule| (rule.0, rule.1) == (role, name));
+            let keys = rules.map(|(.., rest)| format!("{}{}", kind.prefix(), rest.replace("HOST", &host)));
             let sidecars = keys.clone().filter(|_| role == Writer && kind.properties().sidecar.is_some());
             keys.chain(sidecars.map(|key| format!("{}{key}", sidecar::PREFIX))).collect::<Vec<_>>()
         };
-        ObjectGrant { name, action: act, keys: ObjectKind::ALL.iter().flat_map(of_kind).collect() }
+        ObjectGrant {
+            name,
+            action,
+            key_patterns: ObjectKind::ALL.iter().flat_map(patterns_for_kind).collect(),
+        }
     };
     GRANTS.iter().filter(|grant| grant.0 == role).map(grant).collect()
 }

@@ -54,9 +54,9 @@ impl RevokeError {
 
 /// Fails if the key in `keyring` was removed; returns the newest epoch record.
 pub fn ensure_not_revoked(client: &Client, keyring: &Keyring) -> Result<Epoch, RevokeError> {
-    let own = keyring.signing_key().public();
+    let own_key = keyring.signing_key().public();
     let epoch = epoch_store::newest_intact(client, keyring)?;
-    if epoch.removed_keys().any(|key| *key == own) { Err(RevokeError::Revoked) } else { Ok(epoch) }
+    if epoch.removed_keys().any(|key| *key == own_key) { Err(RevokeError::Revoked) } else { Ok(epoch) }
 }
 
 /// Revokes `keys`, resuming any interrupted attempt. Returns how many of their snapshots remain valid.
@@ -67,11 +67,11 @@ pub fn revoke(
     keys: &HashSet<PublicKey>,
     now: Timestamp,
 ) -> Result<usize, RevokeError> {
-    let mut kept = 0;
+    let mut kept_count = 0;
     for _ in 0..ATTEMPTS_MAX {
         let newest = epoch_store::newest_decided(client, keyring)?;
         if keys.is_subset(&newest.epoch.revoked.iter().copied().collect()) {
-            return Ok(kept);
+            return Ok(kept_count);
         }
         if !config.has_exclusive_create() && newest.epoch.next_step() != PruneStep::Condemn {
             return Err(RevokeError::Busy { machine: newest.epoch.host });
@@ -80,10 +80,10 @@ pub fn revoke(
         let epoch = epoch_store::successor(&newest, &newest.epoch.host, now);
         let epoch = if keys.is_subset(&newest.epoch.removed_keys().copied().collect()) {
             let ledger = epoch_store::read_ledger(client, &newest.epoch)?;
-            let signed = signed_by(client, keyring, &newest.epoch, &ledger)?;
-            kept = signed.len();
-            let all = ledger.iter().chain(&signed).map(|id| id.0).collect();
-            epoch.revoke(epoch_store::write_list(client, newest.next, all)?)
+            let signed = signed_by_removed_keys(client, keyring, &newest.epoch, &ledger)?;
+            kept_count = signed.len();
+            let ledger_ids = ledger.iter().chain(&signed).map(|id| id.0).collect();
+            epoch.revoke(epoch_store::write_list(client, newest.next_number, ledger_ids)?)
         } else {
             epoch.begin_revocation(keys)
         };
@@ -109,9 +109,11 @@ pub fn accept_snapshots(
         if !is_safe && newest.epoch.next_step() != PruneStep::Condemn {
             return Err(RevokeError::Busy { machine: newest.epoch.host });
         }
-        let in_time = snapshots.iter().filter(|one| one.epoch >= newest.epoch.settled).map(|one| one.id);
-        let all = epoch_store::read_ledger(client, &newest.epoch)?.into_iter().chain(in_time);
-        let ledger = Some(epoch_store::write_list(client, newest.next, all.map(|id| id.0).collect())?);
+        let unsettled_ids =
+            snapshots.iter().filter(|one| one.epoch >= newest.epoch.settled).map(|one| one.id);
+        let ledger_ids = epoch_store::read_ledger(client, &newest.epoch)?.into_iter().chain(unsettled_ids);
+        let ledger =
+            Some(epoch_store::write_list(client, newest.next_number, ledger_ids.map(|id| id.0).collect())?);
         let epoch = Epoch { ledger, ..epoch_store::successor(&newest, &newest.epoch.host, now) };
         if epoch_store::write(client, keyring, &epoch)? {
             return Ok(());
@@ -121,7 +123,7 @@ pub fn accept_snapshots(
 }
 
 /// Snapshots of the keys that are being removed, except those that are void.
-fn signed_by(
+fn signed_by_removed_keys(
     client: &Client,
     keyring: &Keyring,
     epoch: &Epoch,
@@ -130,9 +132,9 @@ fn signed_by(
     let mut signed = Vec::new();
     for entry in listing::list_all(client, keyring)? {
         let Ok(snapshot) = entry.snapshot else { continue };
-        let is_theirs =
+        let has_removed_signer =
             snapshot.signer.as_ref().is_some_and(|signer| epoch.closing.contains(&signer.public_key));
-        if is_theirs && (snapshot.epoch >= epoch.settled || ledger.contains(&snapshot.id)) {
+        if has_removed_signer && (snapshot.epoch >= epoch.settled || ledger.contains(&snapshot.id)) {
             signed.push(snapshot.id);
         }
     }

@@ -37,7 +37,7 @@ pub fn rotate(
     keyring: &Keyring,
     revoked: &HashSet<PublicKey>,
 ) -> Result<KeyRotation, SlotError> {
-    let root = keyring.root("rotating the keys")?;
+    let root = keyring.root_key("rotating the keys")?;
     keyring.require_newest_keys()?;
     let number = config.public.generations.len() as u32 + 1;
     if number as usize > GENERATIONS_MAX {
@@ -49,15 +49,16 @@ pub fn rotate(
     ensure_generation_unused(client, keyring, number)?;
     let mut keys: Vec<GenerationKeys> = keyring.contents().keys.clone();
     keys.push(GenerationKeys::generate(number));
-    let all: Option<Vec<KeyGeneration>> = keys.iter().map(GenerationKeys::recipients).collect();
+    let public_generations: Option<Vec<KeyGeneration>> =
+        keys.iter().map(GenerationKeys::recipients).collect();
     // `require_newest_keys` and the restorer's role ensure that no private key is missing.
-    let all = all.expect("a restorer has all keys");
-    let newest = &all[all.len() - 1];
+    let public_generations = public_generations.expect("a restorer has all keys");
+    let newest = &public_generations[public_generations.len() - 1];
     let holders = slots_to_rekey(client, config, keyring, revoked)?;
     for (slot, certificate) in &holders {
         rekey_slot(client, slot, certificate, &keys, newest)?;
     }
-    if !generations::add(client, root, &all).map_err(store_error)? {
+    if !generations::add(client, root, &public_generations).map_err(store_error)? {
         return Err(SlotError::ConcurrentRotation);
     }
     delete_outdated(client, newest)?;
@@ -67,7 +68,9 @@ pub fn rotate(
 /// Fails if this slot has received keys for generation `number` before. Reusing the number would make the data
 /// encrypted with those keys unreadable.
 fn ensure_generation_unused(client: &Client, keyring: &Keyring, number: u32) -> Result<(), SlotError> {
-    for generation in generations::hidden(client, keyring.signer(), number).map_err(store_error)? {
+    for generation in
+        generations::deleted_generations(client, keyring.signer(), number).map_err(store_error)?
+    {
         let key = rotated_keys_key(keyring.origin(), &generation)?;
         if client.stat(&key).is_ok() || client.deleted_at(&key).is_some() {
             return Err(SlotError::HiddenRotation);
@@ -84,15 +87,15 @@ fn slots_to_rekey(
     revoked: &HashSet<PublicKey>,
 ) -> Result<Vec<(String, Certificate)>, SlotError> {
     legacy::certify_own_slot(client, keyring, config)?;
-    let (mut holders, mut too_old) = (Vec::new(), Vec::new());
+    let (mut holders, mut legacy_slots) = (Vec::new(), Vec::new());
     for slot in list_slots(client)? {
         match legacy::certificate(client, config, &slot.name)? {
             Some(certificate) if revoked.contains(&certificate.public_key) => {}
             Some(certificate) if certificate.recipient.is_some() => holders.push((slot.name, certificate)),
-            _ => too_old.push(slot.name),
+            _ => legacy_slots.push(slot.name),
         }
     }
-    if too_old.is_empty() { Ok(holders) } else { Err(SlotError::LegacySlots { slots: too_old }) }
+    if legacy_slots.is_empty() { Ok(holders) } else { Err(SlotError::LegacySlots { slots: legacy_slots }) }
 }
 
 /// Whether `slot` lacks the keys of the last rotation. A slot created after the rotation already contains them.
@@ -109,7 +112,7 @@ pub(crate) fn missed_rotation(
 }
 
 /// Gives `slot` the newest keys, unless it has them: a rotation skips a slot that is missing.
-pub(crate) fn catch_up(
+pub(crate) fn ensure_newest_keys(
     client: &Client,
     public: &PublicParams,
     keyring: &Keyring,
@@ -131,7 +134,7 @@ fn rekey_slot(
     keys: &[GenerationKeys],
     newest: &KeyGeneration,
 ) -> Result<(), SlotError> {
-    let keys = keys.iter().map(|keys| keys.of_role(certificate.role)).collect();
+    let keys = keys.iter().map(|keys| keys.for_role(certificate.role)).collect();
     let recipient =
         certificate.recipient.as_ref().ok_or_else(|| SlotError::LegacySlots { slots: vec![slot.into()] })?;
     let sealed = sealed::seal(recipient, &RotatedKeys { keys }.encode())
@@ -153,9 +156,9 @@ fn delete_outdated(client: &Client, newest: &KeyGeneration) -> Result<(), SlotEr
 
 /// True if `key` names a slot's key file from a rotation other than `newest`.
 pub(crate) fn is_outdated(key: &str, newest: &KeyGeneration) -> bool {
-    let own = rotated_keys_key("", newest);
+    let newest_key = rotated_keys_key("", newest);
     is_rotated_keys_file(key)
-        && own.is_ok_and(|own| !key.ends_with(own.as_str().trim_start_matches(KEYS_PREFIX)))
+        && newest_key.is_ok_and(|own| !key.ends_with(own.as_str().trim_start_matches(KEYS_PREFIX)))
 }
 
 fn store_error(source: StoreError) -> SlotError {

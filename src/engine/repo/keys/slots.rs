@@ -76,7 +76,7 @@ pub fn list_slots(client: &Client) -> Result<Vec<SlotInfo>, SlotError> {
 }
 
 /// The key of the slot `name`.
-pub(crate) fn name_of(name: &str) -> String {
+pub(crate) fn slot_key_string(name: &str) -> String {
     format!("{KEYS_PREFIX}{name}{SUFFIX}")
 }
 
@@ -93,8 +93,8 @@ pub fn slot_name(key: &str) -> Option<&str> {
 /// Whether `key`, which has only its redundant copy in `listed`, belongs to a deliberately removed slot. The last
 /// restorer slot cannot be removed, so if no restorer slot is left, the slot is assumed lost instead.
 pub(crate) fn is_removed(key: &str, listed: &HashSet<&str>) -> bool {
-    let is_gone = owner_of(key).is_some_and(|slot| !listed.contains(&*name_of(slot)));
-    is_gone && listed.iter().any(|key| is_restorer_slot(key))
+    let is_slot_missing = owner_of(key).is_some_and(|slot| !listed.contains(&*slot_key_string(slot)));
+    is_slot_missing && listed.iter().any(|key| is_restorer_slot(key))
 }
 
 fn is_restorer_slot(key: &str) -> bool {
@@ -115,17 +115,17 @@ pub fn find_slot(client: &Client, text: &str) -> Result<SlotInfo, SlotError> {
     if let Some(slot) = slots.iter().find(|slot| slot.name == text) {
         return Ok(slot.clone());
     }
-    let means = |slot: &&SlotInfo| {
+    let matches_text = |slot: &&SlotInfo| {
         slot.parts.as_ref().is_some_and(|parts| {
             parts.label == text || slot.name.rsplit('-').next().is_some_and(|digits| digits == text)
         })
     };
-    let mut found = slots.iter().filter(means);
+    let mut found = slots.iter().filter(matches_text);
     match (found.next(), found.next()) {
         (Some(slot), None) => Ok(slot.clone()),
         (None, _) => Err(SlotError::NoSuchSlot { name: text.into(), location: client.location() }),
         (Some(_), Some(_)) => {
-            let names = slots.iter().filter(means).map(|slot| slot.name.clone()).collect();
+            let names = slots.iter().filter(matches_text).map(|slot| slot.name.clone()).collect();
             Err(SlotError::Ambiguous { text: text.into(), names })
         }
     }
@@ -136,10 +136,10 @@ pub fn create_slot(
     client: &Client,
     keyring: &Keyring,
     recipient: &SlotRecipient,
-    new: &NewSlot<'_>,
+    new_slot: &NewSlot<'_>,
     prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<SlotName, SlotError> {
-    let contents = keyring.contents_for(new)?;
+    let contents = keyring.contents_for(new_slot)?;
     write_slot(client, &contents, recipient, prompts)
 }
 
@@ -148,28 +148,31 @@ pub fn create_slot(
 pub fn create_unlocked(
     client: &Client,
     keyring: &Keyring,
-    new: &NewSlot<'_>,
+    new_slot: &NewSlot<'_>,
     prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<(SlotName, SlotContents), SlotError> {
-    let contents = keyring.contents_for(new)?;
+    let contents = keyring.contents_for(new_slot)?;
     let recipient = SlotRecipient::X25519(contents.own_identity().to_recipient());
     Ok((write_slot(client, &contents, &recipient, prompts)?, contents))
 }
 
-/// Re-encrypts the keyring's own slot for `recipient`, then deletes the slot `old`. Open to any role.
+/// Re-encrypts the keyring's own slot for `recipient`, then deletes the slot `old_slot`. Open to any role.
 pub fn change_recipient(
     client: &Client,
     keyring: &Keyring,
-    old: &str,
+    old_slot: &str,
     recipient: &SlotRecipient,
     prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<SlotName, SlotError> {
     let name = write_slot(client, &keyring.completed_contents(), recipient, prompts)?;
-    let remains =
-        |source| SlotError::OldRemains { old: old.into(), new: name.to_string(), source: Box::new(source) };
-    removal::write_record(client, keyring, old)?;
-    spare::delete(client, &slot_key(old)?).map_err(remains)?;
-    delete_companions(client, old).map_err(remains)?;
+    let old_remains_error = |source| SlotError::OldSlotNotDeleted {
+        old: old_slot.into(),
+        new: name.to_string(),
+        source: Box::new(source),
+    };
+    removal::write_record(client, keyring, old_slot)?;
+    spare::delete(client, &slot_key(old_slot)?).map_err(old_remains_error)?;
+    delete_companions(client, old_slot).map_err(old_remains_error)?;
     Ok(name)
 }
 
@@ -191,10 +194,10 @@ pub fn check_removable(client: &Client, keyring: &Keyring, names: &[String]) -> 
 /// Deletes a slot and its companion files.
 pub fn remove_slot(client: &Client, keyring: &Keyring, name: &str) -> Result<(), SlotError> {
     check_removable(client, keyring, &[name.to_owned()])?;
-    let failed = |source| SlotError::store(name, source);
+    let store_error = |source| SlotError::store(name, source);
     removal::write_record(client, keyring, name)?;
-    spare::delete(client, &slot_key(name)?).map_err(failed)?;
-    delete_companions(client, name).map_err(failed)
+    spare::delete(client, &slot_key(name)?).map_err(store_error)?;
+    delete_companions(client, name).map_err(store_error)
 }
 
 impl SlotName {
@@ -204,7 +207,7 @@ impl SlotName {
 }
 
 pub(in crate::repo) fn slot_key(name: &str) -> Result<ObjectKey, SlotError> {
-    ObjectKey::new(name_of(name)).map_err(|source| SlotError::store(name, source))
+    ObjectKey::new(slot_key_string(name)).map_err(|source| SlotError::store(name, source))
 }
 
 fn write_slot(
@@ -213,7 +216,7 @@ fn write_slot(
     recipient: &SlotRecipient,
     prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<SlotName, SlotError> {
-    write_named(client, SlotName::fresh(contents.role, &contents.label), contents, recipient, prompts)
+    write_named(client, SlotName::generate(contents.role, &contents.label), contents, recipient, prompts)
 }
 
 fn write_named(
@@ -333,17 +336,17 @@ mod tests {
         let set = IdentitySet::passphrase(passphrase("x"));
         assert!(matches!(world.open(&set), Err(SlotError::NoSlots { .. })));
         world.add_identity(Role::Writer, "web1");
-        assert!(matches!(world.open(&set), Err(SlotError::NoPassphraseSlot { slots: 1, .. })));
+        assert!(matches!(world.open(&set), Err(SlotError::NoPassphraseSlot { slot_count: 1, .. })));
         world.add(Role::Restorer, "owner", &to_passphrase("correct horse"));
         let error = world.open(&set).unwrap_err();
         assert!(error.to_string().starts_with("wrong passphrase"), "{error}");
         assert_eq!(error.kind(), ErrorKind::Key);
         let mut stranger = IdentitySet::identity(Identity::generate());
         let error = world.open(&stranger).unwrap_err();
-        assert!(matches!(error, SlotError::NothingOpens { slots: 2, .. }), "{error}");
+        assert!(matches!(error, SlotError::NoMatchingSlot { slot_count: 2, .. }), "{error}");
         assert_eq!(error.kind(), ErrorKind::Key);
         stranger.add(set);
-        assert!(matches!(world.open(&stranger), Err(SlotError::NeitherOpens { slots: 2, .. })));
+        assert!(matches!(world.open(&stranger), Err(SlotError::NeitherOpens { slot_count: 2, .. })));
         assert_eq!(world.open(&IdentitySet::default()).unwrap_err().kind(), ErrorKind::Key);
     }
 
@@ -379,7 +382,7 @@ mod tests {
         ours.client.create(&key(&name), sealed).unwrap();
         let set = IdentitySet::identity(identity);
         let error = ours.open(&set).unwrap_err();
-        assert!(matches!(error, SlotError::Key(KeyError::Disagrees { .. })), "{error}");
+        assert!(matches!(error, SlotError::Key(KeyError::ConfigMismatch { .. })), "{error}");
         assert!(error.to_string().contains(&name) && error.to_string().contains("config"));
         assert_eq!(error.kind(), ErrorKind::Damage);
         let own = ours.add(Role::Writer, "web1", &recipient);

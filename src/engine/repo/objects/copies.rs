@@ -36,8 +36,8 @@ use crate::store::sidecar::file::Sidecar;
 /// The result of verifying one copy of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CopyValidity {
-    Good,
-    Bad,
+    Valid,
+    Invalid,
     /// The copy cannot be verified, at least not with this key slot.
     Unknown,
 }
@@ -59,61 +59,61 @@ pub(crate) fn slice(key: &ObjectKey, body: &Bytes, range: Range<u64>) -> Result<
 /// Verifies `body` as the contents of `key`; a pack is compared with its row in the index.
 pub(crate) fn verify_copy(
     keyring: &Keyring,
-    packs: &dyn Fn(&PackName) -> Option<PackRow>,
+    find_pack_row: &dyn Fn(&PackName) -> Option<PackRow>,
     key: &ObjectKey,
     body: &Bytes,
 ) -> CopyValidity {
-    let of = |good: bool| if good { CopyValidity::Good } else { CopyValidity::Bad };
+    let validity = |is_valid: bool| if is_valid { CopyValidity::Valid } else { CopyValidity::Invalid };
     let text = key.as_str();
     if let Some(Ok(original)) = spare::original_of(text).map(ObjectKey::new) {
-        return of(spare::decode(&original, body).is_some());
+        return validity(spare::decode(&original, body).is_some());
     }
     match key.kind() {
-        ObjectKind::Config => of(Config::decode(body, "a copy").is_ok()),
+        ObjectKind::Config => validity(Config::decode(body, "a copy").is_ok()),
         ObjectKind::Generation | ObjectKind::Slot => {
-            companions::is_valid(keyring, text, body).map_or(CopyValidity::Unknown, of)
+            companions::is_valid(keyring, text, body).map_or(CopyValidity::Unknown, validity)
         }
-        ObjectKind::Epoch => of(epoch_store::is_valid(keyring, text, body)),
-        ObjectKind::Decision => of(decisions::decode(keyring, key, body).is_ok()),
+        ObjectKind::Epoch => validity(epoch_store::is_valid(keyring, text, body)),
+        ObjectKind::Decision => validity(decisions::decode(keyring, key, body).is_ok()),
         ObjectKind::Segment if segment_name(text).is_none() => CopyValidity::Unknown,
         ObjectKind::Segment => {
             let segment = decode_segment(keyring.index_identities(), body);
-            of(segment.is_ok_and(|segment| verify_segment(keyring, &segment).is_ok()))
+            validity(segment.is_ok_and(|segment| verify_segment(keyring, &segment).is_ok()))
         }
         ObjectKind::Snapshot => {
             match snapshot::parse_key(text).map(|(host, id)| snapshot::decode(keyring, host, &id, body)) {
-                None | Some(Err(SnapshotError::Key(_) | SnapshotError::Unchecked { .. })) => {
+                None | Some(Err(SnapshotError::Key(_) | SnapshotError::KeyTooOld { .. })) => {
                     CopyValidity::Unknown
                 }
-                Some(decoded) => of(decoded.is_ok()),
+                Some(decoded) => validity(decoded.is_ok()),
             }
         }
         ObjectKind::Evidence | ObjectKind::Runbook | ObjectKind::HostNote => {
             match evidence::verify(keyring, key, body) {
-                Ok(()) => CopyValidity::Good,
+                Ok(()) => CopyValidity::Valid,
                 Err(EvidenceError::Key(_)) => CopyValidity::Unknown,
-                Err(_) => CopyValidity::Bad,
+                Err(_) => CopyValidity::Invalid,
             }
         }
         ObjectKind::Log => {
             let Some(stored) = WalObject::parse(key) else { return CopyValidity::Unknown };
             match keyring.require_newest_keys().and_then(|()| object::identities(keyring, stored.file)) {
-                Ok(identities) => of(object::open(keyring, identities, key, body).is_ok()),
+                Ok(identities) => validity(object::open(keyring, identities, key, body).is_ok()),
                 Err(_) => CopyValidity::Unknown,
             }
         }
         ObjectKind::Pack => {
-            let Some(row) = pack_name(text).and_then(|name| packs(&name)) else {
+            let Some(row) = pack_name(text).and_then(|name| find_pack_row(&name)) else {
                 return CopyValidity::Unknown;
             };
             verified_directory(keyring, &row, key, body)
-                .map_or(CopyValidity::Unknown, |found| of(found.is_some()))
+                .map_or(CopyValidity::Unknown, |found| validity(found.is_some()))
         }
         ObjectKind::Parity if sidecar::object_of(key).is_none() => CopyValidity::Unknown,
-        ObjectKind::Parity => of(Sidecar::parse(body).is_some_and(|side| side.is_intact())),
+        ObjectKind::Parity => validity(Sidecar::parse(body).is_some_and(|side| side.is_intact())),
         ObjectKind::Session if session::parse_session_key(text).is_some() => {
             let decoded = record::decode::<SessionRecord>(keyring, session::SESSION_CONTEXT, body);
-            of(decoded.is_ok_and(|(record, _)| text.ends_with(&record.id.to_string())))
+            validity(decoded.is_ok_and(|(record, _)| text.ends_with(&record.id.to_string())))
         }
         ObjectKind::Session
         | ObjectKind::Probe
@@ -134,11 +134,11 @@ pub(crate) fn compare_spare(
     let validity = |body: &Bytes| verify_copy(keyring, &|_| None, key, body);
     Ok(match spare::compare(client, key)? {
         SparePairState::NoSpare(body) | SparePairState::SpareDamaged(body)
-            if validity(&body) == CopyValidity::Bad =>
+            if validity(&body) == CopyValidity::Invalid =>
         {
             SparePairState::Lost
         }
-        SparePairState::Disputed(body) if validity(&body) == CopyValidity::Good => {
+        SparePairState::Disputed(body) if validity(&body) == CopyValidity::Valid => {
             SparePairState::SpareDamaged(body)
         }
         SparePairState::Disputed(_) => SparePairState::Lost,
@@ -149,13 +149,17 @@ pub(crate) fn compare_spare(
 /// True if `keyring` belongs to the repository in `client`, whose config is lost: it verifies some object.
 pub fn key_matches_repository(client: &Client, keyring: &Keyring) -> Result<bool, StoreError> {
     /// Maximum number of objects tried in each folder.
-    const TRIED: usize = 64;
-    for folder in [layout::KEYS_PREFIX, ObjectKind::Snapshot.prefix(), ObjectKind::Segment.prefix()] {
-        let listed = client.list(folder)?;
+    const TRIED_OBJECTS_MAX: usize = 64;
+    for prefix in [layout::KEYS_PREFIX, ObjectKind::Snapshot.prefix(), ObjectKind::Segment.prefix()] {
+        let listed = client.list(prefix)?;
         // Skip redundant copies: they verify with any key, so they prove nothing.
-        for meta in listed.iter().filter(|meta| spare::original_of(meta.key.as_str()).is_none()).take(TRIED) {
+        for meta in listed
+            .iter()
+            .filter(|meta| spare::original_of(meta.key.as_str()).is_none())
+            .take(TRIED_OBJECTS_MAX)
+        {
             match client.get_bounded(&meta.key, limits::SEGMENT_MAX_BYTES) {
-                Ok(body) if verify_copy(keyring, &|_| None, &meta.key, &body) == CopyValidity::Good => {
+                Ok(body) if verify_copy(keyring, &|_| None, &meta.key, &body) == CopyValidity::Valid => {
                     return Ok(true);
                 }
                 Err(error) if !error.affects_one_object() => return Err(error),
@@ -182,7 +186,8 @@ pub(crate) fn verified_directory(
     }
     let mut fetch = |range| slice(key, body, range);
     let chunk_key = keyring.chunk_key(row.kind);
-    let is_right = |kind, id: &ChunkId, chunk: &[u8]| kind == row.kind && chunk_id(&chunk_key, chunk) == *id;
+    let matches_id =
+        |kind, id: &ChunkId, chunk: &[u8]| kind == row.kind && chunk_id(&chunk_key, chunk) == *id;
     let reader = PackReader::open(identities, row.sealed_len, fetch);
-    Ok(reader.and_then(|reader| reader.read_whole(&mut fetch, is_right)).ok())
+    Ok(reader.and_then(|reader| reader.verify_all_chunks(&mut fetch, matches_id)).ok())
 }

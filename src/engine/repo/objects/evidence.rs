@@ -36,7 +36,7 @@ pub const RUNBOOKS_PREFIX: &str = ObjectKind::Runbook.prefix();
 const SCHEMA: &str = "lifeboat.evidence/1";
 const SIGN_CONTEXT: &str = "evidence";
 /// Maximum invalid objects reported individually.
-const LISTED_MAX: usize = 3;
+const REPORTED_MAX: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EvidenceAudience {
@@ -76,7 +76,7 @@ pub enum EvidenceError {
         source: Box<StoreError>,
     },
     #[error("{key} already exists, written by somebody else")]
-    Taken { key: String },
+    AlreadyExists { key: String },
     #[error("there is no {key} in the repository")]
     NotFound { key: String },
     /// The key slot lacks the required role, or is for another host.
@@ -86,10 +86,12 @@ pub enum EvidenceError {
     #[error("{key} is not valid evidence: {what}")]
     Damaged { key: String, what: String },
     /// The signer's role does not allow this record.
-    #[error("{key} was signed by {label}, a {have} key slot, and is ignored: only a {need} may sign it")]
-    Signer { key: String, label: String, have: Role, need: Role },
-    #[error("{key} cannot be written: {what}")]
-    Encode { key: String, what: String },
+    #[error(
+        "{key} was signed by {label}, a {actual} key slot, and is ignored: only a {required} may sign it"
+    )]
+    Signer { key: String, label: String, actual: Role, required: Role },
+    #[error("{key} cannot be written: {reason}")]
+    Encode { key: String, reason: String },
 }
 
 impl EvidenceError {
@@ -99,7 +101,7 @@ impl EvidenceError {
             EvidenceError::Key(error) => error.kind(),
             EvidenceError::Damaged { .. } => ErrorKind::Damage,
             EvidenceError::Signer { .. } => ErrorKind::Key,
-            EvidenceError::Taken { .. } => ErrorKind::Busy,
+            EvidenceError::AlreadyExists { .. } => ErrorKind::Busy,
             EvidenceError::NotFound { .. } => ErrorKind::Usage,
             EvidenceError::Encode { .. } => ErrorKind::Failed,
         }
@@ -135,22 +137,22 @@ pub fn key(prefix: &str, segments: &[&str]) -> Result<ObjectKey, EvidenceError> 
 pub fn put<T: Serialize>(
     client: &Client,
     keyring: &Keyring,
-    new: &NewEvidence<'_>,
+    evidence: &NewEvidence<'_>,
     body: &T,
 ) -> Result<(), EvidenceError> {
-    keyring.require_host(new.host)?;
-    let name = new.key.as_str();
-    let object = Bytes::from(encode(keyring, new, body)?);
-    match client.create(new.key, object.clone()) {
+    keyring.require_host(evidence.host)?;
+    let name = evidence.key.as_str();
+    let object = Bytes::from(encode(keyring, evidence, body)?);
+    match client.create(evidence.key, object.clone()) {
         Ok(()) => Ok(()),
         Err(StoreError::AlreadyExists { .. }) => {
             // The existing object may be our own write, if the store's response was lost.
-            let is_ours = match client.get_bounded(new.key, limits::RECORD_MAX_BYTES) {
+            let is_ours = match client.get_bounded(evidence.key, limits::RECORD_MAX_BYTES) {
                 Ok(found) => found == object,
                 Err(StoreError::TooLarge { .. }) => false,
                 Err(source) => return Err(EvidenceError::store(name, "read", source)),
             };
-            if is_ours { Ok(()) } else { Err(EvidenceError::Taken { key: name.to_owned() }) }
+            if is_ours { Ok(()) } else { Err(EvidenceError::AlreadyExists { key: name.to_owned() }) }
         }
         Err(source) => Err(EvidenceError::store(name, "written", source)),
     }
@@ -159,23 +161,23 @@ pub fn put<T: Serialize>(
 /// The object: a signed record, compressed, padded and encrypted.
 fn encode<T: Serialize>(
     keyring: &Keyring,
-    new: &NewEvidence<'_>,
+    evidence: &NewEvidence<'_>,
     body: &T,
 ) -> Result<Vec<u8>, EvidenceError> {
-    let name = new.key.as_str();
+    let name = evidence.key.as_str();
     let record = EvidenceRecord {
         schema: SCHEMA.into(),
         key: name.into(),
-        host: new.host.into(),
-        time: new.time,
+        host: evidence.host.into(),
+        time: evidence.time,
         body,
     };
-    let recipient = match new.audience {
+    let recipient = match evidence.audience {
         EvidenceAudience::Everyone => keyring.index_recipient(),
         EvidenceAudience::Maintainers => keyring.meta_recipient(),
     };
     let sealed = record::seal(keyring, SIGN_CONTEXT, &record, recipient, limits::RECORD_MAX_BYTES / 2);
-    sealed.map_err(|error| EvidenceError::Encode { key: name.to_owned(), what: error.to_string() })
+    sealed.map_err(|error| EvidenceError::Encode { key: name.to_owned(), reason: error.to_string() })
 }
 
 /// The keys below `prefix`, such as `evidence/runs/`, in order.
@@ -195,16 +197,16 @@ pub fn names(client: &Client, prefix: &str) -> Result<Vec<String>, EvidenceError
     Ok(names)
 }
 
-/// Reads a record that must be signed by a key slot with at least the role `need`.
+/// Reads a record that must be signed by a key slot with at least the role `required`.
 pub fn get_trusted<T: DeserializeOwned>(
     client: &Client,
     keyring: &Keyring,
     key: &ObjectKey,
-    need: Role,
+    required: Role,
 ) -> Result<VerifiedEvidence<T>, EvidenceError> {
-    let found = get(client, keyring, key)?;
-    require_signer(&found, need)?;
-    Ok(found)
+    let verified = get(client, keyring, key)?;
+    require_signer(&verified, required)?;
+    Ok(verified)
 }
 
 /// Reads and verifies a record; if it is damaged, tries another replica.
@@ -238,18 +240,19 @@ pub(crate) fn verify(keyring: &Keyring, key: &ObjectKey, object: &[u8]) -> Resul
 }
 
 /// Reduces the messages about invalid objects to a few plus a count: anyone could store thousands.
-pub fn summarise_ignored(mut ignored: Vec<String>, place: &str) -> Vec<String> {
-    if let Some(more) = ignored.len().checked_sub(LISTED_MAX).filter(|more| *more > 1) {
-        ignored.truncate(LISTED_MAX);
-        ignored.push(format!("{more} more objects below {place} are not valid either"));
+pub fn summarise_ignored(mut ignored: Vec<String>, location: &str) -> Vec<String> {
+    if let Some(more) = ignored.len().checked_sub(REPORTED_MAX).filter(|more| *more > 1) {
+        ignored.truncate(REPORTED_MAX);
+        ignored.push(format!("{more} more objects below {location} are not valid either"));
     }
     ignored
 }
 
-/// Rejects a record whose signer's role is below `need`.
-pub(crate) fn require_signer<T>(found: &VerifiedEvidence<T>, need: Role) -> Result<(), EvidenceError> {
-    let (key, label, have) = (found.record.key.clone(), found.signer.label.clone(), found.signer.role);
-    if have >= need { Ok(()) } else { Err(EvidenceError::Signer { key, label, have, need }) }
+/// Rejects a record whose signer's role is below `required`.
+pub(crate) fn require_signer<T>(verified: &VerifiedEvidence<T>, required: Role) -> Result<(), EvidenceError> {
+    let (key, label, actual) =
+        (verified.record.key.clone(), verified.signer.label.clone(), verified.signer.role);
+    if actual >= required { Ok(()) } else { Err(EvidenceError::Signer { key, label, actual, required }) }
 }
 
 fn decode<T: DeserializeOwned>(
@@ -257,7 +260,7 @@ fn decode<T: DeserializeOwned>(
     key: &ObjectKey,
     object: &[u8],
 ) -> Result<VerifiedEvidence<T>, EvidenceError> {
-    let damaged = |what: String| EvidenceError::Damaged { key: key.to_string(), what };
+    let damaged = |reason: String| EvidenceError::Damaged { key: key.to_string(), what: reason };
     let open =
         |identities| record::unseal(keyring, SIGN_CONTEXT, object, identities, limits::RECORD_MAX_BYTES);
     let opened = match open(keyring.index_identities()) {
@@ -376,7 +379,10 @@ mod tests {
         let fixture = fixture();
         fixture.put(&fixture.owner, &run_key("claim"), EvidenceAudience::Everyone).unwrap();
         let error = fixture.put(&fixture.owner, &run_key("claim"), EvidenceAudience::Everyone).unwrap_err();
-        assert!(matches!(error, EvidenceError::Taken { .. }) && error.kind() == ErrorKind::Busy, "{error}");
+        assert!(
+            matches!(error, EvidenceError::AlreadyExists { .. }) && error.kind() == ErrorKind::Busy,
+            "{error}"
+        );
     }
 
     #[test]
@@ -421,7 +427,7 @@ mod tests {
         let error = get::<Value>(&fixture.client, &fixture.owner, &at).unwrap_err();
         assert!(matches!(error, EvidenceError::Damaged { .. }) && error.is_invalid_object(), "{error}");
         let error = fixture.put(&fixture.owner, &at, EvidenceAudience::Everyone).unwrap_err();
-        assert!(matches!(error, EvidenceError::Taken { .. }), "{error}");
+        assert!(matches!(error, EvidenceError::AlreadyExists { .. }), "{error}");
     }
 
     #[test]

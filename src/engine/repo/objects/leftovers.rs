@@ -23,23 +23,24 @@ pub(crate) fn leftovers(
 ) -> Result<BTreeSet<String>, DecisionError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let names: HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();
-    let mut left = spare::logical_keys(names.iter().copied());
-    left.retain(|name| *name != CONFIG_KEY && !names.contains(name));
-    let has = |prefix: &str| left.iter().any(|name| name.starts_with(prefix));
-    let newest = if has(epoch::PREFIX) { Some(epoch_store::newest_intact(client, keyring)?) } else { None };
+    let mut candidates = spare::logical_keys(names.iter().copied());
+    candidates.retain(|name| *name != CONFIG_KEY && !names.contains(name));
+    let has_prefix = |prefix: &str| candidates.iter().any(|name| name.starts_with(prefix));
+    let newest =
+        if has_prefix(epoch::PREFIX) { Some(epoch_store::newest_intact(client, keyring)?) } else { None };
     let mut obsolete: Vec<String> = Vec::new();
-    if has(layout::DECISIONS_PREFIX) {
+    if has_prefix(layout::DECISIONS_PREFIX) {
         let stored: HashSet<SnapshotId> =
             names.iter().filter_map(|name| snapshot::parse_key(name)).map(|(_, id)| id).collect();
         let decisions = Decisions::read(client, keyring)?;
         obsolete.extend(decisions.obsolete(&stored).iter().map(|one| decisions::name_of(&one.name)));
     }
     let removed = removal::leftover_objects(client, names.iter().copied());
-    left.retain(|name| {
+    candidates.retain(|name| {
         newest.as_ref().is_some_and(|newest| epoch_store::is_obsolete(name, newest))
             || obsolete.iter().any(|key| key == name)
             || removed.values().any(|keys| keys.contains(*name))
-            || rotate::is_outdated(name, repository.config().current())
+            || rotate::is_outdated(name, repository.config().current_generation())
     });
-    Ok(left.into_iter().map(str::to_owned).collect())
+    Ok(candidates.into_iter().map(str::to_owned).collect())
 }

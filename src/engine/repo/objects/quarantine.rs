@@ -30,10 +30,10 @@ pub fn save_body(repository: &Repository, key: &ObjectKey, body: &Bytes) -> Resu
     match repository.client().create(&name, body.clone()) {
         Ok(()) | Err(StoreError::AlreadyExists { .. }) => Ok(name.to_string()),
         Err(error @ (StoreError::Denied { .. } | StoreError::Full { .. })) => {
-            let (folder, leaf) = name.split();
-            let folder = repository.state_dir().join(folder);
-            let path = folder.join(leaf);
-            create_private_dir(&folder).and_then(|()| atomic_write(&path, body)).map_err(|_| error)?;
+            let (prefix, file_name) = name.split();
+            let dir = repository.state_dir().join(prefix);
+            let path = dir.join(file_name);
+            create_private_dir(&dir).and_then(|()| atomic_write(&path, body)).map_err(|_| error)?;
             Ok(path.display().to_string())
         }
         Err(error) => Err(error),

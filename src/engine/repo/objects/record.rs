@@ -28,7 +28,7 @@ struct RecordSignature {
 pub enum RecordError {
     /// Not two lines of JSON of the expected shape.
     #[error("it is not a signed record: {0}")]
-    Shape(&'static str),
+    Malformed(&'static str),
     #[error("it is damaged")]
     Json(#[source] serde_json::Error),
     /// The certificate is not valid in this repository.
@@ -52,11 +52,11 @@ pub(crate) fn encode(
 ) -> Result<Vec<u8>, RecordError> {
     let mut text = serde_json::to_vec(body).map_err(RecordError::Json)?;
     text.push(b'\n');
-    let seal = RecordSignature {
+    let signature_line = RecordSignature {
         certificate: keyring.certificate().clone(),
         signature: signature_to_text(&keyring.sign(context, &text)),
     };
-    serde_json::to_writer(&mut text, &seal).map_err(RecordError::Json)?;
+    serde_json::to_writer(&mut text, &signature_line).map_err(RecordError::Json)?;
     text.push(b'\n');
     Ok(text)
 }
@@ -106,12 +106,16 @@ pub fn decode_for<T: DeserializeOwned>(
     context: &str,
     text: &[u8],
 ) -> Result<(T, Certificate), RecordError> {
-    let end =
-        text.iter().position(|byte| *byte == b'\n').ok_or(RecordError::Shape("it has no signature line"))?;
-    let (body, seal) = text.split_at(end + 1);
-    let seal: RecordSignature = serde_json::from_slice(seal).map_err(RecordError::Json)?;
-    let certificate = seal.certificate.verify(root, repository).map_err(RecordError::Certificate)?;
-    let signature = signature_from_text(&seal.signature).ok_or(RecordError::Signature)?;
+    let end = text
+        .iter()
+        .position(|byte| *byte == b'\n')
+        .ok_or(RecordError::Malformed("it has no signature line"))?;
+    let (body, signature_line) = text.split_at(end + 1);
+    let signature_line: RecordSignature =
+        serde_json::from_slice(signature_line).map_err(RecordError::Json)?;
+    let certificate =
+        signature_line.certificate.verify(root, repository).map_err(RecordError::Certificate)?;
+    let signature = signature_from_text(&signature_line.signature).ok_or(RecordError::Signature)?;
     certificate.public_key.verify(context, body, &signature).map_err(|_| RecordError::Signature)?;
     Ok((serde_json::from_slice(body).map_err(RecordError::Json)?, certificate))
 }

@@ -15,9 +15,9 @@ pub(crate) fn load(history_dir: &Path) -> BTreeSet<String> {
 }
 
 pub fn remember(history_dir: &Path, keys: impl IntoIterator<Item = String>) -> SysResult<()> {
-    let before = load(history_dir);
-    let all: BTreeSet<String> = before.iter().cloned().chain(keys).collect();
-    if all == before {
+    let old_keys = load(history_dir);
+    let all: BTreeSet<String> = old_keys.iter().cloned().chain(keys).collect();
+    if all == old_keys {
         return Ok(());
     }
     create_private_dir(history_dir)?;

@@ -20,12 +20,12 @@ use crate::store::refetch::{self, VerifiedReadError};
 use crate::store::replicas::SpareRules;
 
 /// Size of a copy's header: the hash in hexadecimal, plus a line feed.
-const HEAD_BYTES: usize = 65;
+const HEADER_BYTES: usize = 65;
 
 /// Lets a replicated store use redundant copies to decide which replica's object is intact.
 pub const SPARE_RULES: SpareRules = SpareRules {
     spare_of: |key| has_spare(key.as_str()).then(|| spare_key(key).ok()).flatten(),
-    confirms: |key, body, spares| match original_of(key.as_str()) {
+    is_confirmed: |key, body, spares| match original_of(key.as_str()) {
         Some(original) => ObjectKey::new(original).is_ok_and(|original| decode(&original, body).is_some()),
         None => spares.iter().any(|spare| decode(key, spare).as_ref() == Some(body)),
     },
@@ -52,16 +52,16 @@ pub(crate) fn has_spare(key: &str) -> bool {
     ObjectKind::of(key).properties().has_spare && !key.ends_with(SUFFIX)
 }
 
-fn head(key: &ObjectKey, body: &[u8]) -> [u8; HEAD_BYTES] {
+fn header(key: &ObjectKey, body: &[u8]) -> [u8; HEADER_BYTES] {
     let mut hasher = blake3::Hasher::new_derive_key("lifeboat v1 spare");
     hasher.update(key.as_str().as_bytes()).update(&[0]).update(body);
-    let mut head = [b'\n'; HEAD_BYTES];
-    head[..HEAD_BYTES - 1].copy_from_slice(hex::encode(hasher.finalize().as_bytes()).as_bytes());
-    head
+    let mut header = [b'\n'; HEADER_BYTES];
+    header[..HEADER_BYTES - 1].copy_from_slice(hex::encode(hasher.finalize().as_bytes()).as_bytes());
+    header
 }
 
 fn encode(key: &ObjectKey, body: &[u8]) -> Bytes {
-    [&head(key, body)[..], body].concat().into()
+    [&header(key, body)[..], body].concat().into()
 }
 
 /// Creates an object and its copy.
@@ -69,23 +69,23 @@ pub(crate) fn create(client: &Client, key: &ObjectKey, body: Bytes) -> Result<()
     create_alongside(client, key, body, || ())
 }
 
-/// Creates an object, then creates its redundant copy in parallel with `own`.
+/// Creates an object, then creates its redundant copy in parallel with `task`.
 pub(crate) fn create_alongside<T>(
     client: &Client,
     key: &ObjectKey,
     body: Bytes,
-    own: impl FnOnce() -> T,
+    task: impl FnOnce() -> T,
 ) -> Result<T, StoreError> {
-    let (spare, at) = (encode(key, &body), spare_key(key)?);
+    let (spare, copy_key) = (encode(key, &body), spare_key(key)?);
     client.create(key, body)?;
     // Ignore a failure: the object is valid without its copy, which `check` reports and `repair` creates.
-    Ok(client.join(|| client.create(&at, spare.clone()), own).1)
+    Ok(client.join(|| client.create(&copy_key, spare.clone()), task).1)
 }
 
 /// Creates an object and its redundant copy concurrently. Only safe if the name determines the contents.
 pub(crate) fn create_both(client: &Client, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
-    let (spare, at) = (encode(key, &body), spare_key(key)?);
-    client.join(|| client.create(key, body.clone()), || client.create(&at, spare)).0
+    let (spare, copy_key) = (encode(key, &body), spare_key(key)?);
+    client.join(|| client.create(key, body.clone()), || client.create(&copy_key, spare)).0
 }
 
 /// Writes an object and its redundant copy, overwriting both if they exist.
@@ -102,13 +102,13 @@ pub(in crate::repo) fn delete(client: &Client, key: &ObjectKey) -> Result<(), St
 
 /// Reads the object `key` from its redundant copy; `None` if the copy is unreadable or damaged.
 pub(crate) fn read(client: &Client, key: &ObjectKey, max_bytes: u64) -> Option<Bytes> {
-    decode(key, &client.get_bounded(&spare_key(key).ok()?, max_bytes + HEAD_BYTES as u64).ok()?)
+    decode(key, &client.get_bounded(&spare_key(key).ok()?, max_bytes + HEADER_BYTES as u64).ok()?)
 }
 
 /// Extracts the object `key` from the bytes of its redundant copy; `None` if they are damaged.
 pub(crate) fn decode(key: &ObjectKey, spare: &Bytes) -> Option<Bytes> {
-    let (found, body) = spare.split_at_checked(HEAD_BYTES)?;
-    (found == head(key, body)).then(|| spare.slice(HEAD_BYTES..))
+    let (stored_header, body) = spare.split_at_checked(HEADER_BYTES)?;
+    (stored_header == header(key, body)).then(|| spare.slice(HEADER_BYTES..))
 }
 
 /// Like [`refetch::get_verified`], but an object that is damaged or lost is read from its copy.
@@ -122,12 +122,12 @@ pub(crate) fn get_verified<T, E>(
         Err(error) if is_object_error(&error) => error,
         read => return read,
     };
-    let found = read(client, key, max_bytes).and_then(|body| decode(&body).ok());
+    let from_spare = read(client, key, max_bytes).and_then(|body| decode(&body).ok());
     // A missing object is not recorded as damaged: it may have been written a moment after the read.
-    if found.is_some() && !matches!(&error, VerifiedReadError::Store(error) if error.is_not_found()) {
+    if from_spare.is_some() && !matches!(&error, VerifiedReadError::Store(error) if error.is_not_found()) {
         client.repair_tracker().record_repaired(key);
     }
-    found.ok_or(error)
+    from_spare.ok_or(error)
 }
 
 /// True if this one object is missing or damaged, as opposed to the whole store failing.
@@ -169,7 +169,7 @@ pub(crate) fn compare(client: &Client, key: &ObjectKey) -> Result<SparePairState
         Err(error) => Err(error),
     };
     let body = get(key, max_bytes)?;
-    let Some(spare) = get(&spare_key(key)?, max_bytes + HEAD_BYTES as u64)? else {
+    let Some(spare) = get(&spare_key(key)?, max_bytes + HEADER_BYTES as u64)? else {
         return Ok(body.map_or(SparePairState::Lost, SparePairState::NoSpare));
     };
     Ok(match (body, decode(key, &spare)) {
@@ -178,13 +178,13 @@ pub(crate) fn compare(client: &Client, key: &ObjectKey) -> Result<SparePairState
         (None, Some(copy)) => SparePairState::Missing(copy),
         (None, None) => SparePairState::Lost,
         // Either part of a damaged copy, its hash or its body, is enough to confirm the object.
-        (Some(body), None) if spare.starts_with(&head(key, &body)) => SparePairState::SpareDamaged(body),
-        (Some(body), None) if !body.is_empty() && spare.get(HEAD_BYTES..) == Some(&body) => {
+        (Some(body), None) if spare.starts_with(&header(key, &body)) => SparePairState::SpareDamaged(body),
+        (Some(body), None) if !body.is_empty() && spare.get(HEADER_BYTES..) == Some(&body) => {
             SparePairState::SpareDamaged(body)
         }
-        (Some(body), None) if spare.len() < HEAD_BYTES => SparePairState::SpareDamaged(body),
+        (Some(body), None) if spare.len() < HEADER_BYTES => SparePairState::SpareDamaged(body),
         // A copy that was replaced altogether says nothing about the object.
-        (Some(body), None) if !body.is_empty() && !resembles(&spare[HEAD_BYTES..], &body) => {
+        (Some(body), None) if !body.is_empty() && !resembles(&spare[HEADER_BYTES..], &body) => {
             SparePairState::SpareDamaged(body)
         }
         (Some(body), None) => SparePairState::Disputed(body),
@@ -192,8 +192,8 @@ pub(crate) fn compare(client: &Client, key: &ObjectKey) -> Result<SparePairState
 }
 
 /// True if most bytes are equal, over the length of the shorter slice.
-fn resembles(one: &[u8], other: &[u8]) -> bool {
-    2 * one.iter().zip(other).filter(|(one, other)| one == other).count() >= one.len().min(other.len())
+fn resembles(left: &[u8], right: &[u8]) -> bool {
+    2 * left.iter().zip(right).filter(|(one, other)| one == other).count() >= left.len().min(right.len())
 }
 
 /// Repairs the object `key`, or its copy, according to the result of [`compare`]. An object without a copy

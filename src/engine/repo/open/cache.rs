@@ -32,6 +32,6 @@ pub(crate) fn write_cache_file(repository: &Repository, name: &str, value: &impl
         })
     });
     if let Err(error) = written {
-        repository.listener().unusable(LocalDir::Cache, &chain(&error));
+        repository.monitor().report_unusable_dir(LocalDir::Cache, &chain(&error));
     }
 }

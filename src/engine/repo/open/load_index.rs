@@ -25,7 +25,7 @@ type StartedSession = (WriteSession, IndexedRepository, Vec<PackName>);
 pub(crate) struct IndexAndPacks {
     pub indexed: IndexedRepository,
     /// The packs in the store, with their sizes.
-    pub stored: HashMap<PackName, u64>,
+    pub stored_packs: HashMap<PackName, u64>,
 }
 
 impl IndexAndPacks {
@@ -33,12 +33,14 @@ impl IndexAndPacks {
     /// Skipped for replicas, where such a pack may just be below the quorum, which a sidecar does not fix.
     pub(crate) fn include_repairable(&mut self, doomed: &HashSet<PackName>) -> HashSet<PackName> {
         let (index, mut packs) = (self.indexed.index(), self.indexed.index().packs());
-        let gone = &(&missing_packs(&packs, &self.stored).into_iter().collect::<HashSet<_>>()
-            & &index.described())
+        let missing = &(&missing_packs(&packs, &self.stored_packs).into_iter().collect::<HashSet<_>>()
+            & &index.described_packs())
             - doomed;
-        let is_single = self.indexed.repository().client().store().replicas().is_none();
-        packs.retain(|pack| is_single && gone.contains(&pack.name) && self.indexed.can_repair_quietly(pack));
-        self.stored.extend(packs.iter().map(|pack| (pack.name, pack.sealed_len)));
+        let is_unreplicated = self.indexed.repository().client().store().replicas().is_none();
+        packs.retain(|pack| {
+            is_unreplicated && missing.contains(&pack.name) && self.indexed.can_repair_quietly(pack)
+        });
+        self.stored_packs.extend(packs.iter().map(|pack| (pack.name, pack.sealed_len)));
         let names = packs.iter().map(|pack| pack.name).collect();
         index.readmit(&names);
         names
@@ -57,11 +59,11 @@ impl Repository {
     /// first.
     pub fn load_for_reading(self, purpose: prefetch::OpenPurpose) -> Result<IndexedRepository, OpenError> {
         let load = || {
-            let segments = self.segments();
+            let segments = self.segment_reader();
             let listed = segments.list()?;
             let (directory, trust) =
                 (self.cache_dir().join("index"), PublisherTrust::of(self.keyring().publisher()));
-            let index = Index::open_cached(segments, &listed, &directory, trust, self.listener().clone());
+            let index = Index::open_cached(segments, &listed, &directory, trust, self.monitor().clone());
             if fetch::is_large(&listed) {
                 return Ok((index, Some(listed)));
             }
@@ -95,17 +97,17 @@ impl Repository {
         doomed: &HashSet<PackName>,
         needs_quorum: bool,
     ) -> Result<IndexAndPacks, OpenError> {
-        let rest = || {
+        let load_damage_and_packs = || {
             run_concurrently(
                 || damage::load(&self),
                 || self.stored_packs(needs_quorum).map_err(OpenError::Store),
             )
         };
-        let (index, (damage, stored)) = run_concurrently(|| self.open_index(), rest);
+        let (index, (damage, stored)) = run_concurrently(|| self.open_index(), load_damage_and_packs);
         let (index, stored) = (index?, stored?);
         Ok(IndexAndPacks {
             indexed: self.combine_with_listing(index, Some(&stored), doomed, damage).0,
-            stored,
+            stored_packs: stored,
         })
     }
 
@@ -119,45 +121,52 @@ impl Repository {
         excluded: &HashSet<PackName>,
         damage: KnownDamage,
     ) -> (IndexedRepository, Vec<PackName>) {
-        let mut bad = stored.map(|stored| index.exclude_missing(&index.packs(), stored)).unwrap_or_default();
+        let mut lost_packs =
+            stored.map(|stored| index.exclude_missing(&index.packs(), stored)).unwrap_or_default();
         index.exclude(&excluded.iter().copied().collect::<Vec<_>>());
         index.mark_suspect(damage.packs.keys().copied());
-        let relied_on = index.trusted_packs();
-        bad.retain(|name| relied_on.contains(name));
-        bad.extend(damage.packs.keys().filter(|name| stored.is_none_or(|stored| stored.contains_key(name))));
-        bad.retain(|name| !excluded.contains(name));
-        (IndexedRepository::new(self, index, damage), bad)
+        let trusted_packs = index.trusted_packs();
+        lost_packs.retain(|name| trusted_packs.contains(name));
+        lost_packs
+            .extend(damage.packs.keys().filter(|name| stored.is_none_or(|stored| stored.contains_key(name))));
+        lost_packs.retain(|name| !excluded.contains(name));
+        (IndexedRepository::new(self, index, damage), lost_packs)
     }
 
     /// Begins a session of `host` and loads its index. Also returns the packs that are lost or damaged.
     pub fn begin_session(self, host: &str, now: Timestamp) -> Result<StartedSession, OpenError> {
-        self.begin(host, now, true)
+        self.begin_with_retry(host, now, true)
     }
 
     /// Like [`Self::begin_session`], but where there are many packs, a loss is noticed only when
     /// [`IndexedRepository::is_stored`] would rely on the pack.
     pub(crate) fn begin_backup(self, host: &str, now: Timestamp) -> Result<StartedSession, OpenError> {
         let folders = PackPresence::folders_worth_listing(&self);
-        let (session, indexed, bad) = self.begin(host, now, folders.is_none())?;
-        Ok((session, indexed.listing_on_demand(folders), bad))
+        let (session, indexed, lost_packs) = self.begin_with_retry(host, now, folders.is_none())?;
+        Ok((session, indexed.listing_on_demand(folders), lost_packs))
     }
 
-    fn begin(self, host: &str, now: Timestamp, lists_packs: bool) -> Result<StartedSession, OpenError> {
+    fn begin_with_retry(
+        self,
+        host: &str,
+        now: Timestamp,
+        lists_packs: bool,
+    ) -> Result<StartedSession, OpenError> {
         self.check_generation()?;
-        let mut before = None;
+        let mut previous_epoch = None;
         loop {
-            let (session, indexed, bad) = self.clone().try_session(host, now, lists_packs)?;
-            let is_known = |pack: &PackName| indexed.damage().packs.contains_key(pack);
-            if bad.iter().all(is_known) || !self.client().unreachable_replicas().is_empty() {
-                return Ok((session, indexed, bad));
+            let (session, indexed, lost_packs) = self.clone().try_session(host, now, lists_packs)?;
+            let is_known_damaged = |pack: &PackName| indexed.damage().packs.contains_key(pack);
+            if lost_packs.iter().all(is_known_damaged) || !self.client().unreachable_replicas().is_empty() {
+                return Ok((session, indexed, lost_packs));
             }
             // A prune may have deleted the packs since the index was read. Retry until the epoch is stable.
             let epoch =
                 epoch_store::newest(self.client(), self.keyring()).map_err(SessionError::Epoch)?.epoch;
-            if before == Some(epoch.number) && epoch.number == session.epoch_state().epoch.number {
-                return Ok((session, indexed, bad));
+            if previous_epoch == Some(epoch.number) && epoch.number == session.epoch_state().epoch.number {
+                return Ok((session, indexed, lost_packs));
             }
-            before = Some(epoch.number);
+            previous_epoch = Some(epoch.number);
             session.abandon();
         }
     }
@@ -166,19 +175,19 @@ impl Repository {
     /// the epoch record is read. The index can load meanwhile, because condemned, doomed and missing packs
     /// are excluded from it afterwards.
     fn try_session(self, host: &str, now: Timestamp, lists_packs: bool) -> Result<StartedSession, OpenError> {
-        let known = epoch_store::highest_seen(&self.history_dir());
+        let highest_seen = epoch_store::highest_seen(&self.history_dir());
         let begin = || {
-            let announced = PendingSession::announce(self.client(), self.keyring(), host, now)?;
-            let session = announced.read_epoch(self.client(), self.keyring())?;
+            let pending_session = PendingSession::announce(self.client(), self.keyring(), host, now)?;
+            let session = pending_session.read_epoch(self.client(), self.keyring())?;
             Ok::<_, SessionError>((
                 session,
                 lists_packs.then(|| PackPresence::list_all(&self)).transpose().map_err(OpenError::Store),
             ))
         };
-        let (index, (damage, begun)) =
+        let (index, (damage, begin_result)) =
             run_concurrently(|| self.open_index(), || run_concurrently(|| damage::load(&self), begin));
-        let (session, stored) = begun?;
-        if let Err(error) = self.check_rollback(known, &session.epoch_state().epoch) {
+        let (session, stored) = begin_result?;
+        if let Err(error) = self.check_rollback(highest_seen, &session.epoch_state().epoch) {
             session.abandon();
             return Err(SessionError::Epoch(error).into());
         }
@@ -190,12 +199,12 @@ impl Repository {
             }
         };
         index.revoke(session.epoch_state().epoch.removed_keys().map(|key| key.0));
-        let (indexed, bad) =
+        let (indexed, lost_packs) =
             self.combine_with_listing(index, stored.as_ref(), &session.epoch_state().excluded, damage);
-        Ok((session, indexed, bad))
+        Ok((session, indexed, lost_packs))
     }
 
-    pub(crate) fn segments(&self) -> SegmentReader {
+    pub(crate) fn segment_reader(&self) -> SegmentReader {
         let keyring = self.keyring().clone();
         let verify = Box::new(move |segment: &Segment| {
             verify_segment(&keyring, segment).map(|published| published.certificate.publisher())
@@ -206,12 +215,12 @@ impl Repository {
 
     /// The index built from the segments alone; it may list packs that no longer exist.
     pub(crate) fn open_index(&self) -> Result<Index, OpenError> {
-        let (directory, listener) = (self.cache_dir().join("index"), self.listener().clone());
+        let (directory, monitor) = (self.cache_dir().join("index"), self.monitor().clone());
         Ok(Index::open(
-            self.segments(),
+            self.segment_reader(),
             &directory,
             PublisherTrust::of(self.keyring().publisher()),
-            listener,
+            monitor,
         )?)
     }
 }

@@ -26,25 +26,25 @@ pub enum PinError {
         "the repository at {location} has fingerprint {found}, but this machine has pinned {pinned}; \
          somebody may have replaced it with another repository; nothing was read or written"
     )]
-    Other { location: String, found: Fingerprint, pinned: String },
+    FingerprintMismatch { location: String, found: Fingerprint, pinned: String },
     #[error(
-        "this machine has seen generation {known} of the keys at {location}, and the store now shows {found}: somebody \
+        "this machine has seen generation {highest_seen} of the keys at {location}, and the store now shows {found}: somebody \
          restored an older state; if that was you, run `lifeboat key trust` with the repository's fingerprint, and rotate \
          the keys again"
     )]
-    OlderKeys { location: String, known: u32, found: u32 },
+    OlderKeys { location: String, highest_seen: u32, found: u32 },
     #[error("{} should contain the fingerprint of the repository at {location}, but does not", .path.display())]
     Damaged { location: String, path: PathBuf },
     #[error("this machine cannot save or verify the fingerprint of the repository at {location}")]
-    Local { location: String, source: SysError },
+    LocalState { location: String, source: SysError },
 }
 
 impl PinError {
     pub fn kind(&self) -> ErrorKind {
         match self {
-            PinError::Other { .. } | PinError::Damaged { .. } => ErrorKind::Key,
+            PinError::FingerprintMismatch { .. } | PinError::Damaged { .. } => ErrorKind::Key,
             PinError::OlderKeys { .. } => ErrorKind::Damage,
-            PinError::Local { source, .. } => source.kind(),
+            PinError::LocalState { source, .. } => source.kind(),
         }
     }
 }
@@ -64,8 +64,8 @@ impl LocationPin {
         let is_path = !location.contains("://");
         let absolute = is_path.then(|| std::path::absolute(location).ok()).flatten();
         let absolute = absolute.as_deref().unwrap_or(Path::new(location));
-        let place = blake3::hash(absolute.as_os_str().as_encoded_bytes()).to_hex()[..32].to_owned();
-        Self { location: location.to_owned(), directory: state.join("known"), location_hash: place }
+        let location_hash = blake3::hash(absolute.as_os_str().as_encoded_bytes()).to_hex()[..32].to_owned();
+        Self { location: location.to_owned(), directory: state.join("known"), location_hash }
     }
 
     /// A short hash of the location, for use in directory names.
@@ -78,7 +78,7 @@ impl LocationPin {
         match read_bounded(&self.path(), FILE_MAX_BYTES) {
             Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).trim().to_owned())),
             Err(error) if error.is_not_found() => Ok(None),
-            Err(source) => Err(PinError::Local { location: self.location.clone(), source }),
+            Err(source) => Err(PinError::LocalState { location: self.location.clone(), source }),
         }
     }
 
@@ -87,9 +87,11 @@ impl LocationPin {
         let Some(pinned) = self.pinned()? else { return Ok(false) };
         match found.check_pinned(&pinned, "the state directory") {
             Ok(()) => Ok(true),
-            Err(ConfigError::Fingerprint { expected, .. }) => {
-                Err(PinError::Other { location: self.location.clone(), found: *found, pinned: expected })
-            }
+            Err(ConfigError::FingerprintMismatch { expected, .. }) => Err(PinError::FingerprintMismatch {
+                location: self.location.clone(),
+                found: *found,
+                pinned: expected,
+            }),
             Err(_) => Err(PinError::Damaged { location: self.location.clone(), path: self.path() }),
         }
     }
@@ -98,20 +100,24 @@ impl LocationPin {
         create_private_dir(&self.directory)
             .and_then(|()| remove_if_present(&self.file("generation")))
             .and_then(|()| atomic_write(&self.path(), format!("{}\n", fingerprint.to_hex()).as_bytes()))
-            .map_err(|source| PinError::Local { location: self.location.clone(), source })
+            .map_err(|source| PinError::LocalState { location: self.location.clone(), source })
     }
 
-    /// Fails if `found` is below the highest generation of keys that the repository `id` has shown here; otherwise
+    /// Fails if `current` is below the highest generation of keys that the repository `id` has shown here; otherwise
     /// records it.
-    pub(crate) fn check_generation(&self, id: RepositoryId, found: u32) -> Result<(), PinError> {
-        let noted: Option<(RepositoryId, u32)> = read_json(&self.file("generation"), FILE_MAX_BYTES);
-        let known = noted.filter(|noted| noted.0 == id).map_or(1, |noted| noted.1);
-        if found < known {
-            return Err(PinError::OlderKeys { location: self.location.clone(), known, found });
+    pub(crate) fn check_generation(&self, id: RepositoryId, current: u32) -> Result<(), PinError> {
+        let recorded: Option<(RepositoryId, u32)> = read_json(&self.file("generation"), FILE_MAX_BYTES);
+        let highest_seen = recorded.filter(|noted| noted.0 == id).map_or(1, |noted| noted.1);
+        if current < highest_seen {
+            return Err(PinError::OlderKeys {
+                location: self.location.clone(),
+                highest_seen,
+                found: current,
+            });
         }
-        if found > known {
+        if current > highest_seen {
             // Backups work without a state directory, and report that they have none.
-            let _ = write_json(&self.file("generation"), &(id, found));
+            let _ = write_json(&self.file("generation"), &(id, current));
         }
         Ok(())
     }
@@ -121,7 +127,7 @@ impl LocationPin {
         self.directory.join(format!("{}.{topic}", self.location_hash))
     }
 
-    fn slot(&self, role: Role) -> Option<String> {
+    fn last_used_slot(&self, role: Role) -> Option<String> {
         let bytes = read_bounded(&self.slot_path(role), FILE_MAX_BYTES).ok()?;
         let name = String::from_utf8(bytes).ok()?.trim().to_owned();
         // An invalid name would only fail later, with a worse message.
@@ -131,11 +137,11 @@ impl LocationPin {
     /// The slot to try first for `role`: its own, or the one last used as a writer, if its role is sufficient.
     pub(crate) fn likely_slot(&self, role: Role) -> Option<String> {
         let suffices = |name: &String| SlotName::parse(name).is_some_and(|name| name.role >= role);
-        self.slot(role).or_else(|| self.slot(Role::Writer).filter(suffices))
+        self.last_used_slot(role).or_else(|| self.last_used_slot(Role::Writer).filter(suffices))
     }
 
     pub(crate) fn remember_slot(&self, role: Role, name: &str) {
-        if SlotName::parse(name).is_none() || self.slot(role).as_deref() == Some(name) {
+        if SlotName::parse(name).is_none() || self.last_used_slot(role).as_deref() == Some(name) {
             return;
         }
         // Without the hint, the next run only takes longer.
@@ -155,11 +161,11 @@ impl LocationPin {
 /// True if this machine has pinned `fingerprint`, whatever the location. Works without the repository.
 pub fn is_pinned(state: &Path, fingerprint: &Fingerprint) -> bool {
     let pins = std::fs::read_dir(state.join("known")).into_iter().flatten().flatten();
-    let is_it = |path: PathBuf| {
+    let has_fingerprint = |path: PathBuf| {
         let pinned = read_bounded(&path, FILE_MAX_BYTES).ok().and_then(|bytes| String::from_utf8(bytes).ok());
         pinned.is_some_and(|pinned| pinned.trim() == fingerprint.to_hex())
     };
-    pins.map(|entry| entry.path()).any(is_it)
+    pins.map(|entry| entry.path()).any(has_fingerprint)
 }
 
 #[cfg(test)]
@@ -178,7 +184,7 @@ mod tests {
         known.pin(&ours).unwrap();
         assert!(known.check(&ours).unwrap());
         let error = known.check(&theirs).unwrap_err();
-        assert!(matches!(error, PinError::Other { .. }), "{error}");
+        assert!(matches!(error, PinError::FingerprintMismatch { .. }), "{error}");
         assert_eq!(error.kind(), ErrorKind::Key);
         assert!(error.to_string().contains(&ours.to_string()), "{error}");
         known.pin(&theirs).unwrap();
@@ -212,15 +218,15 @@ mod tests {
     fn a_slot_is_remembered_for_its_role_and_anything_else_is_passed_over() {
         let state = tempfile::tempdir().unwrap();
         let known = LocationPin::of(state.path(), "s3://bucket/prefix");
-        assert_eq!(known.slot(Role::Writer), None);
+        assert_eq!(known.last_used_slot(Role::Writer), None);
         known.remember_slot(Role::Writer, "writer-web1-00000000");
         known.remember_slot(Role::Restorer, "the exported key");
-        assert_eq!(known.slot(Role::Writer).as_deref(), Some("writer-web1-00000000"));
+        assert_eq!(known.last_used_slot(Role::Writer).as_deref(), Some("writer-web1-00000000"));
         assert_eq!(known.likely_slot(Role::Restorer), None);
         known.remember_slot(Role::Writer, "restorer-web1-00000000");
         assert_eq!(known.likely_slot(Role::Restorer).as_deref(), Some("restorer-web1-00000000"));
-        assert_eq!(known.slot(Role::Restorer), None);
+        assert_eq!(known.last_used_slot(Role::Restorer), None);
         std::fs::write(known.slot_path(Role::Writer), "../../etc/passwd").unwrap();
-        assert_eq!(known.slot(Role::Writer), None);
+        assert_eq!(known.last_used_slot(Role::Writer), None);
     }
 }

@@ -64,8 +64,9 @@ pub fn with_key(client: &Client, state: &Path, config: &Config, purpose: OpenPur
 /// Prefetches the listings that are only used for small repositories.
 pub(super) fn with_small_index(client: &Client, purpose: OpenPurpose) {
     if purpose == OpenPurpose::Restore {
-        for above in ["", sidecar::PREFIX] {
-            client.prefetch(PrefetchRequest::List(format!("{above}{}", ObjectKind::Snapshot.prefix())));
+        for outer_prefix in ["", sidecar::PREFIX] {
+            client
+                .prefetch(PrefetchRequest::List(format!("{outer_prefix}{}", ObjectKind::Snapshot.prefix())));
         }
     }
 }

@@ -30,7 +30,7 @@ use crate::sys::file::create_private_dir;
 use crate::text::format;
 
 /// How long to retry a replica that has not responded yet. It is short, because the other replicas can be used instead.
-pub const FIRST_ANSWER_LIMIT: Duration = Duration::from_secs(1);
+pub const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Where a repository is, and how its stores are used.
 #[derive(Clone, Copy, Debug)]
@@ -38,8 +38,8 @@ pub struct StoreSelection<'a> {
     /// The only store, unless there are `replicas`.
     pub url: &'a str,
     pub replicas: &'a [ReplicaSpec],
-    pub set: ReplicaSetOptions,
-    pub tuning: &'a StoreOptions,
+    pub replica_options: ReplicaSetOptions,
+    pub store_options: &'a StoreOptions,
     /// Shows the stores as they were at this time, read-only.
     pub as_of: Option<Timestamp>,
 }
@@ -64,15 +64,15 @@ pub enum ConnectError {
     #[error("no replica can be opened")]
     NoReplica(#[source] StoreError),
     #[error(transparent)]
-    Set(#[from] ReplicaSetError),
+    ReplicaSet(#[from] ReplicaSetError),
 }
 
 impl ConnectError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             ConnectError::Store(error) | ConnectError::NoReplica(error) => error.kind(),
-            ConnectError::Set(ReplicaSetError::Spec(_)) => ErrorKind::Usage,
-            ConnectError::Set(ReplicaSetError::Queue(_)) => ErrorKind::Failed,
+            ConnectError::ReplicaSet(ReplicaSetError::Spec(_)) => ErrorKind::Usage,
+            ConnectError::ReplicaSet(ReplicaSetError::Queue(_)) => ErrorKind::Failed,
         }
     }
 }
@@ -85,15 +85,18 @@ pub fn connect(
     interrupt: &Interrupt,
 ) -> Result<Client, ConnectError> {
     if stores.replicas.is_empty() {
-        let store =
-            stores.open_store(stores.url, matches!(expect, ExpectedContents::Nothing), stores.tuning)?;
+        let store = stores.open_store(
+            stores.url,
+            matches!(expect, ExpectedContents::Nothing),
+            stores.store_options,
+        )?;
         return Ok(stores.client(store, interrupt)?);
     }
     let opened = open_replicas(stores, expect)?;
-    let writes = stores.as_of.is_none() && !matches!(expect, ExpectedContents::Anything);
-    let queues = local.filter(|_| writes).and_then(|local| queue_dir(&stores.replicas[0].url, local));
-    let set = ReplicatedStore::new(opened, stores.set, queues.as_deref())?;
-    let client = stores.client(Arc::new(set), interrupt)?;
+    let is_writable = stores.as_of.is_none() && !matches!(expect, ExpectedContents::Anything);
+    let queues = local.filter(|_| is_writable).and_then(|local| queue_dir(&stores.replicas[0].url, local));
+    let replicated = ReplicatedStore::new(opened, stores.replica_options, queues.as_deref())?;
+    let client = stores.client(Arc::new(replicated), interrupt)?;
     match expect {
         ExpectedContents::Repository => exclude_unusable_replicas(&client, &[]),
         ExpectedContents::RepositoryToFill(names) => exclude_unusable_replicas(&client, names),
@@ -115,23 +118,25 @@ impl<'a> StoreSelection<'a> {
     }
 
     fn client(&self, store: Arc<dyn Store>, interrupt: &Interrupt) -> Result<Client, StoreError> {
-        let share = self.tuning.parity.unwrap_or(if self.are_buckets() {
+        let parity = self.store_options.parity.unwrap_or(if self.are_buckets() {
             ParityRatio::OFF
         } else {
             ParityRatio::DEFAULT
         });
-        Ok(Client::new(store)?.with_interrupt(interrupt).with_sidecars(share, self.tuning.observer.clone()))
+        Ok(Client::new(store)?
+            .with_interrupt(interrupt)
+            .with_sidecars(parity, self.store_options.repair_observer.clone()))
     }
 
     fn open_store(
         &self,
         url: &str,
         create: bool,
-        tuning: &StoreOptions,
+        store_options: &StoreOptions,
     ) -> Result<Arc<dyn Store>, StoreError> {
         match self.as_of {
-            Some(time) => store::open_as_of(url, time, &format::rfc3339(time), tuning),
-            None => store::open(url, create, tuning),
+            Some(time) => store::open_as_of(url, time, &format::rfc3339(time), store_options),
+            None => store::open(url, create, store_options),
         }
     }
 }
@@ -140,9 +145,9 @@ fn open_replicas(
     stores: &StoreSelection<'_>,
     expect: ExpectedContents<'_>,
 ) -> Result<Vec<OpenedReplica>, ConnectError> {
-    let mut tuning = stores.tuning.clone();
+    let mut store_options = stores.store_options.clone();
     if !matches!(expect, ExpectedContents::Anything) {
-        tuning.first_answer_limit = FIRST_ANSWER_LIMIT;
+        store_options.first_response_timeout = FIRST_RESPONSE_TIMEOUT;
     }
     let (mut opened, mut first_error) = (Vec::new(), None);
     for spec in stores.replicas {
@@ -151,7 +156,7 @@ fn open_replicas(
             ExpectedContents::RepositoryToFill(names) => names.contains(&spec.name),
             ExpectedContents::Repository | ExpectedContents::Anything => false,
         };
-        let store = stores.open_store(&spec.url, create, &tuning).map_err(|error| {
+        let store = stores.open_store(&spec.url, create, &store_options).map_err(|error| {
             let why = match &error {
                 StoreError::NoStore { .. } => no_repository_message(&spec.name),
                 error => chain(error),
@@ -172,7 +177,7 @@ fn queue_dir(url: &str, local: &LocalPaths) -> Option<PathBuf> {
     let dir = local.state.join("replicas").join(&blake3::hash(url.as_bytes()).to_hex()[..16]);
     let warn = |error: &SysError| {
         let advice = "run `lifeboat replica sync` to copy what a replica is missing";
-        local.listener.warn(&format!("{error}: {}; {advice}", error.source));
+        local.monitor.warn(&format!("{error}: {}; {advice}", error.source));
     };
     create_private_dir(&dir).inspect_err(warn).ok().map(|()| dir)
 }
@@ -183,9 +188,10 @@ fn exclude_unusable_replicas(client: &Client, may_be_empty: &[String]) {
     let identity = |body: &Bytes| {
         Config::decode(body, CONFIG_KEY).ok().map(|it| format!("{}{}", it.public.id, it.disk().suffix()))
     };
-    let token = IdentityObject { key: config_key(), max_bytes: limits::CONFIG_MAX_BYTES, identity };
+    let identity_object =
+        IdentityObject { key: config_key(), max_bytes: limits::CONFIG_MAX_BYTES, parse_id: identity };
     let (unverified, usual) =
-        client.with_replicas(|set| set.handshake(&token, may_be_empty)).unwrap_or_default();
+        client.with_replicas(|set| set.handshake(&identity_object, may_be_empty)).unwrap_or_default();
     for member in unverified {
         let Some(store) = member.store() else { continue };
         member.exclude(match detect_contents(client, &*store) {
@@ -207,9 +213,9 @@ fn exclude_unusable_replicas(client: &Client, may_be_empty: &[String]) {
 pub fn load_config(client: &Client) -> Result<Config, ConfigError> {
     match Config::load(client) {
         Err(ConfigError::Damaged { .. }) if client.store().replicas().is_some() => {
-            let is_good = |body: &Bytes| Config::decode(body, &client.location()).is_ok();
+            let is_valid = |body: &Bytes| Config::decode(body, &client.location()).is_ok();
             // All copies are compared, because the slowest replica may have the newest.
-            client.repair_copies(&config_key(), limits::CONFIG_MAX_BYTES, &is_good);
+            client.repair_copies(&config_key(), limits::CONFIG_MAX_BYTES, &is_valid);
             Config::load(client)
         }
         loaded => loaded,

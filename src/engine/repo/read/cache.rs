@@ -10,9 +10,9 @@ use bytes::Bytes;
 use crate::base::budget::MemoryBudget;
 use crate::base::ids::PackName;
 
-const FIRST_BYTES: usize = 5 << 20;
+const INITIAL_CAPACITY_BYTES: usize = 5 << 20;
 /// Maximum number of evicted blocks whose keys are remembered.
-const DROPPED_MAX: usize = 1 << 14;
+const EVICTED_KEYS_MAX: usize = 1 << 14;
 
 /// A pack, and the offset of a block in it.
 pub(super) type BlockCacheKey = (PackName, u32);
@@ -23,7 +23,7 @@ pub(super) struct BlockCache {
     blocks: HashMap<BlockCacheKey, (Bytes, bool)>,
     order: VecDeque<BlockCacheKey>,
     bytes: usize,
-    dropped: HashSet<BlockCacheKey>,
+    evicted_keys: HashSet<BlockCacheKey>,
     grown_bytes: usize,
 }
 
@@ -36,22 +36,23 @@ impl BlockCache {
 
     pub(super) fn insert(&mut self, key: BlockCacheKey, block: Bytes) {
         self.bytes += block.len();
-        if self.dropped.remove(&key) {
+        if self.evicted_keys.remove(&key) {
             self.grown_bytes = self.grown_bytes.saturating_add(block.len());
         }
         match self.blocks.insert(key, (block, true)) {
             Some((old, _)) => self.bytes -= old.len(),
             None => self.order.push_back(key),
         }
-        let max_bytes =
-            FIRST_BYTES.saturating_add(self.grown_bytes).min(MemoryBudget::current().cache_bytes());
+        let max_bytes = INITIAL_CAPACITY_BYTES
+            .saturating_add(self.grown_bytes)
+            .min(MemoryBudget::current().cache_bytes());
         while self.bytes > max_bytes && self.order.len() > 1 {
-            self.drop_oldest(&key);
+            self.evict_oldest(&key);
         }
     }
 
     /// Drops the oldest block, unless it was used or is the `newest`; in that case it moves to the back of the queue.
-    fn drop_oldest(&mut self, newest: &BlockCacheKey) {
+    fn evict_oldest(&mut self, newest: &BlockCacheKey) {
         let Some(key) = self.order.pop_front() else { return };
         let Some((block, was_used)) = self.blocks.get_mut(&key) else { return };
         if std::mem::take(was_used) || key == *newest {
@@ -59,10 +60,10 @@ impl BlockCache {
         }
         self.bytes -= block.len();
         self.blocks.remove(&key);
-        if self.dropped.len() >= DROPPED_MAX {
-            self.dropped.clear();
+        if self.evicted_keys.len() >= EVICTED_KEYS_MAX {
+            self.evicted_keys.clear();
         }
-        self.dropped.insert(key);
+        self.evicted_keys.insert(key);
     }
 }
 
@@ -90,7 +91,7 @@ mod tests {
     fn it_stays_small_for_one_pass_and_grows_for_a_walk_that_returns() {
         let mut cache = BlockCache::default();
         assert_eq!(misses(&mut cache, (100..400).flat_map(|number| [number, number])), 300);
-        assert!(cache.bytes <= FIRST_BYTES);
+        assert!(cache.bytes <= INITIAL_CAPACITY_BYTES);
         assert!(misses(&mut cache, (0..30).cycle().take(3000)) <= 90);
         misses(&mut cache, (0..200).cycle().take(3000));
         assert_eq!(cache.bytes, MemoryBudget::current().cache_bytes());

@@ -10,13 +10,13 @@ use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 
 impl IndexedRepository {
-    pub fn reports_warmth(&self) -> bool {
-        self.repository().client().store().archive().is_some()
+    pub fn reports_archive_status(&self) -> bool {
+        self.repository().client().store().cold_storage().is_some()
     }
 
     /// Whether each of `packs` is readable now. Sends no requests if the listing showed no archive class.
-    pub fn warmth(&self, packs: &[PackName]) -> Result<Vec<ArchiveStatus>, StoreError> {
-        if !self.reports_warmth() {
+    pub fn archive_status(&self, packs: &[PackName]) -> Result<Vec<ArchiveStatus>, StoreError> {
+        if !self.reports_archive_status() {
             return Ok(vec![ArchiveStatus::Warm; packs.len()]);
         }
         let client = self.repository().client();
@@ -24,9 +24,9 @@ impl IndexedRepository {
     }
 
     /// Asks the store to make `packs` readable.
-    pub(crate) fn warm_up(&self, packs: &[PackName], how: WarmUpRequest) -> Result<(), StoreError> {
+    pub(crate) fn warm_up(&self, packs: &[PackName], request: WarmUpRequest) -> Result<(), StoreError> {
         let client = self.repository().client();
-        client.block_on(Box::pin(warm_up_all(Arc::clone(client.store()), keys(packs)?, how)))
+        client.block_on(Box::pin(warm_up_all(Arc::clone(client.store()), keys(packs)?, request)))
     }
 }
 

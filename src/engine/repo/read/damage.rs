@@ -60,7 +60,7 @@ pub struct KnownDamage {
 }
 
 /// The part name that denotes a whole object.
-pub(crate) const WHOLE: &str = "all";
+pub(crate) const WHOLE_OBJECT: &str = "all";
 
 #[derive(Debug)]
 pub enum DamageSavedTo {
@@ -74,34 +74,34 @@ pub(in crate::repo) fn directory() -> String {
     format!("{EVIDENCE_PREFIX}{}/", KEY_PATH.join("/"))
 }
 
-fn file(repository: &Repository) -> PathBuf {
+fn local_path(repository: &Repository) -> PathBuf {
     repository.state_dir().join(format!("damage{}.json", repository.config().disk().suffix()))
 }
 
 /// The known damage of `repository`. Unreadable records are ignored, because backups must continue.
 pub fn load(repository: &Repository) -> KnownDamage {
-    let mut known = match published(repository.client(), repository.keyring()) {
+    let mut damage = match load_published(repository.client(), repository.keyring()) {
         Ok(known) => known,
         Err(error) => {
             let why = std::error::Error::source(&error).map_or_else(String::new, |why| format!(": {why}"));
             let text = format!("{error}{why}; damage found by earlier checks is ignored");
-            repository.listener().warn(&text);
+            repository.monitor().warn(&text);
             KnownDamage::default()
         }
     };
-    let local = read_bounded(&file(repository), FILE_MAX_BYTES).ok();
+    let local = read_bounded(&local_path(repository), FILE_MAX_BYTES).ok();
     if let Some(local) = local.and_then(|bytes| serde_json::from_slice::<KnownDamage>(&bytes).ok()) {
-        known.packs.extend(local.packs);
-        known.snapshots.extend(local.snapshots);
-        known.log.extend(local.log);
-        known.mended.merge(&local.mended);
-        known.accepted.extend(local.accepted);
+        damage.packs.extend(local.packs);
+        damage.snapshots.extend(local.snapshots);
+        damage.log.extend(local.log);
+        damage.mended.merge(&local.mended);
+        damage.accepted.extend(local.accepted);
     }
-    known
+    damage
 }
 
 /// Like [`load`], without the damage that is recorded only locally.
-pub(crate) fn published(client: &Client, keyring: &Keyring) -> Result<KnownDamage, EvidenceError> {
+pub(crate) fn load_published(client: &Client, keyring: &Keyring) -> Result<KnownDamage, EvidenceError> {
     Ok(newest(client, keyring, &list(client)?)?.unwrap_or_default().1)
 }
 
@@ -134,32 +134,32 @@ fn newest(
     Ok(None)
 }
 
-/// Saves `known` as the current damage, signed as `host`. Removes damage that is in `before` but not in
-/// `known`, and keeps what others have recorded in the meantime.
+/// Saves `current` as the current damage, signed as `host`. Removes damage that is in `previous` but not in
+/// `current`, and keeps what others have recorded in the meantime.
 pub fn save(
     repository: &Repository,
-    before: &KnownDamage,
-    known: &KnownDamage,
+    previous: &KnownDamage,
+    current: &KnownDamage,
     host: &str,
     time: Timestamp,
 ) -> Result<DamageSavedTo, SysError> {
-    let place = file(repository);
-    let error = match publish(repository, before, known, host, time) {
+    let path = local_path(repository);
+    let error = match publish(repository, previous, current, host, time) {
         Ok(()) => {
-            remove_if_present(&place)?;
+            remove_if_present(&path)?;
             return Ok(DamageSavedTo::Repository);
         }
         Err(error) => error,
     };
     create_private_dir(&repository.state_dir())?;
-    atomic_write(&place, &serde_json::to_vec(known).unwrap_or_default())?;
+    atomic_write(&path, &serde_json::to_vec(current).unwrap_or_default())?;
     Ok(DamageSavedTo::StateDir(error))
 }
 
 fn publish(
     repository: &Repository,
-    before: &KnownDamage,
-    known: &KnownDamage,
+    previous: &KnownDamage,
+    current: &KnownDamage,
     host: &str,
     time: Timestamp,
 ) -> Result<(), EvidenceError> {
@@ -167,40 +167,41 @@ fn publish(
     loop {
         let keys = list(repository.client())?;
         let (number, last) = newest(repository.client(), repository.keyring(), &keys)?.unwrap_or_default();
-        let all = last.clone().updated(before, known);
-        if all == last {
+        let merged = last.clone().updated(previous, current);
+        if merged == last {
             return Ok(());
         }
         // An unauthorised role may have taken the next numbers. Retries skip ahead in case the listing lags.
-        let free = (number.saturating_add(1 + attempts)..u32::MAX).find(|next| !keys.contains_key(next));
-        let name = format!("{:08}", free.unwrap_or(u32::MAX));
+        let free_number =
+            (number.saturating_add(1 + attempts)..u32::MAX).find(|next| !keys.contains_key(next));
+        let name = format!("{:08}", free_number.unwrap_or(u32::MAX));
         let key = evidence::key(EVIDENCE_PREFIX, &[KEY_PATH[0], KEY_PATH[1], &name])?;
         let new = NewEvidence { key: &key, audience: EvidenceAudience::Everyone, host, time };
-        match evidence::put(repository.client(), repository.keyring(), &new, &all) {
+        match evidence::put(repository.client(), repository.keyring(), &new, &merged) {
             // Another check took this number first.
-            Err(EvidenceError::Taken { .. }) if attempts < RETRIES_MAX => attempts += 1,
+            Err(EvidenceError::AlreadyExists { .. }) if attempts < RETRIES_MAX => attempts += 1,
             put => return put,
         }
     }
 }
 
 impl KnownDamage {
-    /// Replaces the entries of `before` with those of `known`, keeping all others.
-    fn updated(mut self, before: &KnownDamage, known: &KnownDamage) -> Self {
-        self.packs.retain(|pack, bad| before.packs.get(pack) != Some(bad));
-        self.accepted.retain(|key, parts| before.accepted.get(key) != Some(parts));
-        self.snapshots = &(&self.snapshots - &before.snapshots) | &known.snapshots;
-        self.log.retain(|key, _| !before.log.contains_key(key));
-        self.log.extend(known.log.clone());
-        self.mended.retain(|key, entry| before.mended.get(key) != Some(entry));
-        self.mended.merge(&known.mended);
-        for (pack, bad) in &known.packs {
-            let all = self.packs.entry(*pack).or_default();
-            all.is_lost |= bad.is_lost;
-            all.blocks.extend(&bad.blocks);
-            all.chunks.extend(&bad.chunks);
+    /// Replaces the entries of `previous` with those of `current`, keeping all others.
+    fn updated(mut self, previous: &KnownDamage, current: &KnownDamage) -> Self {
+        self.packs.retain(|pack, bad| previous.packs.get(pack) != Some(bad));
+        self.accepted.retain(|key, parts| previous.accepted.get(key) != Some(parts));
+        self.snapshots = &(&self.snapshots - &previous.snapshots) | &current.snapshots;
+        self.log.retain(|key, _| !previous.log.contains_key(key));
+        self.log.extend(current.log.clone());
+        self.mended.retain(|key, entry| previous.mended.get(key) != Some(entry));
+        self.mended.merge(&current.mended);
+        for (pack, bad) in &current.packs {
+            let merged = self.packs.entry(*pack).or_default();
+            merged.is_lost |= bad.is_lost;
+            merged.blocks.extend(&bad.blocks);
+            merged.chunks.extend(&bad.chunks);
         }
-        for (key, parts) in &known.accepted {
+        for (key, parts) in &current.accepted {
             self.accepted.entry(key.clone()).or_default().extend(parts.iter().cloned());
         }
         self
@@ -208,7 +209,7 @@ impl KnownDamage {
 
     /// True if all of `parts` have been accepted under `key`.
     pub(crate) fn has_accepted(&self, key: &str, parts: &BTreeSet<String>) -> bool {
-        self.accepted.get(key).is_some_and(|known| known.contains(WHOLE) || parts.is_subset(known))
+        self.accepted.get(key).is_some_and(|known| known.contains(WHOLE_OBJECT) || parts.is_subset(known))
     }
 
     /// True if a finding without parts has been accepted under `key`. Releases word `description` differently, so only
@@ -217,7 +218,8 @@ impl KnownDamage {
         fn numbers(text: &str) -> impl Iterator<Item = &str> {
             text.split(|c: char| !c.is_alphanumeric()).filter(|word| word.contains(char::is_numeric))
         }
-        let covers = |accepted: &String| accepted == WHOLE || numbers(accepted).eq(numbers(description));
+        let covers =
+            |accepted: &String| accepted == WHOLE_OBJECT || numbers(accepted).eq(numbers(description));
         self.accepted.get(key).is_some_and(|known| known.iter().any(covers))
     }
 }
@@ -227,7 +229,7 @@ impl BadPack {
     pub(crate) fn parts(&self) -> BTreeSet<String> {
         let blocks = self.blocks.iter().map(|offset| part_of_block(*offset));
         let chunks = self.chunks.iter().map(part_of_chunk);
-        self.is_lost.then(|| WHOLE.to_owned()).into_iter().chain(blocks).chain(chunks).collect()
+        self.is_lost.then(|| WHOLE_OBJECT.to_owned()).into_iter().chain(blocks).chain(chunks).collect()
     }
 }
 
@@ -243,7 +245,7 @@ pub(crate) fn part_of_chunk(chunk: &ChunkId) -> String {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::{BadPack, KnownDamage, WHOLE};
+    use super::{BadPack, KnownDamage, WHOLE_OBJECT};
     use crate::base::ids::PackName;
 
     fn known(packs: &[u8], accepted: &[&str]) -> KnownDamage {
@@ -285,8 +287,10 @@ mod tests {
         let has =
             |known: &KnownDamage, all: &[&str]| known.has_accepted("pack-damaged packs/00", &parts(all));
         let two = of(&["block 0", "block 9"]);
-        assert!(has(&two, &["block 9"]) && !has(&two, &["block 9", "block 10"]) && !has(&two, &[WHOLE]));
-        assert!(has(&of(&[WHOLE]), &["block 10"]));
+        assert!(
+            has(&two, &["block 9"]) && !has(&two, &["block 9", "block 10"]) && !has(&two, &[WHOLE_OBJECT])
+        );
+        assert!(has(&of(&[WHOLE_OBJECT]), &["block 10"]));
         assert!(!two.has_accepted("pack-missing packs/00", &parts(&["block 0"])));
     }
 }

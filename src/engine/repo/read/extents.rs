@@ -17,8 +17,8 @@ pub(crate) const LENGTH_MISMATCH: ReadError =
 /// Data between two holes.
 #[derive(Clone, Copy, Debug)]
 struct DataExtent {
-    in_file: u64,
-    in_contents: u64,
+    file_offset: u64,
+    content_offset: u64,
     len: u64,
 }
 
@@ -27,7 +27,7 @@ pub(crate) struct Extents {
     data_extents: Vec<DataExtent>,
     ids: Arc<Vec<ChunkId>>,
     /// Where each chunk ends in the contents.
-    ends: Vec<u64>,
+    chunk_ends: Vec<u64>,
     has_gap: bool,
 }
 
@@ -35,7 +35,7 @@ impl Extents {
     /// If the index does not know some chunks, those before the first and after the last of them still have known
     /// offsets. Everything between counts as one chunk, which cannot be read.
     pub(crate) fn of(repository: &IndexedRepository, entry: &TreeEntry) -> Result<Self, ReadError> {
-        let ids = repository.resolve(&entry.chunks)?;
+        let ids = repository.resolve_chunk_list(&entry.chunks)?;
         if ids.len() == 1 {
             // The common case. No index look-up is needed, because readers check the length of each chunk.
             return Self::join(entry, ids, vec![Some(entry.content_bytes())]);
@@ -59,15 +59,16 @@ impl Extents {
             ids.drain(first + 1..=last);
             lens.drain(first + 1..=last);
         }
-        let known: u64 = lens.iter().flatten().sum();
-        let rest = entry.content_bytes().checked_sub(known).filter(|rest| (*rest > 0) == gap.is_some());
-        let (rest, mut end) = (rest.ok_or(LENGTH_MISMATCH)?, 0);
-        let mut ends = Vec::with_capacity(lens.len());
+        let known_bytes: u64 = lens.iter().flatten().sum();
+        let gap_bytes =
+            entry.content_bytes().checked_sub(known_bytes).filter(|rest| (*rest > 0) == gap.is_some());
+        let (gap_bytes, mut end) = (gap_bytes.ok_or(LENGTH_MISMATCH)?, 0);
+        let mut chunk_ends = Vec::with_capacity(lens.len());
         for len in lens {
-            end += len.unwrap_or(rest);
-            ends.push(end);
+            end += len.unwrap_or(gap_bytes);
+            chunk_ends.push(end);
         }
-        Ok(Self { data_extents: data_extents(entry), ids: Arc::new(ids), ends, has_gap: gap.is_some() })
+        Ok(Self { data_extents: data_extents(entry), ids: Arc::new(ids), chunk_ends, has_gap: gap.is_some() })
     }
 
     pub(crate) fn ids(&self) -> &Arc<Vec<ChunkId>> {
@@ -80,50 +81,53 @@ impl Extents {
     }
 
     /// The part of the contents that the chunk `number` holds.
-    pub(crate) fn chunk(&self, number: usize) -> Range<u64> {
-        number.checked_sub(1).map_or(0, |before| self.ends[before])..self.ends[number]
+    pub(crate) fn chunk_range(&self, number: usize) -> Range<u64> {
+        number.checked_sub(1).map_or(0, |before| self.chunk_ends[before])..self.chunk_ends[number]
     }
 
     /// The numbers of the chunks that hold `contents`.
     pub(crate) fn chunks_of(&self, contents: &Range<u64>) -> Range<usize> {
-        let first = self.ends.partition_point(|end| *end <= contents.start);
+        let first = self.chunk_ends.partition_point(|end| *end <= contents.start);
         if contents.is_empty() {
             return first..first;
         }
-        first..self.ends.partition_point(|end| *end < contents.end) + 1
+        first..self.chunk_ends.partition_point(|end| *end < contents.end) + 1
     }
 
-    /// Converts the file range `file` to a range of the contents.
-    pub(crate) fn contents_of(&self, file: &Range<u64>) -> Range<u64> {
-        let before = |offset: u64| {
-            let after = self.data_extents.partition_point(|one| one.in_file <= offset);
+    /// Converts the file range `file_range` to a range of the contents.
+    pub(crate) fn content_range_of(&self, file_range: &Range<u64>) -> Range<u64> {
+        let to_content_offset = |offset: u64| {
+            let after = self.data_extents.partition_point(|extent| extent.file_offset <= offset);
             let last = self.data_extents[..after].last();
-            last.map_or(0, |one| one.in_contents + one.len.min(offset - one.in_file))
+            last.map_or(0, |one| one.content_offset + one.len.min(offset - one.file_offset))
         };
-        before(file.start)..before(file.end)
+        to_content_offset(file_range.start)..to_content_offset(file_range.end)
     }
 
     /// Converts the range `contents` to file ranges, in order.
     pub(crate) fn file_ranges_of(&self, contents: Range<u64>) -> impl Iterator<Item = Range<u64>> + '_ {
         let Range { start, end } = contents;
-        let first = self.data_extents.partition_point(|one| one.in_contents + one.len <= start);
-        let met = self.data_extents[first..].iter().take_while(move |one| one.in_contents.max(start) < end);
-        met.map(move |one| {
-            let (from, to) = (start.saturating_sub(one.in_contents), one.len.min(end - one.in_contents));
-            one.in_file + from..one.in_file + to
+        let first = self.data_extents.partition_point(|extent| extent.content_offset + extent.len <= start);
+        let overlapping = self.data_extents[first..]
+            .iter()
+            .take_while(move |extent| extent.content_offset.max(start) < end);
+        overlapping.map(move |one| {
+            let (from, to) =
+                (start.saturating_sub(one.content_offset), one.len.min(end - one.content_offset));
+            one.file_offset + from..one.file_offset + to
         })
     }
 }
 
 fn data_extents(entry: &TreeEntry) -> Vec<DataExtent> {
-    let (mut found, mut in_file, mut in_contents) = (Vec::new(), 0, 0);
+    let (mut extents, mut file_offset, mut content_offset) = (Vec::new(), 0, 0);
     // Checked when the tree was decoded: holes are in order, separate, and within the size.
     for (hole, hole_len) in entry.holes.iter().copied().chain([(entry.size, 0)]) {
-        let len = hole - in_file;
-        found.extend((len > 0).then_some(DataExtent { in_file, in_contents, len }));
-        (in_file, in_contents) = (hole + hole_len, in_contents + len);
+        let len = hole - file_offset;
+        extents.extend((len > 0).then_some(DataExtent { file_offset, content_offset, len }));
+        (file_offset, content_offset) = (hole + hole_len, content_offset + len);
     }
-    found
+    extents
 }
 
 #[cfg(test)]
@@ -154,7 +158,7 @@ mod tests {
             let lens: Vec<_> = data.chunks(chunk_len).map(|chunk| Some(chunk.len() as u64)).collect();
             let extents = Extents::join(&file(&is_data), ids(lens.len()), lens).unwrap();
             let range = one.min(other)..one.max(other);
-            let contents = extents.contents_of(&range);
+            let contents = extents.content_range_of(&range);
             let wanted: Vec<u64> = data.iter().copied().filter(|at| range.contains(at)).collect();
             prop_assert_eq!(&data[contents.start as usize..contents.end as usize], &wanted[..]);
             prop_assert_eq!(extents.file_ranges_of(contents.clone()).flatten().collect::<Vec<_>>(), wanted);
@@ -168,7 +172,7 @@ mod tests {
     fn unknown_chunks_leave_those_around_them_in_place() {
         let join = |lens: &[Option<u64>]| Extents::join(&file(&[true; 20]), ids(lens.len()), lens.to_vec());
         let extents = join(&[Some(3), None, Some(2), None, Some(4)]).unwrap();
-        assert_eq!([0, 1, 2].map(|number| extents.chunk(number)), [0..3, 3..16, 16..20]);
+        assert_eq!([0, 1, 2].map(|number| extents.chunk_range(number)), [0..3, 3..16, 16..20]);
         assert_eq!(extents.ids().iter().map(|id| id.0[0]).collect::<Vec<_>>(), [0, 1, 4]);
         assert!(join(&[Some(19)]).is_err() && join(&[Some(21)]).is_err() && join(&[Some(20), None]).is_err());
     }

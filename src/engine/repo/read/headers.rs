@@ -16,12 +16,12 @@ pub(super) struct HeaderCache<H>(Mutex<HeaderMap<H>>);
 #[derive(Debug)]
 struct HeaderMap<H> {
     headers: HashMap<PackName, Arc<H>>,
-    max: usize,
+    capacity: usize,
 }
 
 impl<H> HeaderCache<H> {
     pub(super) fn new() -> Self {
-        Self(Mutex::new(HeaderMap { headers: HashMap::new(), max: DEFAULT_CAPACITY }))
+        Self(Mutex::new(HeaderMap { headers: HashMap::new(), capacity: DEFAULT_CAPACITY }))
     }
 
     pub(super) fn get(&self, pack: &PackName) -> Option<Arc<H>> {
@@ -29,11 +29,11 @@ impl<H> HeaderCache<H> {
     }
 
     pub(super) fn insert(&self, pack: PackName, header: &Arc<H>) {
-        let mut kept = self.locked();
-        if kept.headers.len() >= kept.max {
-            kept.headers.clear();
+        let mut cache = self.locked();
+        if cache.headers.len() >= cache.capacity {
+            cache.headers.clear();
         }
-        kept.headers.insert(pack, Arc::clone(header));
+        cache.headers.insert(pack, Arc::clone(header));
     }
 
     pub(super) fn remove(&self, pack: &PackName) {
@@ -41,13 +41,13 @@ impl<H> HeaderCache<H> {
     }
 
     /// Keeps as many headers as memory allows until `read` returns.
-    pub(super) fn enlarged(&self, read: impl FnOnce()) {
-        self.locked().max = MemoryBudget::current().index_bytes() / HEADER_BYTES;
+    pub(super) fn with_max_capacity(&self, read: impl FnOnce()) {
+        self.locked().capacity = MemoryBudget::current().index_bytes() / HEADER_BYTES;
         read();
-        let mut kept = self.locked();
-        kept.max = DEFAULT_CAPACITY;
-        if kept.headers.len() > DEFAULT_CAPACITY {
-            kept.headers = HashMap::new();
+        let mut cache = self.locked();
+        cache.capacity = DEFAULT_CAPACITY;
+        if cache.headers.len() > DEFAULT_CAPACITY {
+            cache.headers = HashMap::new();
         }
     }
 
@@ -71,7 +71,7 @@ mod tests {
     #[test]
     fn it_holds_many_packs_only_while_it_is_enlarged() {
         let cache = HeaderCache::new();
-        cache.enlarged(|| assert_eq!(misses(&cache, 10_000), 10_000));
+        cache.with_max_capacity(|| assert_eq!(misses(&cache, 10_000), 10_000));
         assert_eq!(cache.locked().headers.capacity(), 0);
         assert_eq!(misses(&cache, 10_000), 20_000);
         assert_eq!(misses(&HeaderCache::new(), 4000), 4000);
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn it_stays_within_the_budget_while_it_is_enlarged() {
         let cache = HeaderCache::new();
-        cache.enlarged(|| {
+        cache.with_max_capacity(|| {
             misses(&cache, 250_000);
             assert!(cache.locked().headers.len() * HEADER_BYTES <= MemoryBudget::current().index_bytes());
         });

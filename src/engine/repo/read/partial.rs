@@ -26,19 +26,19 @@ use crate::sys::parallel::{self, lock};
 
 /// The cost of fetching one pack's directory, expressed as the bytes of segments that could be fetched in the same
 /// time.
-const DIRECTORY_BYTES: u64 = 512 << 10;
+const DIRECTORY_COST_BYTES: u64 = 512 << 10;
 const DIRECTORIES_MAX: usize = 64;
 /// Maximum pack directories read instead of a segment that was replaced after the lookup table was built.
-const STALE_MAX: u64 = 16;
+const STALE_READS_MAX: u64 = 16;
 /// Number of packs whose existence is checked one at a time. After that, all packs indexed so far are checked together.
-const SINGLE_PACKS: usize = 8;
+const SINGLE_PACK_CHECKS_MAX: usize = 8;
 /// The cost of one such check, in bytes of index: listing the packs that those bytes describe takes as long.
-const LISTED_BYTES: u64 = 256 << 10;
+const CHECK_COST_BYTES: u64 = 256 << 10;
 
 #[derive(Debug, Default)]
 pub(super) struct PartialIndex {
     listed: SegmentListing,
-    unread: HashSet<SegmentName>,
+    unread_segments: HashSet<SegmentName>,
     table: OnceCell<Option<LookupTable>>,
     /// The snapshot that is being read.
     snapshot: Option<SnapshotId>,
@@ -47,31 +47,32 @@ pub(super) struct PartialIndex {
     /// How often the table has pointed to each segment.
     hits: HashMap<SegmentName, u64>,
     /// The packs that were found in the store, with their lengths.
-    stored: HashMap<PackName, u64>,
+    stored_packs: HashMap<PackName, u64>,
 }
 
 impl PartialIndex {
-    /// `None` if the complete index is needed. `known` is the result of the preceding index look-up.
+    /// `None` if the complete index is needed. `index_hit` is the result of the preceding index look-up.
     fn find(
         &mut self,
         indexed: &IndexedRepository,
         kind: ChunkKind,
         id: &ChunkId,
-        known: Option<BestLocation>,
+        index_hit: Option<BestLocation>,
     ) -> Result<Option<ChunkLocation>, ReadError> {
-        let mut found = match known {
-            Some(_) => self.trusted_location(indexed, kind, id, known),
+        let mut found = match index_hit {
+            Some(_) => self.trusted_location(indexed, kind, id, index_hit),
             None => self.find_cached(indexed, kind, id)?,
         };
-        if found.is_none() && !self.unread.is_empty() {
+        if found.is_none() && !self.unread_segments.is_empty() {
             // The table has then cost as much as the whole index would.
-            if self.hits.values().sum::<u64>() > STALE_MAX + fetch::cost_bytes(&self.listed) / DIRECTORY_BYTES
+            if self.hits.values().sum::<u64>()
+                > STALE_READS_MAX + fetch::cost_bytes(&self.listed) / DIRECTORY_COST_BYTES
             {
                 return Ok(None);
             }
             found = self.find_by_table(indexed, kind, id)?;
         }
-        let mut bytes = DIRECTORY_BYTES;
+        let mut bytes = DIRECTORY_COST_BYTES;
         while found.is_none()
             && let Some(names) = self.next_recent(bytes)
         {
@@ -133,15 +134,15 @@ impl PartialIndex {
             }
             let hits = *self.hits.entry(segment).and_modify(|hits| *hits += 1).or_insert(1);
             let is_cheaper = match self.listed.get(&segment) {
-                Some(listed) => hits * DIRECTORY_BYTES < listed.bytes && !indexed.expects_all_trees(),
-                None => hits <= STALE_MAX,
+                Some(listed) => hits * DIRECTORY_COST_BYTES < listed.bytes && !indexed.expects_all_trees(),
+                None => hits <= STALE_READS_MAX,
             };
             // The directory of a cold pack cannot be read.
             if !is_cheaper || self.read_directory(indexed, pack).is_none() {
                 self.load(indexed, &HashSet::from([segment]))?;
             }
-            if let Some(place) = self.find_cached(indexed, kind, id)? {
-                return Ok(Some(place));
+            if let Some(location) = self.find_cached(indexed, kind, id)? {
+                return Ok(Some(location));
             }
         }
         Ok(None)
@@ -157,12 +158,16 @@ impl PartialIndex {
         let mut rows = SegmentRows::default();
         rows.add_pack(pack, &directory);
         rows.sort();
-        let mut room = MemoryBudget::current().index_bytes();
+        let mut remaining_bytes = MemoryBudget::current().index_bytes();
         self.directories.truncate(DIRECTORIES_MAX - 1);
-        self.directories
-            .retain(|rows| room.checked_sub(size_of_val(&rows.chunks[..])).map(|left| room = left).is_some());
+        self.directories.retain(|rows| {
+            remaining_bytes
+                .checked_sub(size_of_val(&rows.chunks[..]))
+                .map(|left| remaining_bytes = left)
+                .is_some()
+        });
         self.directories.push_front(rows);
-        self.stored.insert(pack.name, pack.sealed_len);
+        self.stored_packs.insert(pack.name, pack.sealed_len);
         Some(())
     }
 
@@ -170,12 +175,13 @@ impl PartialIndex {
     fn next_recent(&self, mut bytes: u64) -> Option<HashSet<SegmentName>> {
         let table = self.table.get().and_then(Option::as_ref);
         let is_recent = |name: &&SegmentName| table.is_none_or(|table| !table.segments().contains(name));
-        let is_own = |name: &SegmentName| self.snapshot.is_some_and(|id| segment::is_of_host(name, &id));
-        let mut recent: Vec<SegmentName> = self.unread.iter().filter(is_recent).copied().collect();
-        if recent.iter().any(is_own) {
-            recent.retain(is_own);
+        let is_from_snapshot_host =
+            |name: &SegmentName| self.snapshot.is_some_and(|id| segment::is_of_host(name, &id));
+        let mut recent: Vec<SegmentName> = self.unread_segments.iter().filter(is_recent).copied().collect();
+        if recent.iter().any(is_from_snapshot_host) {
+            recent.retain(is_from_snapshot_host);
         }
-        recent.sort_unstable_by_key(|name| (Reverse(self.listed[name].written), self.listed[name].bytes));
+        recent.sort_unstable_by_key(|name| (Reverse(self.listed[name].modified), self.listed[name].bytes));
         let fits = |name: &&SegmentName| {
             bytes.checked_sub(self.listed[*name].cost_bytes()).map(|left| bytes = left).is_some()
         };
@@ -184,33 +190,34 @@ impl PartialIndex {
     }
 
     fn load(&mut self, indexed: &IndexedRepository, names: &HashSet<SegmentName>) -> Result<(), ReadError> {
-        if !self.unread.is_disjoint(names) {
+        if !self.unread_segments.is_disjoint(names) {
             indexed.index().load(&self.listed, &|name| names.contains(name))?;
-            self.unread.retain(|name| !names.contains(name));
+            self.unread_segments.retain(|name| !names.contains(name));
         }
         Ok(())
     }
 
-    fn is_stored(&mut self, indexed: &IndexedRepository, place: &ChunkLocation) -> bool {
-        if !self.stored.contains_key(&place.pack) {
-            let (repository, mut names) = (indexed.repository(), vec![place.pack]);
-            if self.stored.len() >= SINGLE_PACKS {
+    fn is_stored(&mut self, indexed: &IndexedRepository, location: &ChunkLocation) -> bool {
+        if !self.stored_packs.contains_key(&location.pack) {
+            let (repository, mut names) = (indexed.repository(), vec![location.pack]);
+            if self.stored_packs.len() >= SINGLE_PACK_CHECKS_MAX {
                 let packs = indexed.index().packs().into_iter().filter(|row| row.kind == ChunkKind::Data);
-                names = packs.map(|row| row.name).filter(|name| !self.stored.contains_key(name)).collect();
+                names =
+                    packs.map(|row| row.name).filter(|name| !self.stored_packs.contains_key(name)).collect();
             }
-            if names.len() as u64 * LISTED_BYTES > fetch::cost_bytes(&self.listed) {
-                self.stored.extend(repository.stored_packs(false).unwrap_or_default());
+            if names.len() as u64 * CHECK_COST_BYTES > fetch::cost_bytes(&self.listed) {
+                self.stored_packs.extend(repository.stored_packs(false).unwrap_or_default());
             } else {
                 let client = repository.client();
-                let ask = |name: &PackName| {
+                let stat_pack = |name: &PackName| {
                     Some((*name, client.stat(&ObjectKey::new(pack_key(name)).ok()?).ok()?.size))
                 };
-                self.stored.extend(
-                    parallel::map(client.concurrency(names.len()), &names, ask).into_iter().flatten(),
+                self.stored_packs.extend(
+                    parallel::map(client.concurrency(names.len()), &names, stat_pack).into_iter().flatten(),
                 );
             }
         }
-        self.stored.get(&place.pack) == Some(&place.pack_len)
+        self.stored_packs.get(&location.pack) == Some(&location.pack_len)
     }
 }
 
@@ -218,27 +225,28 @@ impl IndexedRepository {
     /// With a listing, the index may lack any of those segments, and has not been compared with the store.
     pub(in crate::repo) fn fetching_on_demand(mut self, listed: Option<SegmentListing>) -> Self {
         let cached = self.index().segments();
-        self.partial = Mutex::new(listed.map(|listed| {
+        self.partial_index = Mutex::new(listed.map(|listed| {
             let unread = listed.keys().filter(|name| !cached.contains(name)).copied().collect();
-            PartialIndex { listed, unread, ..PartialIndex::default() }
+            PartialIndex { listed, unread_segments: unread, ..PartialIndex::default() }
         }));
         self
     }
 
     /// Announces which snapshot is read next.
     pub fn expect_snapshot(&self, id: SnapshotId) {
-        lock(&self.partial).iter_mut().for_each(|partial| partial.snapshot = Some(id));
+        lock(&self.partial_index).iter_mut().for_each(|partial| partial.snapshot = Some(id));
     }
 
     /// The segments that the store had when the index was opened.
     pub(crate) fn listed_segments(&self) -> HashSet<SegmentName> {
-        let listed = lock(&self.partial).as_ref().map(|partial| partial.listed.keys().copied().collect());
+        let listed =
+            lock(&self.partial_index).as_ref().map(|partial| partial.listed.keys().copied().collect());
         listed.unwrap_or_else(|| self.index().segments())
     }
 
     /// Where a chunk is, if that is known without a request.
     pub(crate) fn locate_cached(&self, kind: ChunkKind, id: &ChunkId) -> Option<ChunkLocation> {
-        match &*lock(&self.partial) {
+        match &*lock(&self.partial_index) {
             Some(partial) => partial.find_cached(self, kind, id).ok()?,
             None => Some(self.index().find(kind, id).ok()??.location),
         }
@@ -249,17 +257,17 @@ impl IndexedRepository {
         kind: ChunkKind,
         id: &ChunkId,
     ) -> Result<Option<ChunkLocation>, ReadError> {
-        if lock(&self.partial).is_none() {
+        if lock(&self.partial_index).is_none() {
             return Ok(None);
         }
         // This is most of the work, so threads do it in parallel, outside the lock.
-        let known = self.index().find(kind, id)?;
-        lock(&self.partial).as_mut().map_or(Ok(None), |partial| partial.find(self, kind, id, known))
+        let index_hit = self.index().find(kind, id)?;
+        lock(&self.partial_index).as_mut().map_or(Ok(None), |partial| partial.find(self, kind, id, index_hit))
     }
 
     /// Fetches the rest of the index. Returns false if it was already complete.
     pub(crate) fn complete_index(&self) -> Result<bool, ReadError> {
-        let mut partial = lock(&self.partial);
+        let mut partial = lock(&self.partial_index);
         if partial.is_some() {
             self.index().refresh()?;
             let stored = self.repository().stored_packs(false).map_err(ReadError::List)?;
@@ -273,7 +281,7 @@ impl IndexedRepository {
         loop {
             let mut rows = self.index().packs();
             rows.extend(
-                lock(&self.partial)
+                lock(&self.partial_index)
                     .iter()
                     .flat_map(|partial| &partial.directories)
                     .flat_map(|rows| &rows.packs),

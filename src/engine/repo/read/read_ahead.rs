@@ -15,7 +15,7 @@ use bytes::Bytes;
 use crate::base::budget::MemoryBudget;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
-use crate::crypto::sealed::{SEALED_HEADER_MAX, expected_sealed_range};
+use crate::crypto::sealed::{SEALED_HEADER_MAX_BYTES, expected_sealed_range};
 use crate::index::rows::PackRow;
 use crate::pack::reader::{PackError, PackReader};
 use crate::repo::objects::copies::slice;
@@ -30,25 +30,25 @@ use crate::sys::process::run_concurrently;
 /// Maximum gap between a pack's header and its first range for both to be fetched in one request.
 const HEADER_GAP_BYTES: u64 = 4 << 20;
 /// Initial read-ahead in a pack of trees.
-const FIRST_BYTES: u64 = 1 << 20;
+const INITIAL_BYTES: u64 = 1 << 20;
 /// Factor by which the read-ahead grows each time.
-const GROWTH: u64 = 4;
+const GROWTH_FACTOR: u64 = 4;
 /// Number of packs that may be read at about the same time.
-const HEADERS_AT_ONCE: usize = 32;
+const CONCURRENT_HEADERS_MAX: usize = 32;
 
 /// Read-ahead if all trees are needed: a complete pack of the size that we write, if memory allows.
-fn whole_bytes() -> u64 {
+fn max_read_ahead_bytes() -> u64 {
     (limits::PACK_TARGET_BYTES / 4 * 5).min(MemoryBudget::current().read_ahead_bytes()) as u64
 }
 
 /// The prefixes of packs of trees that have been fetched so far.
 #[derive(Debug, Default)]
 pub(super) struct ReadAhead {
-    kept: Mutex<PrefixCache>,
+    cache: Mutex<PrefixCache>,
     /// True if all trees of a snapshot will be read.
     wants_all: AtomicBool,
     /// The packs whose headers were last asked for.
-    headers: Mutex<VecDeque<PackName>>,
+    requested_headers: Mutex<VecDeque<PackName>>,
 }
 
 #[derive(Debug, Default)]
@@ -61,32 +61,32 @@ struct PrefixCache {
 type PackPrefix = Arc<Mutex<Bytes>>;
 
 impl ReadAhead {
-    fn kept(&self) -> MutexGuard<'_, PrefixCache> {
+    fn lock_cache(&self) -> MutexGuard<'_, PrefixCache> {
         // A poisoned lock is safe to use: entries are complete when they are inserted.
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Notes that the header of `pack` is needed; false if another read has just done so.
     fn claim_header_fetch(&self, pack: PackName) -> bool {
-        let mut asked = self.headers.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_first = !asked.contains(&pack);
+        let mut requested = self.requested_headers.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_first = !requested.contains(&pack);
         if is_first {
-            asked.truncate(HEADERS_AT_ONCE - 1);
-            asked.push_front(pack);
+            requested.truncate(CONCURRENT_HEADERS_MAX - 1);
+            requested.push_front(pack);
         }
         is_first
     }
 
     fn prefix(&self, pack: &PackName) -> PackPrefix {
-        Arc::clone(self.kept().packs.entry(*pack).or_default())
+        Arc::clone(self.lock_cache().packs.entry(*pack).or_default())
     }
 
-    /// Accounts for `more` cached bytes, and clears the cache if it exceeds the limit.
-    fn grow(&self, more: usize) {
-        let mut kept = self.kept();
-        kept.bytes += more;
-        if kept.bytes > MemoryBudget::current().read_ahead_bytes() {
-            *kept = PrefixCache::default();
+    /// Accounts for `added_bytes` cached bytes, and clears the cache if it exceeds the limit.
+    fn grow(&self, added_bytes: usize) {
+        let mut cache = self.lock_cache();
+        cache.bytes += added_bytes;
+        if cache.bytes > MemoryBudget::current().read_ahead_bytes() {
+            *cache = PrefixCache::default();
             // The packs do not all fit in memory, so stop fetching them whole, which would thrash.
             self.wants_all.store(false, Ordering::Relaxed);
         }
@@ -96,11 +96,11 @@ impl ReadAhead {
 impl IndexedRepository {
     /// Announces that all trees of a snapshot will be read: packs of trees are fetched whole if they fit.
     pub(crate) fn expect_all_trees(&self) {
-        self.ahead.wants_all.store(true, Ordering::Relaxed);
+        self.read_ahead.wants_all.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn expects_all_trees(&self) -> bool {
-        self.ahead.wants_all.load(Ordering::Relaxed)
+        self.read_ahead.wants_all.load(Ordering::Relaxed)
     }
 
     /// Opens the packs of these tree chunks all at once, if the store is remote. In a long history, the parts
@@ -109,16 +109,24 @@ impl IndexedRepository {
         if ids.len() < 2 || !self.is_remote() {
             return;
         }
-        let places = ids.iter().filter_map(|id| Some(self.index().find(ChunkKind::Meta, id).ok()??.location));
-        let mut places: Vec<_> = places.filter(|place| self.headers.get(&place.pack).is_none()).collect();
-        places.sort_by_key(|place| (place.pack, place.block_offset));
-        places.dedup_by_key(|place| place.pack);
-        let mut room = MemoryBudget::current().read_ahead_bytes() as u64 / 2;
-        let most = if self.expects_all_trees() { whole_bytes() } else { HEADER_GAP_BYTES / 2 };
-        places.retain(|place| room.checked_sub(place.pack_len.min(most)).map(|left| room = left).is_some());
-        places.truncate(HEADERS_AT_ONCE);
+        let locations =
+            ids.iter().filter_map(|id| Some(self.index().find(ChunkKind::Meta, id).ok()??.location));
+        let mut locations: Vec<_> =
+            locations.filter(|location| self.headers.get(&location.pack).is_none()).collect();
+        locations.sort_by_key(|place| (place.pack, place.block_offset));
+        locations.dedup_by_key(|place| place.pack);
+        let mut remaining_bytes = MemoryBudget::current().read_ahead_bytes() as u64 / 2;
+        let max_bytes_per_pack =
+            if self.expects_all_trees() { max_read_ahead_bytes() } else { HEADER_GAP_BYTES / 2 };
+        locations.retain(|place| {
+            remaining_bytes
+                .checked_sub(place.pack_len.min(max_bytes_per_pack))
+                .map(|left| remaining_bytes = left)
+                .is_some()
+        });
+        locations.truncate(CONCURRENT_HEADERS_MAX);
         // The read that needs a chunk reports what is wrong with it.
-        parallel::map(self.repository().client().concurrency(places.len()), &places, |place| {
+        parallel::map(self.repository().client().concurrency(locations.len()), &locations, |place| {
             drop(self.read_block(place))
         });
     }
@@ -138,14 +146,14 @@ impl IndexedRepository {
     pub(crate) fn release_trees(&self) {
         self.release_blocks();
         if MemoryBudget::current().is_tight() {
-            *self.ahead.kept() = PrefixCache::default();
+            *self.read_ahead.lock_cache() = PrefixCache::default();
         }
     }
 
     /// Whether to fetch the whole pack at once. This pays off because the root tree is stored last.
     fn reads_whole(&self, pack: &PackRow) -> bool {
-        let wants_all = self.ahead.wants_all.load(Ordering::Relaxed);
-        wants_all && pack.kind == ChunkKind::Meta && pack.sealed_len <= whole_bytes()
+        let wants_all = self.read_ahead.wants_all.load(Ordering::Relaxed);
+        wants_all && pack.kind == ChunkKind::Meta && pack.sealed_len <= max_read_ahead_bytes()
     }
 
     /// True if the store is remote, so that each request costs a round trip.
@@ -164,19 +172,19 @@ impl IndexedRepository {
         }
         // Only an estimate: the header has the exact value.
         let hint = expected_sealed_range(plain.clone(), pack.sealed_len).ok()?;
-        let is_first = self.ahead.claim_header_fetch(pack.name);
+        let is_first = self.read_ahead.claim_header_fetch(pack.name);
         if hint.start > HEADER_GAP_BYTES && !self.reads_whole(pack) {
             return self.read_parallel_to_header(pack, plain, hint, is_first);
         }
         let identities = self.identities(pack.kind).ok()?;
-        let end = hint.end.max((SEALED_HEADER_MAX as u64).min(pack.sealed_len));
+        let end = hint.end.max((SEALED_HEADER_MAX_BYTES as u64).min(pack.sealed_len));
         let mut object = match self.fetch_ahead(pack, 0..end) {
             Ok(object) => object,
             Err(source) => return Some(Err(ReadError::Fetch { pack: pack.name, source })),
         };
         let key = ObjectKey::new(ObjectKind::Pack.top_level_name()).ok()?;
-        let of_object = |range: Range<u64>| slice(&key, &object, range);
-        let reader = PackReader::open(identities, pack.sealed_len, of_object).ok()?;
+        let slice_object = |range: Range<u64>| slice(&key, &object, range);
+        let reader = PackReader::open(identities, pack.sealed_len, slice_object).ok()?;
         let reader = Arc::new(reader);
         self.headers.insert(pack.name, &reader);
         let range = reader.sealed_range::<StoreError>(plain.clone()).ok()?;
@@ -196,16 +204,20 @@ impl IndexedRepository {
         hint: Range<u64>,
         is_first: bool,
     ) -> Option<Result<Vec<u8>, ReadError>> {
-        let header = || self.pack_reader(&pack.name, pack.kind, pack.sealed_len);
-        let pieces = || self.fetch_ahead(pack, hint.clone());
-        let (pieces, reader) = if is_first { run_concurrently(pieces, header) } else { (pieces(), header()) };
+        let fetch_header = || self.pack_reader(&pack.name, pack.kind, pack.sealed_len);
+        let fetch_ciphertext = || self.fetch_ahead(pack, hint.clone());
+        let (ciphertext, reader) = if is_first {
+            run_concurrently(fetch_ciphertext, fetch_header)
+        } else {
+            (fetch_ciphertext(), fetch_header())
+        };
         let reader = match reader {
             Ok(reader) => reader,
             Err(error) => return Some(Err(error)),
         };
         (reader.sealed_range::<StoreError>(plain.clone()).ok()? == hint).then(|| {
             let read =
-                pieces.map_err(PackError::Fetch).and_then(|pieces| reader.open_range(plain, pieces, 0));
+                ciphertext.map_err(PackError::Fetch).and_then(|pieces| reader.open_range(plain, pieces, 0));
             read.map_err(|error| self.evict_on_error(pack, error))
         })
     }
@@ -215,25 +227,31 @@ impl IndexedRepository {
         if pack.kind != ChunkKind::Meta || !self.is_remote() {
             return self.fetch(&pack.name, range);
         }
-        let entry = self.ahead.prefix(&pack.name);
+        let entry = self.read_ahead.prefix(&pack.name);
         let mut prefix = entry.lock().unwrap_or_else(PoisonError::into_inner);
-        let have = prefix.len() as u64;
+        let cached_len = prefix.len() as u64;
         let key = ObjectKey::new(ObjectKind::Pack.top_level_name())?;
-        if range.end <= have {
+        if range.end <= cached_len {
             return slice(&key, &prefix, range);
         }
         // Fetch a range far beyond the cached prefix on its own: the gap may never be needed.
-        let reach = have.saturating_mul(GROWTH).max(HEADER_GAP_BYTES).min(whole_bytes());
-        if range.start > reach && !self.reads_whole(pack) {
+        let max_end =
+            cached_len.saturating_mul(GROWTH_FACTOR).max(HEADER_GAP_BYTES).min(max_read_ahead_bytes());
+        if range.start > max_end && !self.reads_whole(pack) {
             drop(prefix);
             return self.fetch(&pack.name, range);
         }
-        let first = if self.ahead.wants_all.load(Ordering::Relaxed) { whole_bytes() } else { FIRST_BYTES };
-        let wanted = have.saturating_mul(GROWTH).max(first).min(whole_bytes());
-        let end = range.end.max(wanted.min(pack.sealed_len));
-        let more = self.fetch(&pack.name, have..end)?;
-        self.ahead.grow(more.len());
-        *prefix = if have == 0 { more } else { [&prefix[..], &more[..]].concat().into() };
+        let initial_len = if self.read_ahead.wants_all.load(Ordering::Relaxed) {
+            max_read_ahead_bytes()
+        } else {
+            INITIAL_BYTES
+        };
+        let target_len =
+            cached_len.saturating_mul(GROWTH_FACTOR).max(initial_len).min(max_read_ahead_bytes());
+        let end = range.end.max(target_len.min(pack.sealed_len));
+        let fetched = self.fetch(&pack.name, cached_len..end)?;
+        self.read_ahead.grow(fetched.len());
+        *prefix = if cached_len == 0 { fetched } else { [&prefix[..], &fetched[..]].concat().into() };
         slice(&key, &prefix, range)
     }
 
@@ -244,7 +262,7 @@ impl IndexedRepository {
     }
 
     pub(super) fn evict_pack(&self, pack: &PackName) {
-        self.ahead.kept().packs.remove(pack);
+        self.read_ahead.lock_cache().packs.remove(pack);
         self.headers.remove(pack);
     }
 }

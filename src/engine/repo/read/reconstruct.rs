@@ -37,21 +37,21 @@ struct Reconstruction {
 pub(super) struct ReconstructionCache(Mutex<HashMap<PackName, Arc<Reconstruction>>>);
 
 impl ReconstructionCache {
-    fn all(&self) -> MutexGuard<'_, HashMap<PackName, Arc<Reconstruction>>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<PackName, Arc<Reconstruction>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn get(&self, pack: &PackName) -> Option<Arc<Reconstruction>> {
-        self.all().get(pack).cloned()
+        self.lock().get(pack).cloned()
     }
 
     fn insert(&self, reconstruction: &Arc<Reconstruction>) {
-        let mut all = self.all();
-        let held_bytes: usize = all.values().flat_map(|one| &one.patch).map(RepairPatch::held_bytes).sum();
+        let mut cache = self.lock();
+        let held_bytes: usize = cache.values().flat_map(|one| &one.patch).map(RepairPatch::size_bytes).sum();
         if held_bytes > MemoryBudget::current().cache_bytes() {
-            all.clear();
+            cache.clear();
         }
-        all.insert(reconstruction.pack.name, Arc::clone(reconstruction));
+        cache.insert(reconstruction.pack.name, Arc::clone(reconstruction));
     }
 }
 
@@ -132,8 +132,8 @@ impl IndexedRepository {
     /// `None` if the store has failed, so that the next reader tries again.
     fn quiet_reconstruction(&self, pack: &PackRow) -> Option<Arc<Reconstruction>> {
         let _guard = self.repair_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = self.reconstructions.get(&pack.name).filter(|known| known.pack == *pack) {
-            return Some(known);
+        if let Some(cached) = self.reconstructions.get(&pack.name).filter(|known| known.pack == *pack) {
+            return Some(cached);
         }
         let key = ObjectKey::new(pack_key(&pack.name)).ok()?;
         let reconstruction = Arc::new(self.reconstruct(pack, &key).ok()?);
@@ -152,7 +152,7 @@ impl IndexedRepository {
         {
             return Ok(Reconstruction {
                 pack: *pack,
-                patch: Some(RepairPatch::whole(whole)),
+                patch: Some(RepairPatch::replace_all(whole)),
                 is_verified: true,
             });
         }
@@ -160,7 +160,7 @@ impl IndexedRepository {
         let Some(sidecar) = sidecar.filter(|sidecar| sidecar.layout.object_bytes == pack.sealed_len) else {
             return Ok(Reconstruction { pack: *pack, patch: None, is_verified: false });
         };
-        let patch = sidecar.patch(|offset, buffer| client.salvage_range(key, offset, buffer))?;
+        let patch = sidecar.compute_patch(|offset, buffer| client.salvage_range(key, offset, buffer))?;
         let is_verified = self.verify_pack(pack, |range| self.fetch_patched(key, &patch, range))?;
         Ok(Reconstruction { pack: *pack, patch: Some(patch), is_verified })
     }
@@ -183,9 +183,9 @@ impl IndexedRepository {
         mut fetch: impl FnMut(Range<u64>) -> Result<Bytes, StoreError>,
     ) -> Result<bool, StoreError> {
         let Ok(identities) = self.identities(pack.kind) else { return Ok(false) };
-        let is_right = |kind, id: &ChunkId, chunk: &[u8]| kind == pack.kind && self.verify(kind, id, chunk);
+        let matches_id = |kind, id: &ChunkId, chunk: &[u8]| kind == pack.kind && self.verify(kind, id, chunk);
         let reader = PackReader::open(identities, pack.sealed_len, &mut fetch);
-        match reader.and_then(|reader| reader.read_whole(&mut fetch, is_right)) {
+        match reader.and_then(|reader| reader.verify_all_chunks(&mut fetch, matches_id)) {
             Ok(directory) => Ok(self.matches_index(pack, &directory)),
             Err(PackError::Fetch(error)) => Err(error),
             Err(_) => Ok(false),
@@ -193,18 +193,24 @@ impl IndexedRepository {
     }
 
     fn matches_index(&self, pack: &PackRow, directory: &PackDirectory) -> bool {
-        let mut held = HashSet::new();
+        let mut directory_chunks = HashSet::new();
         for block in &directory.blocks {
             let mut offset = 0;
             for (id, len) in &block.chunks {
-                held.insert((*id, block.offset, block.frame_len, block.raw_len, offset));
+                directory_chunks.insert((*id, block.offset, block.frame_len, block.raw_len, offset));
                 offset += len;
             }
         }
         let mut has_all = self.complete_index().is_ok();
         self.index().for_each(|id, place| {
             has_all &= place.pack != pack.name
-                || held.contains(&(*id, place.block_offset, place.frame_len, place.raw_len, place.offset));
+                || directory_chunks.contains(&(
+                    *id,
+                    place.block_offset,
+                    place.frame_len,
+                    place.raw_len,
+                    place.offset,
+                ));
         });
         has_all
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::time::Timestamp;
 
 /// How long a repaired object stays in the log.
-pub const COUNTED_DAYS: i64 = 30;
+pub const RETENTION_DAYS: i64 = 30;
 /// Keeps the record small when a whole disk goes bad.
 const ENTRIES_MAX: usize = 10_000;
 
@@ -76,7 +76,7 @@ impl RepairLog {
 
     /// Drops the objects that were repaired too long before `now`.
     pub fn expire(&mut self, now: Timestamp) {
-        let is_recent = |time: Timestamp| now.seconds.saturating_sub(time.seconds) < COUNTED_DAYS * 86_400;
+        let is_recent = |time: Timestamp| now.seconds.saturating_sub(time.seconds) < RETENTION_DAYS * 86_400;
         self.retain(|_, entry| !entry.is_repaired || is_recent(entry.time));
     }
 }

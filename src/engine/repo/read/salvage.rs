@@ -22,17 +22,17 @@ use crate::store::sidecar::patch::RepairPatch;
 
 impl IndexedRepository {
     /// The block at `location`, if it is the most recently salvaged block.
-    pub(super) fn salvaged(&self, location: &ChunkLocation) -> Option<Bytes> {
+    pub(super) fn cached_salvaged_block(&self, location: &ChunkLocation) -> Option<Bytes> {
         let last = self.salvaged.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (location.pack, location.block_offset);
-        let is_it =
+        let is_same_block =
             |(salvaged, block): &&_| *salvaged == key && Bytes::len(block) == location.raw_len as usize;
-        last.as_ref().filter(is_it).map(|(_, block)| block.clone())
+        last.as_ref().filter(is_same_block).map(|(_, block)| block.clone())
     }
 
     /// Reads the damaged block at `location`. The result is correct up to the damage and arbitrary after it.
     pub(super) fn salvage(&self, location: &ChunkLocation) -> Option<Bytes> {
-        if let Some(block) = self.salvaged(location) {
+        if let Some(block) = self.cached_salvaged_block(location) {
             return Some(block);
         }
         let reader = self.pack_reader(&location.pack, location.kind, location.pack_len).ok()?;
@@ -42,30 +42,30 @@ impl IndexedRepository {
         let mut decompressor = Decompressor::new().ok()?;
         let block = reader.read_damaged_block(frame, location.raw_len, &mut decompressor, &mut fetch).ok()?;
         let block = Bytes::from(block);
-        self.keep_salvaged(location, &block);
+        self.cache_salvaged_block(location, &block);
         Some(block)
     }
 
-    fn keep_salvaged(&self, location: &ChunkLocation, block: &Bytes) {
+    fn cache_salvaged_block(&self, location: &ChunkLocation, block: &Bytes) {
         let key = (location.pack, location.block_offset);
         *self.salvaged.lock().unwrap_or_else(PoisonError::into_inner) = Some((key, block.clone()));
     }
 
-    /// Like `salvage`, on each replica's copy and with the sidecar, until `intact` finds its chunk.
+    /// Like `salvage`, on each replica's copy and with the sidecar, until `intact_chunk` finds its chunk.
     pub(super) fn salvage_copies(
         &self,
         location: &ChunkLocation,
-        intact: impl Fn(Bytes) -> Option<Bytes>,
+        intact_chunk: impl Fn(Bytes) -> Option<Bytes>,
     ) -> Option<Bytes> {
         let read = |reader: &PackReader, fetch: &mut FetchRange<'_>| {
             let (frame, mut decompressor) = (location.frame(), Decompressor::new().ok()?);
             let block = reader
                 .read_damaged_block(frame, location.raw_len, &mut decompressor, &mut |range| fetch(range));
             let block = Bytes::from(block.ok()?);
-            if self.salvaged(location).is_none() {
-                self.keep_salvaged(location, &block);
+            if self.cached_salvaged_block(location).is_none() {
+                self.cache_salvaged_block(location, &block);
             }
-            intact(block)
+            intact_chunk(block)
         };
         self.read_from_replicas(&pack_row(location), read)
             .or_else(|| self.read_patched(&pack_row(location), read))
@@ -104,11 +104,11 @@ impl IndexedRepository {
         {
             return Some(found);
         }
-        let is_good = |body: &Bytes| {
+        let is_valid = |body: &Bytes| {
             let row = |_: &PackName| Some(*pack);
-            verify_copy(self.repository().keyring(), &row, &key, body) == CopyValidity::Good
+            verify_copy(self.repository().keyring(), &row, &key, body) == CopyValidity::Valid
         };
-        if let Some(RepairedObject { body, .. }) = client.read_repair(&key, pack.sealed_len, &is_good) {
+        if let Some(RepairedObject { body, .. }) = client.read_repair(&key, pack.sealed_len, &is_valid) {
             self.cache_repaired_pack(pack.name, body.clone());
             return read_copy(&body);
         }

@@ -19,41 +19,46 @@ use crate::sys::parallel;
 use crate::text::format;
 
 /// Number of pack directories read concurrently.
-const AT_ONCE: usize = 8;
+const READ_CONCURRENCY: usize = 8;
 
 impl IndexedRepository {
-    /// Reads the chunk from any location other than `bad`.
-    pub(super) fn read_elsewhere(&self, kind: ChunkKind, id: &ChunkId, bad: &ChunkLocation) -> Option<Bytes> {
+    /// Reads the chunk from any location other than `bad_location`.
+    pub(super) fn read_elsewhere(
+        &self,
+        kind: ChunkKind,
+        id: &ChunkId,
+        bad_location: &ChunkLocation,
+    ) -> Option<Bytes> {
         self.complete_index().ok()?;
-        let mut tried = HashSet::from([*bad]);
-        let mut from_known = || {
-            let places = self.index().locations(id).ok()?.into_iter();
-            let mut new = places.filter(|place| place.kind == kind && tried.insert(*place));
-            new.find_map(|place| self.read_at(id, &place).ok())
+        let mut tried = HashSet::from([*bad_location]);
+        let mut read_from_index = || {
+            let locations = self.index().locations(id).ok()?.into_iter();
+            let mut untried = locations.filter(|location| location.kind == kind && tried.insert(*location));
+            untried.find_map(|place| self.read_at(id, &place).ok())
         };
-        from_known().or_else(|| {
-            self.search().ok()?;
-            from_known()
+        read_from_index().or_else(|| {
+            self.index_unindexed_packs().ok()?;
+            read_from_index()
         })
     }
 
-    /// False if the pack's directory shows that the chunk is not at `place`, so only the index is wrong.
-    pub(super) fn is_at_location(&self, id: &ChunkId, place: &ChunkLocation) -> bool {
-        let Ok(directory) = self.pack_directory(&pack_row(place)) else { return true };
-        let block = directory.blocks.iter().find(|block| block.offset == place.block_offset);
+    /// False if the pack's directory shows that the chunk is not at `location`, so only the index is wrong.
+    pub(super) fn is_at_location(&self, id: &ChunkId, location: &ChunkLocation) -> bool {
+        let Ok(directory) = self.pack_directory(&pack_row(location)) else { return true };
+        let block = directory.blocks.iter().find(|block| block.offset == location.block_offset);
         let mut offset = 0;
         block.is_some_and(|block| {
             block.chunks.iter().any(|(held, len)| {
-                let is_it = (held, offset, *len) == (id, place.offset, place.len);
+                let is_match = (held, offset, *len) == (id, location.offset, location.len);
                 offset += len;
-                is_it
+                is_match
             })
         })
     }
 
     /// Adds unindexed packs, and those of the wrong length, to the index. This is slow, so it runs only once.
-    pub(crate) fn search(&self) -> Result<(), ReadError> {
-        let mut is_done = self.searched.lock().unwrap_or_else(PoisonError::into_inner);
+    pub(crate) fn index_unindexed_packs(&self) -> Result<(), ReadError> {
+        let mut is_done = self.has_searched_packs.lock().unwrap_or_else(PoisonError::into_inner);
         if *is_done {
             return Ok(());
         }
@@ -61,37 +66,38 @@ impl IndexedRepository {
             self.index().refresh()?;
         }
         let packs = self.index().packs();
-        let known: HashSet<PackName> = packs.iter().map(|pack| pack.name).collect();
+        let indexed_names: HashSet<PackName> = packs.iter().map(|pack| pack.name).collect();
         let stored = self.repository().stored_packs(false).map_err(ReadError::List)?;
         // A pack of the wrong length still decrypts up to the change, and a replica may have it whole.
-        let mut gone: HashSet<PackName> = missing_packs(&packs, &stored).into_iter().collect();
-        let recoverable = self.with_full_sidecar(&packs, &gone);
-        gone.retain(|name| stored.contains_key(name) || recoverable.contains(name));
-        self.index().readmit(&gone);
+        let mut missing: HashSet<PackName> = missing_packs(&packs, &stored).into_iter().collect();
+        let recoverable = self.packs_with_full_sidecar(&packs, &missing);
+        missing.retain(|name| stored.contains_key(name) || recoverable.contains(name));
+        self.index().readmit(&missing);
         let mut unindexed: Vec<(PackName, u64)> =
-            stored.into_iter().filter(|(name, _)| !known.contains(name)).collect();
+            stored.into_iter().filter(|(name, _)| !indexed_names.contains(name)).collect();
         unindexed.sort_unstable();
-        let found = parallel::try_map(AT_ONCE, &unindexed, |(name, size)| self.directory_of(*name, *size))?;
-        let found: Vec<(PackRow, PackDirectory)> = found.into_iter().flatten().collect();
-        if !found.is_empty() {
+        let directories =
+            parallel::try_map(READ_CONCURRENCY, &unindexed, |(name, size)| self.directory_of(*name, *size))?;
+        let directories: Vec<(PackRow, PackDirectory)> = directories.into_iter().flatten().collect();
+        if !directories.is_empty() {
             let mut rows = SegmentRows::default();
-            found.iter().for_each(|(pack, directory)| rows.add_pack(*pack, directory));
+            directories.iter().for_each(|(pack, directory)| rows.add_pack(*pack, directory));
             self.index().add_undescribed(&mut rows);
-            self.repository().listener().warn(&format!(
+            self.repository().monitor().warn(&format!(
                 "the index in the repository lacks {}, which a search of the store found; run `lifeboat \
                  repair`",
-                format::counted(found.len() as u64, "pack", "packs")
+                format::pluralize(directories.len() as u64, "pack", "packs")
             ));
         }
         *is_done = true;
         Ok(())
     }
 
-    /// The packs in `gone` whose sidecar is large enough to be a full copy.
-    fn with_full_sidecar(&self, packs: &[PackRow], gone: &HashSet<PackName>) -> HashSet<PackName> {
-        let sizes = if gone.is_empty() { HashMap::new() } else { self.repository().pack_sidecar_sizes() };
+    /// The packs in `missing` whose sidecar is large enough to be a full copy.
+    fn packs_with_full_sidecar(&self, packs: &[PackRow], missing: &HashSet<PackName>) -> HashSet<PackName> {
+        let sizes = if missing.is_empty() { HashMap::new() } else { self.repository().pack_sidecar_sizes() };
         let has_full_sidecar =
-            |pack: &&PackRow| gone.contains(&pack.name) && sizes.get(&pack.name) > Some(&pack.sealed_len);
+            |pack: &&PackRow| missing.contains(&pack.name) && sizes.get(&pack.name) > Some(&pack.sealed_len);
         packs.iter().filter(has_full_sidecar).map(|pack| pack.name).collect()
     }
 
@@ -102,22 +108,22 @@ impl IndexedRepository {
         sealed_len: u64,
     ) -> Result<Option<(PackRow, PackDirectory)>, ReadError> {
         // The name suggests the pack's kind, but try the other kind's key as well.
-        let (likely, other) = if is_meta_name(&name) {
+        let (likely_kind, other_kind) = if is_meta_name(&name) {
             (ChunkKind::Meta, ChunkKind::Data)
         } else {
             (ChunkKind::Data, ChunkKind::Meta)
         };
-        for kind in [likely, other] {
+        for kind in [likely_kind, other_kind] {
             let row = PackRow { name, kind, sealed_len };
             match self.pack_directory(&row) {
                 Ok(directory) if directory.kind == kind => return Ok(Some((row, directory))),
                 Ok(_) | Err(ReadError::Key(_) | ReadError::Fetch { source: StoreError::Cold { .. }, .. }) => {
                 }
                 Err(error) if error.kind() == ErrorKind::Damage => {
-                    let copied = self.read_better_copy(&row, |reader, fetch| {
+                    let from_better_copy = self.read_better_copy(&row, |reader, fetch| {
                         reader.read_directory(&mut |range| fetch(range)).ok()
                     });
-                    if let Some(directory) = copied.filter(|directory| directory.kind == kind) {
+                    if let Some(directory) = from_better_copy.filter(|directory| directory.kind == kind) {
                         return Ok(Some((row, directory)));
                     }
                 }

@@ -9,38 +9,42 @@ use crate::pack::reader::PackError;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 
 /// Maximum size of a span, both as fetched and uncompressed, unless it is a single block.
-const SPAN_BYTES: u64 = 4 << 20;
+const SPAN_MAX_BYTES: u64 = 4 << 20;
 /// Maximum gap between two blocks that is cheaper to download than another request to a remote store.
 const REMOTE_GAP_BYTES: u64 = 256 << 10;
 
 fn is_same_block(one: &ChunkLocation, other: &ChunkLocation) -> bool {
-    let block = |place: &ChunkLocation| (place.pack, place.block_offset, place.frame_len, place.raw_len);
+    let block = |location: &ChunkLocation| {
+        (location.pack, location.block_offset, location.frame_len, location.raw_len)
+    };
     block(one) == block(other)
 }
 
 impl IndexedRepository {
-    /// Groups `wanted` into spans for [`Self::read_span`]. The span with the earliest item comes first.
-    pub(crate) fn spans<T>(&self, wanted: Vec<(ChunkLocation, T)>) -> Vec<Vec<(ChunkLocation, T)>> {
+    /// Groups `items` into spans for [`Self::read_span`]. The span with the earliest item comes first.
+    pub(crate) fn spans<T>(&self, items: Vec<(ChunkLocation, T)>) -> Vec<Vec<(ChunkLocation, T)>> {
         let gap_bytes = if self.is_remote() { REMOTE_GAP_BYTES } else { 0 };
-        let mut wanted: Vec<_> = wanted.into_iter().enumerate().collect();
-        wanted.sort_by_key(|(_, (place, _))| (place.pack, place.block_offset));
+        let mut items: Vec<_> = items.into_iter().enumerate().collect();
+        items.sort_by_key(|(_, (place, _))| (place.pack, place.block_offset));
         let mut spans: Vec<(usize, Vec<(ChunkLocation, T)>)> = Vec::new();
-        let mut bytes = 0;
-        for (rank, (place, item)) in wanted {
+        let mut span_bytes = 0;
+        for (rank, (location, item)) in items {
             let last = spans.last().and_then(|(_, span)| span.last()).map(|(last, _)| *last);
-            let last = last.filter(|last| (last.pack, last.pack_len) == (place.pack, place.pack_len));
-            let gap = last.map(|last| u64::from(place.block_offset).saturating_sub(last.frame().end));
-            let is_shared = last.is_some_and(|last| is_same_block(&last, &place));
-            let own = if is_shared { 0 } else { u64::from(place.raw_len.max(place.frame_len)) };
-            let gap = gap.filter(|gap| is_shared || *gap <= gap_bytes && bytes + gap + own <= SPAN_BYTES);
+            let last = last.filter(|last| (last.pack, last.pack_len) == (location.pack, location.pack_len));
+            let gap = last.map(|last| u64::from(location.block_offset).saturating_sub(last.frame().end));
+            let is_shared = last.is_some_and(|last| is_same_block(&last, &location));
+            let block_bytes = if is_shared { 0 } else { u64::from(location.raw_len.max(location.frame_len)) };
+            let gap = gap.filter(|gap| {
+                is_shared || *gap <= gap_bytes && span_bytes + gap + block_bytes <= SPAN_MAX_BYTES
+            });
             match spans.last_mut().zip(gap) {
                 Some(((first, span), gap)) => {
-                    (*first, bytes) = (rank.min(*first), bytes + gap + own);
-                    span.push((place, item));
+                    (*first, span_bytes) = (rank.min(*first), span_bytes + gap + block_bytes);
+                    span.push((location, item));
                 }
                 None => {
-                    bytes = own;
-                    spans.push((rank, vec![(place, item)]));
+                    span_bytes = block_bytes;
+                    spans.push((rank, vec![(location, item)]));
                 }
             }
         }
@@ -52,19 +56,19 @@ impl IndexedRepository {
     pub(crate) fn read_span<T>(&self, span: &[(ChunkLocation, T)]) -> Result<Vec<Bytes>, ReadError> {
         let Some((first, _)) = span.first() else { return Ok(Vec::new()) };
         let start = u64::from(first.block_offset);
-        let end = span.iter().map(|(place, _)| place.frame().end).fold(start, u64::max);
+        let end = span.iter().map(|(location, _)| location.frame().end).fold(start, u64::max);
         let frames = self.read_plain(&first.pack, first.kind, first.pack_len, start..end)?;
         let mut decompressor = Decompressor::new().map_err(ReadError::Setup)?;
         let mut blocks = Vec::with_capacity(span.len());
-        for same in span.chunk_by(|(one, _), (other, _)| is_same_block(one, other)) {
-            let place = &same[0].0;
-            let frame =
-                &frames[(place.block_offset - first.block_offset) as usize..][..place.frame_len as usize];
-            let mut block = buffer_pool::take(place.raw_len as usize);
+        for block_items in span.chunk_by(|(one, _), (other, _)| is_same_block(one, other)) {
+            let location = &block_items[0].0;
+            let frame = &frames[(location.block_offset - first.block_offset) as usize..]
+                [..location.frame_len as usize];
+            let mut block = buffer_pool::take(location.raw_len as usize);
             decompressor
-                .decompress_into(frame, place.raw_len as usize, &mut block)
-                .map_err(|error| pack_error(place.pack, PackError::Block(error)))?;
-            blocks.extend(std::iter::repeat_n(buffer_pool::into_bytes(block), same.len()));
+                .decompress_into(frame, location.raw_len as usize, &mut block)
+                .map_err(|error| pack_error(location.pack, PackError::Block(error)))?;
+            blocks.extend(std::iter::repeat_n(buffer_pool::into_bytes(block), block_items.len()));
         }
         buffer_pool::release(frames);
         Ok(blocks)

@@ -74,15 +74,15 @@ impl VerifiedPacks {
         Ok(verified)
     }
 
-    fn add_batch(&mut self, read: &VerifiedBatch) {
-        let Ok(bytes) = BASE64.decode(&read.packs) else { return };
-        bytes.as_chunks::<16>().0.iter().for_each(|name| self.add(PackName(*name), read.time));
+    fn add_batch(&mut self, batch: &VerifiedBatch) {
+        let Ok(bytes) = BASE64.decode(&batch.packs) else { return };
+        bytes.as_chunks::<16>().0.iter().for_each(|name| self.add(PackName(*name), batch.time));
     }
 
     /// Records that `pack` was verified at `time`, unless a later time is known.
     pub(crate) fn add(&mut self, pack: PackName, time: Timestamp) {
-        let known = self.packs.entry(pack).or_insert(time);
-        *known = time.max(*known);
+        let verified_at = self.packs.entry(pack).or_insert(time);
+        *verified_at = time.max(*verified_at);
     }
 
     pub(crate) fn extend(&mut self, others: &VerifiedPacks) {
@@ -124,12 +124,12 @@ impl VerifiedPacks {
             for (time, name) in part {
                 by_time.entry(*time).or_default().extend_from_slice(&name.0);
             }
-            let read =
+            let batches =
                 by_time.into_iter().map(|(time, packs)| VerifiedBatch { time, packs: BASE64.encode(packs) });
             let name = hex::encode(&random_bytes::<16>());
             let key = evidence::key(EVIDENCE_PREFIX, &[KEY_PATH[0], KEY_PATH[1], &name])?;
             let new = NewEvidence { key: &key, audience: EvidenceAudience::Everyone, host, time };
-            evidence::put(client, keyring, &new, &VerifiedList { read: read.collect() })?;
+            evidence::put(client, keyring, &new, &VerifiedList { read: batches.collect() })?;
         }
         Ok(())
     }

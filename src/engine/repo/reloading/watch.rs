@@ -22,22 +22,22 @@ use crate::sys::clock::SystemClock;
 use crate::sys::parallel::{self, lock};
 
 /// Opening another host rereads the earlier ones, so beyond this number all hosts are read.
-const OPENED_MAX: usize = 8;
+const SELECTED_HOSTS_MAX: usize = 8;
 
 pub struct SnapshotWatch {
     source: Arc<ReloadingRepository>,
     /// The repository, with a cache of the snapshots' records.
     repository: Repository,
     /// `None` if all hosts are read.
-    wanted: Mutex<Option<HostSelection>>,
+    selection: Mutex<Option<HostSelection>>,
     /// Locked for a whole poll, so that an older list never replaces a newer one.
-    last: Mutex<LastPoll>,
+    last_poll: Mutex<LastPoll>,
 }
 
 /// The inputs of the last snapshot list.
 #[derive(Default)]
 struct LastPoll {
-    wanted: Option<HostSelection>,
+    selection: Option<HostSelection>,
     names: Option<BTreeSet<String>>,
     /// The hosts whose snapshots were all read.
     complete_hosts: BTreeSet<String>,
@@ -46,74 +46,82 @@ struct LastPoll {
 }
 
 impl SnapshotWatch {
-    pub fn new(source: Arc<ReloadingRepository>, wanted: HostSelection) -> Self {
+    pub fn new(source: Arc<ReloadingRepository>, selection: HostSelection) -> Self {
         let repository = source.repository().with_cache();
         // The first poll reports a failure.
-        let collected = Visibility::read_gc_state(repository.client(), repository.keyring());
-        let is_long = collected.is_ok_and(|visibility| visibility.ledger.len() >= LONG_HISTORY_MIN);
-        Self { repository, source, wanted: Mutex::new(is_long.then_some(wanted)), last: Mutex::default() }
-    }
-
-    /// Adds `more` to the selection for later polls.
-    pub fn extend_selection(&self, more: HostSelection) {
-        let mut all = lock(&self.wanted);
-        if let Some(wanted) = &mut *all {
-            wanted.hosts.extend(more.hosts);
-            wanted.needs_newest |= more.needs_newest;
+        let gc_state = Visibility::read_gc_state(repository.client(), repository.keyring());
+        let is_long_history = gc_state.is_ok_and(|visibility| visibility.ledger.len() >= LONG_HISTORY_MIN);
+        Self {
+            repository,
+            source,
+            selection: Mutex::new(is_long_history.then_some(selection)),
+            last_poll: Mutex::default(),
         }
-        all.take_if(|wanted| wanted.hosts.len() > OPENED_MAX);
     }
 
-    /// Passes the snapshot list to `take`, unless it is unchanged since the last successful call.
+    /// Adds `additional` to the selection for later polls.
+    pub fn extend_selection(&self, additional: HostSelection) {
+        let mut guard = lock(&self.selection);
+        if let Some(selection) = &mut *guard {
+            selection.hosts.extend(additional.hosts);
+            selection.needs_newest |= additional.needs_newest;
+        }
+        guard.take_if(|wanted| wanted.hosts.len() > SELECTED_HOSTS_MAX);
+    }
+
+    /// Passes the snapshot list to `on_change`, unless it is unchanged since the last successful call.
     pub fn poll(
         &self,
-        take: impl FnOnce(SnapshotList) -> Result<(), ReadFailure>,
+        on_change: impl FnOnce(SnapshotList) -> Result<(), ReadFailure>,
     ) -> Result<(), ReadFailure> {
-        let (client, mut last) = (self.repository.client(), lock(&self.last));
-        let unread = |error: SnapshotError| ReadFailure::new(error.kind(), chain(&error));
-        let wanted = lock(&self.wanted).clone();
-        let names =
-            self.names(wanted.as_ref().filter(|_| !last.has_newest), &last.complete_hosts).map_err(unread)?;
-        if last.names.as_ref() == Some(&names) && last.wanted == wanted {
+        let (client, mut last_poll) = (self.repository.client(), lock(&self.last_poll));
+        let to_failure = |error: SnapshotError| ReadFailure::new(error.kind(), chain(&error));
+        let selection = lock(&self.selection).clone();
+        let names = self
+            .watched_names(selection.as_ref().filter(|_| !last_poll.has_newest), &last_poll.complete_hosts)
+            .map_err(to_failure)?;
+        if last_poll.names.as_ref() == Some(&names) && last_poll.selection == selection {
             return Ok(());
         }
         let newest = self.source.current().repository().with_newest_keys();
         let newest = newest.map_err(|error| ReadFailure::new(error.kind(), chain(&error)))?;
         let (keyring, now) = (newest.keyring(), SystemClock.now());
-        let read = || match &wanted {
+        let read = || match &selection {
             None => SnapshotList::read(client, keyring),
             Some(wanted) => SnapshotList::read_wanted(client, keyring, now, |_| wanted.clone()),
         };
         // A snapshot's segments are stored before it, so the index covers every snapshot listed here.
-        let (list, renewed) = client.join(read, || self.source.reload());
-        let list = list.map_err(unread)?;
-        renewed?;
-        let whole = list.snapshots.iter().filter(|one| !list.is_abridged(one));
-        let (whole, has_newest) = (whole.map(|one| host_for_key(&one.host)).collect(), !list.is_outline);
-        take(list)?;
-        *last = LastPoll { wanted, names: Some(names), complete_hosts: whole, has_newest };
+        let (list, reloaded) = client.join(read, || self.source.reload());
+        let list = list.map_err(to_failure)?;
+        reloaded?;
+        let unabridged = list.snapshots.iter().filter(|one| !list.is_abridged(one));
+        let (complete_hosts, has_newest) =
+            (unabridged.map(|one| host_for_key(&one.host)).collect(), !list.is_outline);
+        on_change(list)?;
+        *last_poll = LastPoll { selection, names: Some(names), complete_hosts, has_newest };
         Ok(())
     }
 
     /// The objects and hosts whose addition or removal changes the list.
-    fn names(
+    fn watched_names(
         &self,
-        wanted: Option<&HostSelection>,
-        whole: &BTreeSet<String>,
+        selection: Option<&HostSelection>,
+        complete_hosts: &BTreeSet<String>,
     ) -> Result<BTreeSet<String>, SnapshotError> {
         let client = self.repository.client();
-        let outlined = wanted.filter(|wanted| !wanted.needs_newest);
-        let (mut names, mut folders) = match outlined.and_then(|wanted| Some((wanted, stored_hosts(client)?)))
-        {
-            Some((wanted, hosts)) => {
-                let opened = wanted.hosts.iter().chain(whole).map(|host| folder_of(&host_for_key(host)));
-                (hosts, Vec::from_iter(opened.collect::<BTreeSet<_>>()))
-            }
-            None => (BTreeSet::new(), vec![ObjectKind::Snapshot.prefix().to_owned()]),
-        };
-        folders.push(ObjectKind::Decision.prefix().to_owned());
+        let outlined = selection.filter(|wanted| !wanted.needs_newest);
+        let (mut names, mut prefixes) =
+            match outlined.and_then(|wanted| Some((wanted, stored_hosts(client)?))) {
+                Some((wanted, hosts)) => {
+                    let host_prefixes =
+                        wanted.hosts.iter().chain(complete_hosts).map(|host| folder_of(&host_for_key(host)));
+                    (hosts, Vec::from_iter(host_prefixes.collect::<BTreeSet<_>>()))
+                }
+                None => (BTreeSet::new(), vec![ObjectKind::Snapshot.prefix().to_owned()]),
+            };
+        prefixes.push(ObjectKind::Decision.prefix().to_owned());
         let listed =
-            parallel::try_map(client.concurrency(folders.len()), &folders, |folder| client.list(folder));
+            parallel::try_map(client.concurrency(prefixes.len()), &prefixes, |folder| client.list(folder));
         names.extend(
             listed.map_err(SnapshotError::Store)?.into_iter().flatten().map(|meta| meta.key.to_string()),
         );

@@ -21,7 +21,7 @@ pub const KIND_DATABASE: &str = "database";
 pub const KIND_SYSTEM: &str = "system";
 /// Key of the attachment detail that marks the snapshot's files as a point-in-time copy. Its value lists, one per line,
 /// the dumps whose data those files also contain. It is removed if the backup fails to capture that point in time.
-pub const INSTANT: &str = "instant";
+pub const POINT_IN_TIME_KEY: &str = "instant";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
@@ -98,8 +98,8 @@ pub struct ContributeError(pub String);
 
 /// Contents that are read straight into the backup's buffer.
 pub trait ContentSource {
-    /// Appends up to `max_bytes` to `onto`, and returns their number; 0 at the end.
-    fn fill(&mut self, onto: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize>;
+    /// Appends up to `max_bytes` to `out`, and returns their number; 0 at the end.
+    fn fill(&mut self, out: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize>;
 
     /// Called at the end. True if later backups may reuse these contents until the file's metadata changes.
     fn is_cacheable(&self) -> bool {
@@ -130,11 +130,11 @@ pub trait AttachmentSink {
     /// Adds a directory of live files to the attachment's record.
     fn record_directory(&mut self, directory: AttachedFile);
 
-    /// True if the repository has the file `name` in the WAL of the cluster `system`.
-    fn has_wal_file(&self, system: u64, name: &str) -> io::Result<bool>;
+    /// True if the repository has the file `name` in the WAL of the cluster `system_id`.
+    fn has_wal_file(&self, system_id: u64, name: &str) -> io::Result<bool>;
 
-    /// The position, in bytes, up to which the repository has that `timeline` of the cluster `system`.
-    fn archived_wal_end(&self, system: u64, timeline: u32) -> io::Result<u64>;
+    /// The position, in bytes, up to which the repository has that `timeline` of the cluster `system_id`.
+    fn archived_wal_end(&self, system_id: u64, timeline: u32) -> io::Result<u64>;
 
     /// Why a recovery from this backup would refuse WAL that is signed with `key`, a slot's contents.
     fn check_archiver_key(&self, key: &[u8]) -> io::Result<Option<KeyRejection>>;
@@ -155,8 +155,8 @@ pub trait AttachmentSink {
 pub enum KeyRejection {
     #[error("{0}")]
     Unusable(&'static str),
-    #[error("belongs to {theirs}, not to {own} or its group")]
-    OtherHost { theirs: String, own: String },
+    #[error("belongs to {key_host}, not to {backup_host} or its group")]
+    OtherHost { key_host: String, backup_host: String },
 }
 
 /// A source of attachments. Does no work until the single call to [`Contributor::contribute`].
@@ -176,14 +176,14 @@ pub trait Contributor: Send {
 }
 
 /// The components of `path` below `/.lifeboat`; `None` if it is outside that directory or a name is invalid.
-pub(crate) fn names_below(path: &str) -> Option<Vec<&str>> {
+pub(crate) fn path_components(path: &str) -> Option<Vec<&str>> {
     let rest = path.strip_prefix('/')?.strip_prefix(DIRECTORY)?.strip_prefix('/')?;
     let names: Vec<&str> = rest.split('/').collect();
-    names.iter().all(|name| is_name(name)).then_some(names)
+    names.iter().all(|name| is_valid_file_name(name)).then_some(names)
 }
 
 /// True if `name` is a valid file name.
-pub fn is_name(name: &str) -> bool {
+pub fn is_valid_file_name(name: &str) -> bool {
     !name.is_empty()
         && name.len() <= limits::NAME_MAX_BYTES
         && name != "."
@@ -192,9 +192,12 @@ pub fn is_name(name: &str) -> bool {
 }
 
 /// The dumps that a recovery does not need, because the files are a point-in-time copy; `None` if they are not.
-pub fn dumps_in_instant(attachments: &[Attachment]) -> Option<Vec<&str>> {
-    let mark = attachments.iter().filter(|one| one.fault.is_none()).find_map(|one| one.details.get(INSTANT));
-    mark.map(|names| names.lines().collect())
+pub fn dumps_covered_by_files(attachments: &[Attachment]) -> Option<Vec<&str>> {
+    let marker = attachments
+        .iter()
+        .filter(|one| one.fault.is_none())
+        .find_map(|one| one.details.get(POINT_IN_TIME_KEY));
+    marker.map(|names| names.lines().collect())
 }
 
 #[cfg(test)]
@@ -203,11 +206,11 @@ mod tests {
 
     #[test]
     fn only_plain_paths_below_the_directory_can_be_attached() {
-        assert_eq!(names_below("/.lifeboat/databases/main"), Some(vec!["databases", "main"]));
+        assert_eq!(path_components("/.lifeboat/databases/main"), Some(vec!["databases", "main"]));
         let outside =
             ["/.lifeboat", "/.lifeboat/", "/.lifeboat/a//b", "/.lifeboat/../etc", "/.lifeboats/a", "/a"];
         for path in outside {
-            assert_eq!(names_below(path), None, "{path}");
+            assert_eq!(path_components(path), None, "{path}");
         }
     }
 

@@ -31,7 +31,7 @@ use crate::sys::file::create_private_dir;
 use crate::sys::lock::{FileLock, acquire_waiting};
 
 /// How many of its predecessors a head remembers.
-const EARLIER_MAX: usize = 256;
+const PREDECESSORS_MAX: usize = 256;
 /// No backup has a sequence number above this; following a forged one would use up the numbers.
 const SEQUENCE_MAX: u64 = 1 << 62;
 
@@ -56,9 +56,9 @@ pub(crate) struct ChainLock {
     /// The value of the next snapshot's `previous` field.
     previous: Option<ObjectHash>,
     follows_loss: bool,
-    earlier: Vec<SnapshotId>,
+    predecessors: Vec<SnapshotId>,
     /// The store's timestamps of the host's snapshots, plus the head's commit time by the local clock.
-    pub stored: Vec<Timestamp>,
+    pub stored_times: Vec<Timestamp>,
 }
 
 impl ChainLock {
@@ -69,7 +69,7 @@ impl ChainLock {
         let lock = create_private_dir(&dir).ok();
         let lock = lock.and_then(|()| acquire_waiting(&dir.join(format!("{host}.lock"))).ok());
         let head = ChainHead::read(&state_dir, &host);
-        let mut listed = list_own(repository, &host, head.as_ref()).map_err(ChainError::Store)?;
+        let mut listed = list_host_records(repository, &host, head.as_ref()).map_err(ChainError::Store)?;
         listed.sort_by_key(|meta| Reverse(meta.modified));
         let ids: Vec<SnapshotId> = listed.iter().filter_map(id_of).collect();
         let stored_head = head.as_ref().filter(|head| ids.contains(&head.id));
@@ -101,21 +101,31 @@ impl ChainLock {
             Some(head) if follows_loss || newest.is_none() && records.is_none() => Some(head.hash),
             _ => newest.map(|(_, hash)| hash),
         };
-        let last = match stored_head.filter(|head| newest.is_some_and(|(id, _)| id == head.id)) {
+        let last_sequence = match stored_head.filter(|head| newest.is_some_and(|(id, _)| id == head.id)) {
             Some(head) => head.sequence,
             None => head.as_ref().map_or(0, |head| head.sequence).max(sequence_above_all(&listed)),
         };
         // Never reuse a number that a prune has seen, or the loss of that snapshot would look like a deletion.
-        let seen = records.and_then(|records| records.heads?.highest(&host));
+        let pruned_sequence = records.and_then(|records| records.heads?.highest(&host));
         // Snapshots from rotating disks may be copied into one repository, where the numbers determine their order.
-        let others =
+        let other_heads =
             repository.other_history_dirs().into_iter().filter_map(|dir| ChainHead::read(&dir, &host));
-        let last = others.map(|head| head.sequence).fold(last, u64::max);
-        let sequence = last.max(seen.filter(|seen| *seen < SEQUENCE_MAX).unwrap_or(0)) + 1;
+        let last_sequence = other_heads.map(|head| head.sequence).fold(last_sequence, u64::max);
+        let sequence =
+            last_sequence.max(pruned_sequence.filter(|seen| *seen < SEQUENCE_MAX).unwrap_or(0)) + 1;
         let finished = head.as_ref().and_then(|head| head.finished);
-        let stored = listed.iter().filter_map(|meta| meta.modified).chain(finished).collect();
-        let earlier = earlier(ids, head);
-        Ok(Self { state_dir, host, _lock: lock, sequence, previous, follows_loss, earlier, stored })
+        let stored_times = listed.iter().filter_map(|meta| meta.modified).chain(finished).collect();
+        let earlier = predecessor_ids(ids, head);
+        Ok(Self {
+            state_dir,
+            host,
+            _lock: lock,
+            sequence,
+            previous,
+            follows_loss,
+            predecessors: earlier,
+            stored_times,
+        })
     }
 
     /// Makes `snapshot` the next in the chain.
@@ -132,7 +142,7 @@ impl ChainLock {
         epoch: u64,
         now: Timestamp,
     ) -> Result<(), ChainError> {
-        let (sequence, earlier) = (self.sequence, self.earlier);
+        let (sequence, earlier) = (self.sequence, self.predecessors);
         let head = ChainHead { id, sequence, hash, epoch, finished: Some(now), is_lost: false, earlier };
         head.write(&self.state_dir, &self.host).map_err(ChainError::Local)
     }
@@ -140,20 +150,20 @@ impl ChainLock {
 
 /// The records of `host`. Redundant copies are checked only if the `head` is not among them, which saves most backups a
 /// request.
-fn list_own(
+fn list_host_records(
     repository: &Repository,
     host: &str,
     head: Option<&ChainHead>,
 ) -> Result<Vec<ObjectMeta>, StoreError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let folder = format!("{}{host}/", ObjectKind::Snapshot.prefix());
-    let Some(head) = head else { return spares::list(client, keyring, &folder) };
-    let (mut listed, key) = (client.list(&folder)?, object_key(host, &head.id)?);
-    let counts =
+    let prefix = format!("{}{host}/", ObjectKind::Snapshot.prefix());
+    let Some(head) = head else { return spares::list(client, keyring, &prefix) };
+    let (mut listed, key) = (client.list(&prefix)?, object_key(host, &head.id)?);
+    let is_head_visible =
         |records: ValidityRecords| records.status_of_head(host, head, true) == SnapshotStatus::Visible;
     if listed.iter().all(|meta| id_of(meta) != Some(head.id))
-        && spares::holds(client, &key, &head.hash)
-        && ValidityRecords::read_gc_state(client, keyring).is_ok_and(counts)
+        && spares::matches_hash(client, &key, &head.hash)
+        && ValidityRecords::read_gc_state(client, keyring).is_ok_and(is_head_visible)
     {
         client.repair_tracker().record_repaired(&key);
         listed.push(ObjectMeta { key, size: 0, modified: head.finished });
@@ -171,14 +181,14 @@ fn sequence_above_all(listed: &[ObjectMeta]) -> u64 {
 }
 
 /// The last snapshots before the next: those in `stored` that are new to this machine, then those it knows.
-fn earlier(mut stored: Vec<SnapshotId>, head: Option<ChainHead>) -> Vec<SnapshotId> {
+fn predecessor_ids(mut stored: Vec<SnapshotId>, head: Option<ChainHead>) -> Vec<SnapshotId> {
     let known: Vec<SnapshotId> =
         head.into_iter().flat_map(|head| [vec![head.id], head.earlier]).flatten().collect();
-    let is_known: HashSet<&SnapshotId> = known.iter().collect();
+    let known_set: HashSet<&SnapshotId> = known.iter().collect();
     // Snapshots older than the oldest known one were already dropped from the list.
-    stored.truncate(stored.iter().rposition(|id| is_known.contains(id)).unwrap_or(stored.len()));
-    stored.retain(|id| !is_known.contains(id));
-    stored.into_iter().chain(known).take(EARLIER_MAX).collect()
+    stored.truncate(stored.iter().rposition(|id| known_set.contains(id)).unwrap_or(stored.len()));
+    stored.retain(|id| !known_set.contains(id));
+    stored.into_iter().chain(known).take(PREDECESSORS_MAX).collect()
 }
 
 fn id_of(meta: &ObjectMeta) -> Option<SnapshotId> {
@@ -191,7 +201,7 @@ fn find_predecessor(
     repository: &Repository,
     host: &str,
     by_age: &[ObjectMeta],
-    known: Option<&ChainHead>,
+    stored_head: Option<&ChainHead>,
 ) -> Result<Option<(SnapshotId, ObjectHash)>, ChainError> {
     // A link to damaged bytes would break when the record is repaired. A writer's key cannot detect the damage.
     let is_damaged = |id: &SnapshotId, object: &[u8]| {
@@ -201,11 +211,11 @@ fn find_predecessor(
         let Some(id) = id_of(meta) else { continue };
         // The hash of the host's own last snapshot is already known. Any other snapshot must be fetched and
         // checked for corruption in transit, even though the host may be unable to decrypt it.
-        if let Some(head) = known.filter(|head| head.id == id) {
+        if let Some(head) = stored_head.filter(|head| head.id == id) {
             return Ok(Some((id, head.hash)));
         }
         // A damaged or restored record has a new timestamp. Linking to it would leave the head without a successor.
-        if known.is_some_and(|head| head.earlier.contains(&id)) {
+        if stored_head.is_some_and(|head| head.earlier.contains(&id)) {
             continue;
         }
         let accept = |object: &Bytes| (!is_damaged(&id, object)).then(|| object.clone());

@@ -35,18 +35,18 @@ pub struct UnreadableRecord {
     pub id: SnapshotId,
     /// Its host, from the object's name.
     pub host: String,
-    pub why: String,
+    pub reason: String,
     /// True if the store refuses to return the record, so that it may be intact.
     pub is_withheld: bool,
     /// True if the key is too old for the record, so that it may be intact.
-    pub lacks_key: bool,
+    pub is_key_too_old: bool,
 }
 
 impl UnreadableRecord {
     fn error(&self) -> SnapshotError {
-        let (id, what) = (self.id.to_string(), self.why.clone());
-        if self.lacks_key {
-            SnapshotError::Unchecked { id, what }
+        let (id, what) = (self.id.to_string(), self.reason.clone());
+        if self.is_key_too_old {
+            SnapshotError::KeyTooOld { id, reason: what }
         } else {
             SnapshotError::Damaged { id, what }
         }
@@ -72,7 +72,7 @@ pub struct SnapshotList {
     pub snapshots: Vec<Snapshot>,
     pub unreadable: Vec<UnreadableRecord>,
     /// Hosts with snapshots that are invalid because their signing key had been removed.
-    pub revoked: Vec<String>,
+    pub revoked_hosts: Vec<String>,
     /// Why the newest epoch record cannot be read, if so.
     pub epoch_damage: Option<String>,
     /// Empty until [`Self::read_dates`].
@@ -80,7 +80,7 @@ pub struct SnapshotList {
     /// True if records were left unread; see [`partial`].
     pub is_partial: bool,
     /// The hosts of which only the newest records were read, by their names in keys.
-    pub abridged: BTreeSet<String>,
+    pub partially_read_hosts: BTreeSet<String>,
     /// True if those hosts may have newer records that were not listed; see [`outline`].
     pub is_outline: bool,
     /// Snapshots that the ledger has, that nobody has forgotten, and that the store does not list.
@@ -111,14 +111,14 @@ impl SnapshotList {
         visibility: &visible::Visibility,
         epoch_damage: Option<String>,
         listed: Vec<super::StoredSnapshot>,
-        is_sought: impl Fn(&SnapshotId) -> bool,
+        is_expected: impl Fn(&SnapshotId) -> bool,
     ) -> Self {
         let stored: HashSet<SnapshotId> = listed.iter().map(|entry| entry.id).collect();
         let mut missing: Vec<SnapshotId> = visibility.ledger.difference(&stored).copied().collect();
-        missing.retain(|id| is_sought(id) && !visibility.decisions.is_forgotten(id));
+        missing.retain(|id| is_expected(id) && !visibility.decisions.is_forgotten(id));
         missing.sort_unstable();
         let (listed, revoked) = visible::filter_visible(visibility, listed);
-        let mut snapshot_list = Self { epoch_damage, revoked, missing, ..Self::default() };
+        let mut snapshot_list = Self { epoch_damage, revoked_hosts: revoked, missing, ..Self::default() };
         for entry in listed {
             match entry.snapshot {
                 Ok(snapshot) => snapshot_list.snapshots.push(snapshot),
@@ -126,9 +126,9 @@ impl SnapshotList {
                     snapshot_list.unreadable.push(UnreadableRecord {
                         id: entry.id,
                         host: entry.host,
-                        why: error.reason(),
+                        reason: error.reason(),
                         is_withheld: error.is_withheld(),
-                        lacks_key: error.kind() == ErrorKind::Key,
+                        is_key_too_old: error.kind() == ErrorKind::Key,
                     });
                 }
             }
@@ -138,13 +138,13 @@ impl SnapshotList {
 
     /// Reads the evidence for the dates of the snapshots, which choosing by a time needs.
     pub fn read_dates(&mut self, client: &Client, keyring: &Keyring) -> Result<(), SnapshotError> {
-        let whole = self.snapshots.iter().filter(|one| !self.is_abridged(one));
-        let folders: BTreeSet<String> = if self.is_outline {
-            whole.map(|one| partial::folder_of(&host_for_key(&one.host))).collect()
+        let fully_read = self.snapshots.iter().filter(|one| !self.is_abridged(one));
+        let prefixes: BTreeSet<String> = if self.is_outline {
+            fully_read.map(|one| partial::folder_of(&host_for_key(&one.host))).collect()
         } else {
             [ObjectKind::Snapshot.prefix().to_owned()].into()
         };
-        self.dates = DateEvidence::read_in(client, keyring, &self.snapshots, &folders)
+        self.dates = DateEvidence::read_in(client, keyring, &self.snapshots, &prefixes)
             .map_err(SnapshotError::Store)?;
         Ok(())
     }
@@ -163,20 +163,21 @@ impl SnapshotList {
     }
 
     /// Names the unreadable snapshots of the selected hosts, if there are any.
-    pub fn damage(&self, fits_host: impl Fn(&str) -> bool) -> Option<SkipWarning> {
-        let mut damaged = self.unreadable.iter().filter(|one| fits_host(&one.host)).peekable();
-        let lacks_key = self.epoch_damage.is_none() && damaged.clone().all(|one| one.lacks_key);
+    pub fn damage_warning(&self, matches_host: impl Fn(&str) -> bool) -> Option<SkipWarning> {
+        let mut damaged = self.unreadable.iter().filter(|one| matches_host(&one.host)).peekable();
+        let is_key_too_old = self.epoch_damage.is_none() && damaged.clone().all(|one| one.is_key_too_old);
         if damaged.peek().is_none() {
             return self.epoch_damage.clone().map(SkipWarning::damage);
         }
-        let describe = |one: &UnreadableRecord| format!("{} of {} ({})", one.id.short(), one.host, one.why);
+        let describe =
+            |one: &UnreadableRecord| format!("{} of {} ({})", one.id.short(), one.host, one.reason);
         let listed: Vec<String> = damaged.by_ref().take(LISTED_MAX).map(describe).collect();
         let more = match damaged.count() {
             0 => String::new(),
             more => format!(" and {more} more"),
         };
         let listed = listed.join(", ");
-        if lacks_key {
+        if is_key_too_old {
             let text = format!("skipped snapshots that cannot be checked: {listed}{more}");
             return Some(SkipWarning { text, kind: ErrorKind::Key });
         }
@@ -191,74 +192,85 @@ impl SnapshotList {
         filter: &SnapshotFilter,
         now: Timestamp,
     ) -> Result<ChosenSnapshot, SnapshotError> {
-        let is_host = |host: &str| {
-            filter.matches_host(host) && name.host.as_ref().is_none_or(|wanted| name::is_host(wanted, host))
+        let matches_host = |host: &str| {
+            filter.matches_host(host)
+                && name.host.as_ref().is_none_or(|wanted| name::host_matches(wanted, host))
         };
-        let fits = |snapshot: &&Snapshot| {
+        let is_candidate = |snapshot: &&Snapshot| {
             let is_job = name.job.is_none() || snapshot.job == name.job;
-            let is_machine = name.host.as_ref().is_none_or(|wanted| name::is_machine(wanted, snapshot));
+            let is_machine = name.host.as_ref().is_none_or(|wanted| name::machine_matches(wanted, snapshot));
             is_machine && is_job && filter.matches(snapshot)
         };
-        let mut candidates: Vec<&Snapshot> = self.snapshots.iter().filter(fits).collect();
-        let others = match (&name.base, &filter.machine, &name.host) {
+        let mut candidates: Vec<&Snapshot> = self.snapshots.iter().filter(is_candidate).collect();
+        let other_machine_newest = match (&name.base, &filter.machine, &name.host) {
             (SnapshotSelector::Latest | SnapshotSelector::Time(_), Some(machine), None) => {
                 retain_own_machine(&mut candidates, machine)
             }
             _ => None,
         };
         // This host's remaining snapshots all come from this machine, though perhaps before a reinstall.
-        let of = if others.is_some() { series_of_host } else { series };
-        let misdated = misdated(&candidates, now);
-        let asked = || format!("{name}{filter}");
+        let series_of = if other_machine_newest.is_some() { series_of_host } else { series };
+        let misdated = misdated_ids(&candidates, now);
+        let spec = || format!("{name}{filter}");
         let newest = |is_selected: &dyn Fn(&Snapshot) -> bool| {
             candidates.iter().rposition(|snapshot| is_selected(snapshot))
         };
         let mut date_warning = None;
         let found = match &name.base {
-            SnapshotSelector::Id(digits) => return self.by_id(digits, &candidates, name, &asked()),
+            SnapshotSelector::Id(digits) => return self.choose_by_id(digits, &candidates, name, &spec()),
             SnapshotSelector::Latest => {
                 let by_date = newest(&|snapshot| !misdated.contains(&snapshot.id)).or(newest(&|_| true));
                 by_date.inspect(|at| reorder_misdated(&mut candidates, *at))
             }
             SnapshotSelector::Time(text) => {
                 let time = period::parse_lenient(text, now)
-                    .map_err(|why| SnapshotError::Time { spec: text.clone(), why })?;
-                let claimed = newest(&|snapshot| snapshot.time <= time.last);
-                let against = |snapshot: &Snapshot| self.dates.begun_after(snapshot, time.last);
-                let proven = newest(&|snapshot| snapshot.time <= time.last && against(snapshot).is_none());
-                date_warning = claimed.and_then(|at| {
-                    Some(misdated_warning(candidates[at], against(candidates[at])?, proven.is_some()))
+                    .map_err(|why| SnapshotError::InvalidTime { spec: text.clone(), why })?;
+                let newest_by_claim = newest(&|snapshot| snapshot.time <= time.last);
+                let counter_evidence =
+                    |snapshot: &Snapshot| self.dates.evidence_of_later_start(snapshot, time.last);
+                let newest_by_evidence =
+                    newest(&|snapshot| snapshot.time <= time.last && counter_evidence(snapshot).is_none());
+                date_warning = newest_by_claim.and_then(|at| {
+                    Some(misdated_warning(
+                        candidates[at],
+                        counter_evidence(candidates[at])?,
+                        newest_by_evidence.is_some(),
+                    ))
                 });
-                proven.or(claimed)
+                newest_by_evidence.or(newest_by_claim)
             }
         };
-        let Some(found) = found else { return Err(self.not_found_error(asked(), &candidates, is_host)) };
-        let snapshot = step_back(&candidates, found, name, of)?;
+        let Some(found) = found else { return Err(self.not_found_error(spec(), &candidates, matches_host)) };
+        let snapshot = step_back(&candidates, found, name, series_of)?;
         let series: BTreeSet<String> = candidates.iter().map(|snapshot| series(snapshot)).collect();
         let note = (series.len() > 1
             || snapshot.twin.is_some()
-            || others.is_some()
+            || other_machine_newest.is_some()
             || matches!(name.base, SnapshotSelector::Time(_)))
         .then(|| {
-            format!("{name} is {}{}", describe(snapshot), same_name_note(snapshot, &candidates, others))
+            format!(
+                "{name} is {}{}",
+                describe(snapshot),
+                same_name_note(snapshot, &candidates, other_machine_newest)
+            )
         });
         let warning = (name.base == SnapshotSelector::Latest)
             .then(|| future_date_warning(&candidates, found, &misdated, now))
             .flatten()
             .or(date_warning);
         let host = Some(&snapshot.host).filter(|_| name.host.is_some() || !filter.hosts.is_empty());
-        let damage = self
-            .damage(is_host)
-            .or_else(|| self.missing_warning(host, name.base == SnapshotSelector::Latest && name.back == 0));
+        let damage = self.damage_warning(matches_host).or_else(|| {
+            self.missing_warning(host, name.base == SnapshotSelector::Latest && name.steps_back == 0)
+        });
         Ok(ChosenSnapshot { snapshot: snapshot.clone(), note, warning, damage })
     }
 
-    fn by_id(
+    fn choose_by_id(
         &self,
         digits: &str,
         candidates: &[&Snapshot],
         name: &SnapshotName,
-        asked: &str,
+        spec: &str,
     ) -> Result<ChosenSnapshot, SnapshotError> {
         let is_selected = |id: &SnapshotId| id.to_string().starts_with(digits);
         let matching: Vec<usize> =
@@ -270,7 +282,7 @@ impl SnapshotList {
                 Ok(ChosenSnapshot { snapshot, note: None, warning: None, damage: None })
             }
             ([], Some(one)) => Err(one.error()),
-            ([], None) => Err(SnapshotError::NotFound { spec: asked.to_owned() }),
+            ([], None) => Err(SnapshotError::NotFound { spec: spec.to_owned() }),
             (several, damaged) => Err(SnapshotError::Ambiguous {
                 spec: digits.to_owned(),
                 count: several.len() + usize::from(damaged.is_some()),
@@ -281,28 +293,29 @@ impl SnapshotList {
     /// Explains why nothing was found, and lists similar snapshots.
     fn not_found_error(
         &self,
-        asked: String,
+        spec: String,
         candidates: &[&Snapshot],
-        is_host: impl Fn(&str) -> bool,
+        matches_host: impl Fn(&str) -> bool,
     ) -> SnapshotError {
         if let Some(oldest) = candidates.first() {
-            return SnapshotError::TooOld { spec: asked, oldest: describe(oldest) };
+            return SnapshotError::TooOld { spec, oldest: describe(oldest) };
         }
-        if let Some(one) = self.unreadable.iter().find(|one| is_host(&one.host)) {
+        if let Some(one) = self.unreadable.iter().find(|one| matches_host(&one.host)) {
             return one.error();
         }
         let series: BTreeSet<String> = self.snapshots.iter().map(series).collect();
         if series.is_empty() {
-            return SnapshotError::NotFound { spec: asked };
+            return SnapshotError::NotFound { spec };
         }
-        let there = series.into_iter().take(10).collect::<Vec<_>>().join("; ");
-        SnapshotError::NoneFits { spec: asked, there: format!("there are snapshots of {there}") }
+        let available = series.into_iter().take(10).collect::<Vec<_>>().join("; ");
+        SnapshotError::NoMatch { spec, available: format!("there are snapshots of {available}") }
     }
 
     /// A short name for `snapshot`: `latest@HOST/JOB` if it is the newest, otherwise its short id.
     pub fn name_of(&self, snapshot: &Snapshot) -> String {
-        let is_own = |other: &&Snapshot| host_of(other) == host_of(snapshot) && other.job == snapshot.job;
-        let newest = self.snapshots.iter().rfind(is_own).map(|newest| self.made_last(newest));
+        let is_same_series =
+            |other: &&Snapshot| host_of(other) == host_of(snapshot) && other.job == snapshot.job;
+        let newest = self.snapshots.iter().rfind(is_same_series).map(|newest| self.last_created(newest));
         let name =
             SnapshotName { host: Some(host_of(snapshot)), job: snapshot.job.clone(), ..SnapshotName::LATEST };
         // Job names with special characters cannot be typed in this syntax.
@@ -317,35 +330,39 @@ impl SnapshotList {
     /// The newest snapshot of each host and job, newest first. Future-dated snapshots are a last resort. Imported
     /// snapshots are used only for a host that has no others.
     pub fn newest_of_each(&self, now: Timestamp) -> Vec<&Snapshot> {
-        let own = self.snapshots.iter().filter(|one| one.trusted_import().is_none());
-        let hosts: HashSet<&str> = own.map(Snapshot::current_host).collect();
+        let native = self.snapshots.iter().filter(|one| one.trusted_import().is_none());
+        let hosts: HashSet<&str> = native.map(Snapshot::current_host).collect();
         let is_current =
             |one: &&Snapshot| one.trusted_import().is_none() || !hosts.contains(one.current_host());
         let all: Vec<&Snapshot> = self.snapshots.iter().filter(is_current).collect();
-        let misdated = misdated(&all, now);
+        let misdated = misdated_ids(&all, now);
         let is_misdated = |snapshot: &&Snapshot| misdated.contains(&snapshot.id);
-        let (last, first): (Vec<&Snapshot>, Vec<&Snapshot>) = all.into_iter().rev().partition(is_misdated);
+        let (misdated_snapshots, well_dated): (Vec<&Snapshot>, Vec<&Snapshot>) =
+            all.into_iter().rev().partition(is_misdated);
         let mut seen = HashSet::new();
-        let by_date = first.into_iter().chain(last).filter(|snapshot| seen.insert(series(snapshot)));
-        by_date.map(|snapshot| self.made_last(snapshot)).collect()
+        let by_date =
+            well_dated.into_iter().chain(misdated_snapshots).filter(|snapshot| seen.insert(series(snapshot)));
+        by_date.map(|snapshot| self.last_created(snapshot)).collect()
     }
 
     /// The snapshot really made last: `newest`, unless a slow clock gave a later one an earlier date.
-    fn made_last<'a>(&'a self, newest: &'a Snapshot) -> &'a Snapshot {
+    fn last_created<'a>(&'a self, newest: &'a Snapshot) -> &'a Snapshot {
         let later = self.snapshots.iter().filter(|one| is_backdated(one, newest));
         later.max_by_key(|one| one.number()).unwrap_or(newest)
     }
 
     /// Warnings about misdated snapshots that `newest_of_each` skips or falls back on.
     pub fn date_warnings(&self, now: Timestamp) -> Vec<String> {
-        let misdated = misdated(&self.snapshots.iter().collect::<Vec<_>>(), now);
-        let mut all: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
-        self.snapshots.iter().for_each(|snapshot| all.entry(series(snapshot)).or_default().push(snapshot));
-        let warning = |own: &Vec<&Snapshot>| {
-            let found = own.iter().rposition(|snapshot| !misdated.contains(&snapshot.id));
-            future_date_warning(own, found.unwrap_or(own.len() - 1), &misdated, now)
+        let misdated = misdated_ids(&self.snapshots.iter().collect::<Vec<_>>(), now);
+        let mut by_series: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
+        self.snapshots
+            .iter()
+            .for_each(|snapshot| by_series.entry(series(snapshot)).or_default().push(snapshot));
+        let warning = |snapshots: &Vec<&Snapshot>| {
+            let newest_index = snapshots.iter().rposition(|snapshot| !misdated.contains(&snapshot.id));
+            future_date_warning(snapshots, newest_index.unwrap_or(snapshots.len() - 1), &misdated, now)
         };
-        all.values().filter_map(warning).collect()
+        by_series.values().filter_map(warning).collect()
     }
 }
 
@@ -359,7 +376,7 @@ pub fn choose(
 ) -> Result<ChosenSnapshot, SnapshotError> {
     match &name.base {
         SnapshotSelector::Id(digits)
-            if name.back == 0
+            if name.steps_back == 0
                 && name.host.is_none()
                 && name.job.is_none()
                 && SnapshotFilter { machine: None, ..filter.clone() } == SnapshotFilter::default() =>
@@ -421,15 +438,17 @@ pub fn host_of(snapshot: &Snapshot) -> String {
 /// snapshot. Does nothing if this machine has no snapshots. Keeps the snapshots of a machine that stopped
 /// before this one started, because that may be this machine before a reinstall.
 fn retain_own_machine<'a>(candidates: &mut Vec<&'a Snapshot>, machine: &str) -> Option<&'a Snapshot> {
-    let is_own = |one: &Snapshot| one.machine.as_ref().is_some_and(|one| one.is(machine));
-    let own = *candidates.iter().rfind(|one| is_own(one))?;
-    let began = own.machine.as_ref().map_or(own.time, |machine| machine.since);
+    let is_own = |one: &Snapshot| one.machine.as_ref().is_some_and(|one| one.has_identity(machine));
+    let newest_own = *candidates.iter().rfind(|one| is_own(one))?;
+    let machine_since = newest_own.machine.as_ref().map_or(newest_own.time, |machine| machine.since);
     // This machine still exists, so a later machine is not its replacement, however long the gap.
-    let is_later = |one: &Snapshot| one.machine.is_some() && !is_own(one) && one.time > own.time;
-    let is_other = |one: &&Snapshot| one.host == own.host && (one.twin != own.twin || is_later(one));
+    let is_later = |one: &Snapshot| one.machine.is_some() && !is_own(one) && one.time > newest_own.time;
+    let is_other =
+        |one: &&Snapshot| one.host == newest_own.host && (one.twin != newest_own.twin || is_later(one));
     let others: Vec<&Snapshot> = candidates.iter().copied().filter(is_other).collect();
-    let lasted = |one: &&Snapshot| others.iter().any(|other| other.twin == one.twin && other.time >= began);
-    candidates.retain(|one| !is_other(one) || !lasted(one));
+    let overlaps_own =
+        |one: &&Snapshot| others.iter().any(|other| other.twin == one.twin && other.time >= machine_since);
+    candidates.retain(|one| !is_other(one) || !overlaps_own(one));
     others.last().copied()
 }
 
@@ -449,9 +468,9 @@ fn same_name_note(chosen: &Snapshot, candidates: &[&Snapshot], others: Option<&S
     }
 }
 
-/// A warning that the evidence `made` contradicts the date of `snapshot`.
-pub fn misdated_warning(snapshot: &Snapshot, made: EarliestCompletion, is_skipped: bool) -> String {
-    let (snapshot, why) = (describe(snapshot), made.describe());
+/// A warning that the evidence `evidence` contradicts the date of `snapshot`.
+pub fn misdated_warning(snapshot: &Snapshot, evidence: EarliestCompletion, is_skipped: bool) -> String {
+    let (snapshot, why) = (describe(snapshot), evidence.describe());
     if is_skipped {
         format!("skipped {snapshot}: {why}; use its id to choose it")
     } else {
@@ -464,25 +483,25 @@ pub fn describe(snapshot: &Snapshot) -> String {
     format!("{} of {}, {}", snapshot.id.short(), series(snapshot), format::timestamp(snapshot.time))
 }
 
-/// Steps back `name.back` snapshots from index `found`, within the same host and job.
+/// Steps back `name.back` snapshots from index `index`, within the same host and job.
 fn step_back<'a>(
     candidates: &[&'a Snapshot],
-    found: usize,
+    index: usize,
     name: &SnapshotName,
     series: fn(&Snapshot) -> String,
 ) -> Result<&'a Snapshot, SnapshotError> {
-    let own = series(candidates[found]);
-    let mut earlier = candidates[..=found].iter().rev().filter(|snapshot| series(snapshot) == own);
-    earlier.nth(name.back).copied().ok_or_else(|| {
-        let count = candidates[..=found].iter().filter(|snapshot| series(snapshot) == own).count();
-        let (count, newest) = (format::counted(count as u64, "snapshot", "snapshots"), candidates[found]);
-        let of = match &newest.job {
+    let target_series = series(candidates[index]);
+    let mut earlier = candidates[..=index].iter().rev().filter(|snapshot| series(snapshot) == target_series);
+    earlier.nth(name.steps_back).copied().ok_or_else(|| {
+        let count = candidates[..=index].iter().filter(|snapshot| series(snapshot) == target_series).count();
+        let (count, newest) = (format::pluralize(count as u64, "snapshot", "snapshots"), candidates[index]);
+        let series_name = match &newest.job {
             Some(job) => format!("job {job}"),
             None => format::paths(&newest.sources),
         };
-        let then = if name.base == SnapshotSelector::Latest { "" } else { " up to then" };
-        let there = format!("{} has only {count} of {of}{then}", newest.host);
-        SnapshotError::NoneFits { spec: name.to_string(), there }
+        let suffix = if name.base == SnapshotSelector::Latest { "" } else { " up to then" };
+        let available = format!("{} has only {count} of {series_name}{suffix}", newest.host);
+        SnapshotError::NoMatch { spec: name.to_string(), available }
     })
 }
 
@@ -491,12 +510,12 @@ fn step_back<'a>(
 /// A date after `now` is wrong if a later snapshot of the same host has an earlier date, or if it is more
 /// than a day ahead. If this machine's own clock is wrong, as in some rescue systems, only the first test
 /// applies.
-fn misdated(candidates: &[&Snapshot], now: Timestamp) -> HashSet<SnapshotId> {
+fn misdated_ids(candidates: &[&Snapshot], now: Timestamp) -> HashSet<SnapshotId> {
     let mut in_order: Vec<&Snapshot> = candidates.to_vec();
     in_order.sort_by_key(|snapshot| std::cmp::Reverse(snapshot.sequence));
     let is_clock_wrong = clock::is_impossible(now);
     let mut earliest: HashMap<&str, Timestamp> = HashMap::new();
-    let mut found = HashSet::new();
+    let mut misdated = HashSet::new();
     for snapshot in in_order {
         let later = earliest.entry(&snapshot.host).or_insert(snapshot.time);
         let has_later_with_earlier_date = *later < snapshot.time;
@@ -504,17 +523,20 @@ fn misdated(candidates: &[&Snapshot], now: Timestamp) -> HashSet<SnapshotId> {
         if snapshot.time > now
             && (has_later_with_earlier_date || (is_far_ahead(snapshot, now) && !is_clock_wrong))
         {
-            found.insert(snapshot.id);
+            misdated.insert(snapshot.id);
         }
     }
-    found
+    misdated
 }
 
 /// True if the same machine and job made `one` after `other`, but a slow clock dated it earlier.
-fn is_backdated(one: &Snapshot, other: &Snapshot) -> bool {
-    one.finished < other.time.min(other.finished)
-        && one.number().zip(other.number()).is_some_and(|(one, other)| one.0 == other.0 && one.1 > other.1)
-        && series(one) == series(other)
+fn is_backdated(snapshot: &Snapshot, other: &Snapshot) -> bool {
+    snapshot.finished < other.time.min(other.finished)
+        && snapshot
+            .number()
+            .zip(other.number())
+            .is_some_and(|(one, other)| one.0 == other.0 && one.1 > other.1)
+        && series(snapshot) == series(other)
 }
 
 /// Moves snapshots that were made after `newest`, but dated earlier, to the end of `..=newest`.
@@ -530,21 +552,21 @@ fn is_far_ahead(snapshot: &Snapshot, now: Timestamp) -> bool {
 /// A warning if the chosen snapshot is future-dated, or if future-dated snapshots were skipped.
 fn future_date_warning(
     candidates: &[&Snapshot],
-    found: usize,
+    index: usize,
     misdated: &HashSet<SnapshotId>,
     now: Timestamp,
 ) -> Option<String> {
     let is_misdated = |snapshot: &&&Snapshot| misdated.contains(&snapshot.id);
-    if is_far_ahead(candidates[found], now) {
+    if is_far_ahead(candidates[index], now) {
         let now = format::timestamp(now);
-        let snapshot = describe(candidates[found]);
+        let snapshot = describe(candidates[index]);
         return Some(format!("{snapshot}, is dated in the future: this machine's clock says {now}"));
     }
-    let passed = candidates[found..].iter().filter(is_misdated).count() as u64;
-    let last = candidates[found..].iter().rfind(is_misdated)?;
-    let others = match passed {
+    let skipped_count = candidates[index..].iter().filter(is_misdated).count() as u64;
+    let last = candidates[index..].iter().rfind(is_misdated)?;
+    let others = match skipped_count {
         1 => String::new(),
-        _ => format!(" and {} more", format::count(passed - 1)),
+        _ => format!(" and {} more", format::count(skipped_count - 1)),
     };
     Some(format!(
         "skipped {}{others}: dated in the future by a wrong clock; use its id to choose it",

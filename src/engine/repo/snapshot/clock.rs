@@ -11,40 +11,41 @@ const PROGRAM_EPOCH: i64 = 1_796_083_200;
 const HOUR_SECONDS: i64 = 3600;
 const WEEK_SECONDS: i64 = 7 * 24 * 3600;
 /// A gap this long between backups is less likely than a wrong clock.
-const PAUSE_SECONDS: i64 = 365 * 24 * 3600;
+const IMPLAUSIBLE_GAP_SECONDS: i64 = 365 * 24 * 3600;
 
 /// Whether `now` is certainly wrong.
 pub(crate) fn is_impossible(now: Timestamp) -> bool {
     now.seconds < PROGRAM_EPOCH
 }
 
-/// Returns a warning if `now` is too early, given the `known` timestamps in the repository.
-pub fn behind_warning(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<String> {
-    let says = format!("this machine's clock says {}", format::timestamp(now));
+/// Returns a warning if `now` is too early, given the `known_times` timestamps in the repository.
+pub fn behind_warning(now: Timestamp, known_times: impl Iterator<Item = Timestamp>) -> Option<String> {
+    let message = format!("this machine's clock says {}", format::timestamp(now));
     if is_impossible(now) {
         return Some(format!(
-            "{says}, which is wrong: set it, or new snapshots will be mistaken for old ones"
+            "{message}, which is wrong: set it, or new snapshots will be mistaken for old ones"
         ));
     }
-    let latest = known.max().filter(|latest| latest.seconds > now.seconds + HOUR_SECONDS)?;
+    let latest = known_times.max().filter(|latest| latest.seconds > now.seconds + HOUR_SECONDS)?;
     let latest = format::timestamp(latest);
-    Some(format!("{says}, but the repository was already changed at {latest}: one of the clocks is wrong"))
+    Some(format!("{message}, but the repository was already changed at {latest}: one of the clocks is wrong"))
 }
 
-/// Returns a warning if `now` is over a year after the last `known` time. Ignores times from the past week,
+/// Returns a warning if `now` is over a year after the last `known_times` time. Ignores times from the past week,
 /// which may come from the same wrong clock.
-pub fn ahead_warning(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<String> {
+pub fn ahead_warning(now: Timestamp, known_times: impl Iterator<Item = Timestamp>) -> Option<String> {
     let is_earlier = |time: &Timestamp| !is_impossible(*time) && time.seconds < now.seconds - WEEK_SECONDS;
-    let last = known.filter(is_earlier).max()?;
-    (last.seconds < now.seconds - PAUSE_SECONDS).then(|| {
+    let last = known_times.filter(is_earlier).max()?;
+    (last.seconds < now.seconds - IMPLAUSIBLE_GAP_SECONDS).then(|| {
         let (now, last) = (format::timestamp(now), format::timestamp(last));
         format!("this machine's clock says {now}, over a year after the backup of {last}; check the clock")
     })
 }
 
-/// Returns a warning if `now` looks wrong, given the `known` times.
-pub(crate) fn warning(now: Timestamp, known: &[Timestamp]) -> Option<String> {
-    behind_warning(now, known.iter().copied()).or_else(|| ahead_warning(now, known.iter().copied()))
+/// Returns a warning if `now` looks wrong, given the `known_times` times.
+pub(crate) fn warning(now: Timestamp, known_times: &[Timestamp]) -> Option<String> {
+    behind_warning(now, known_times.iter().copied())
+        .or_else(|| ahead_warning(now, known_times.iter().copied()))
 }
 
 #[cfg(test)]

@@ -26,9 +26,9 @@ use crate::sys::parallel;
 use crate::text::format;
 
 /// Stores round their dates, and a record takes a moment to arrive.
-const ROUNDING: Duration = Duration::from_secs(1);
+const ROUNDING_MARGIN: Duration = Duration::from_secs(1);
 /// How far a store's clock may be ahead before a backup's start time is considered wrong.
-const SKEW: Duration = Duration::from_secs(300);
+const CLOCK_SKEW_MAX: Duration = Duration::from_secs(300);
 
 /// A record's claims about when it was made, in addition to `time` and `finished`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,7 +68,7 @@ pub struct EarliestCompletion {
 impl EarliestCompletion {
     /// A clause for messages.
     pub(crate) fn describe(self) -> String {
-        let what = match self.source {
+        let source_text = match self.source {
             DateSource::Record => "it was finished at",
             DateSource::Store => "the store received it at",
             DateSource::Epoch => "it is newer than a repository record written at",
@@ -76,7 +76,7 @@ impl EarliestCompletion {
             DateSource::Original => "its original was stored at",
             DateSource::Rewrite => "it is a rewritten version, which the store received at",
         };
-        format!("{what} {}", format::timestamp(self.time))
+        format!("{source_text} {}", format::timestamp(self.time))
     }
 }
 
@@ -84,28 +84,28 @@ impl EarliestCompletion {
 #[derive(Clone, Debug, Default)]
 pub struct DateEvidence {
     /// The earliest date that any store has for a record, with that store's date for the config.
-    stored: HashMap<SnapshotId, (Timestamp, Option<Timestamp>)>,
+    store_times: HashMap<SnapshotId, (Timestamp, Option<Timestamp>)>,
     /// When epoch records were written. Number 0 is the repository's creation.
-    epochs: HashMap<u64, Timestamp>,
-    finished: HashMap<SnapshotId, Timestamp>,
+    epoch_times: HashMap<u64, Timestamp>,
+    finish_times: HashMap<SnapshotId, Timestamp>,
 }
 
 impl DateEvidence {
-    /// Reads the evidence for `snapshots`, whose records must all be in `folders`.
+    /// Reads the evidence for `snapshots`, whose records must all be in `prefixes`.
     pub(crate) fn read_in(
         client: &Client,
         keyring: &Keyring,
         snapshots: &[Snapshot],
-        folders: &BTreeSet<String>,
+        prefixes: &BTreeSet<String>,
     ) -> Result<Self, StoreError> {
-        let finished = snapshots.iter().map(|one| (one.id, one.finished)).collect();
-        let mut dates = Self { finished, ..Self::default() };
+        let finish_times = snapshots.iter().map(|one| (one.id, one.finished)).collect();
+        let mut dates = Self { finish_times, ..Self::default() };
         match client.store().replicas() {
-            None => dates.add_store(client, folders)?,
+            None => dates.add_store(client, prefixes)?,
             Some(replicas) => {
-                for store in replicas.set().members().iter().filter_map(|member| member.store()) {
+                for store in replicas.replica_set().members().iter().filter_map(|member| member.store()) {
                     // The other replicas have dates too, and an unreachable one is reported elsewhere.
-                    let _ = Client::new(store).and_then(|one| dates.add_store(&one, folders));
+                    let _ = Client::new(store).and_then(|replica| dates.add_store(&replica, prefixes));
                 }
             }
         }
@@ -113,83 +113,92 @@ impl DateEvidence {
             snapshots.iter().map(|one| one.epoch).filter(|number| *number > 0).collect();
         let numbers: Vec<u64> = numbers.into_iter().collect();
         let time = |number: &u64| Some((*number, epoch_store::time_of(client, keyring, *number)?));
-        dates.epochs =
+        dates.epoch_times =
             parallel::map(client.concurrency(numbers.len()), &numbers, time).into_iter().flatten().collect();
-        dates.epochs.extend(Config::load(client).ok().map(|config| (0, config.created)));
+        dates.epoch_times.extend(Config::load(client).ok().map(|config| (0, config.created)));
         Ok(dates)
     }
 
-    fn add_store(&mut self, client: &Client, folders: &BTreeSet<String>) -> Result<(), StoreError> {
+    fn add_store(&mut self, client: &Client, prefixes: &BTreeSet<String>) -> Result<(), StoreError> {
         let config = config_key();
-        let oldest = first_dates(client, config.as_str())?.into_iter().map(|(_, time)| time).min();
+        let config_time = first_dates(client, config.as_str())?.into_iter().map(|(_, time)| time).min();
         let mut dates = Vec::new();
-        for folder in folders {
+        for prefix in prefixes {
             // A repaired record has a new date, but its redundant copy still has the old one.
-            dates.extend(first_dates(client, &format!("{}{folder}", sidecar::PREFIX)).unwrap_or_default());
-            dates.extend(first_dates(client, folder)?);
+            dates.extend(first_dates(client, &format!("{}{prefix}", sidecar::PREFIX)).unwrap_or_default());
+            dates.extend(first_dates(client, prefix)?);
         }
         for (key, time) in dates {
             let Some((_, id)) = parse_key(key.strip_prefix(sidecar::PREFIX).unwrap_or(&key)) else {
                 continue;
             };
-            let known = self.stored.entry(id).or_insert((time, oldest));
-            *known = (*known).min((time, oldest));
+            let known = self.store_times.entry(id).or_insert((time, config_time));
+            *known = (*known).min((time, config_time));
         }
         Ok(())
     }
 
     /// When `snapshot` was complete, at the earliest.
     pub fn earliest_completion(&self, snapshot: &Snapshot) -> EarliestCompletion {
-        let own = EarliestCompletion { time: snapshot.finished, source: DateSource::Record };
+        let from_record = EarliestCompletion { time: snapshot.finished, source: DateSource::Record };
         let later = |one: EarliestCompletion, other: Option<EarliestCompletion>| {
             other.filter(|other| other.time > one.time).unwrap_or(one)
         };
-        let has_original = snapshot.replaces.is_some_and(|id| self.finished.contains_key(&id));
+        let has_original = snapshot.replaces.is_some_and(|id| self.finish_times.contains_key(&id));
         if let Some(time) = self.rewrite_time(snapshot).filter(|_| has_original) {
-            return later(own, Some(EarliestCompletion { time, source: DateSource::Rewrite }));
+            return later(from_record, Some(EarliestCompletion { time, source: DateSource::Rewrite }));
         }
         if snapshot.trusted_import().is_some() || snapshot.is_derived() {
             return later(
-                own,
+                from_record,
                 snapshot
                     .dating
                     .not_before
                     .map(|time| EarliestCompletion { time, source: DateSource::Original }),
             );
         }
-        let stored = self.stored.get(&snapshot.id).map(|(time, config)| (time.minus(ROUNDING), *config));
+        let stored =
+            self.store_times.get(&snapshot.id).map(|(time, config)| (time.minus(ROUNDING_MARGIN), *config));
         if let Some((time, Some(config))) = stored
-            && snapshot.finished >= config.minus(ROUNDING)
+            && snapshot.finished >= config.minus(ROUNDING_MARGIN)
         {
-            return later(own, Some(EarliestCompletion { time, source: DateSource::Store }));
+            return later(from_record, Some(EarliestCompletion { time, source: DateSource::Store }));
         }
-        let epoch =
-            self.epochs.get(&snapshot.epoch).or(self.epochs.get(&0)).map(|time| (*time, DateSource::Epoch));
+        let epoch = self
+            .epoch_times
+            .get(&snapshot.epoch)
+            .or(self.epoch_times.get(&0))
+            .map(|time| (*time, DateSource::Epoch));
         let parent =
-            snapshot.parent.and_then(|id| self.finished.get(&id)).map(|time| (*time, DateSource::Parent));
+            snapshot.parent.and_then(|id| self.finish_times.get(&id)).map(|time| (*time, DateSource::Parent));
         // Another machine's clock may have been ahead, but nothing was made after it was stored.
         let capped = |(time, source): (Timestamp, DateSource)| EarliestCompletion {
             time: stored.map_or(time, |(at, _)| time.min(at)),
             source,
         };
-        later(later(own, epoch.map(capped)), parent.map(capped))
+        later(later(from_record, epoch.map(capped)), parent.map(capped))
     }
 
     /// When the store received `snapshot`, if `rewrite` removed files from it. No rounding margin is applied, because
     /// the original is the better choice when in doubt.
     pub fn rewrite_time(&self, snapshot: &Snapshot) -> Option<Timestamp> {
-        snapshot.replaces.and(self.stored.get(&snapshot.id)).map(|(time, _)| *time)
+        snapshot.replaces.and(self.store_times.get(&snapshot.id)).map(|(time, _)| *time)
     }
 
     /// The evidence against `snapshot` having begun by `time`, if there is any.
-    pub(crate) fn begun_after(&self, snapshot: &Snapshot, time: Timestamp) -> Option<EarliestCompletion> {
-        let complete = self.earliest_completion(snapshot);
+    pub(crate) fn evidence_of_later_start(
+        &self,
+        snapshot: &Snapshot,
+        time: Timestamp,
+    ) -> Option<EarliestCompletion> {
+        let completion = self.earliest_completion(snapshot);
         let began = snapshot.dating.began.unwrap_or(snapshot.time);
-        if complete.source == DateSource::Rewrite {
-            return (complete.time > time).then_some(complete);
+        if completion.source == DateSource::Rewrite {
+            return (completion.time > time).then_some(completion);
         }
-        let error = complete.time.minus(SKEW).seconds.saturating_sub(snapshot.finished.seconds).max(0);
-        (began.plus(Duration::from_secs(error.unsigned_abs())) > time).then_some(complete)
+        let clock_error_seconds =
+            completion.time.minus(CLOCK_SKEW_MAX).seconds.saturating_sub(snapshot.finished.seconds).max(0);
+        (began.plus(Duration::from_secs(clock_error_seconds.unsigned_abs())) > time).then_some(completion)
     }
 
     /// The `dating` of a snapshot that is made from `snapshot`.
@@ -206,7 +215,7 @@ fn first_dates(client: &Client, prefix: &str) -> Result<Vec<(String, Timestamp)>
     if let Some(Ok(versions)) = client.store().vault().map(|vault| client.block_on(vault.versions(prefix))) {
         return Ok(versions
             .into_iter()
-            .filter(|one| !one.is_marker)
+            .filter(|one| !one.is_delete_marker)
             .map(|one| (one.key.to_string(), one.modified))
             .collect());
     }

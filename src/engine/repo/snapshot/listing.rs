@@ -36,11 +36,11 @@ pub(crate) fn list_again(
 /// The visible snapshots, oldest first; damaged ones at the end.
 pub fn list(client: &Client, keyring: &Keyring) -> Result<Vec<StoredSnapshot>, SnapshotError> {
     keyring.meta_identities("listing snapshots")?;
-    Ok(list_by(&Visibility::read(client, keyring)?, client, keyring)?.0)
+    Ok(list_with_visibility(&Visibility::read(client, keyring)?, client, keyring)?.0)
 }
 
 /// Like [`list`], but also returns the host of each snapshot that is void because its key was removed.
-fn list_by(
+fn list_with_visibility(
     visibility: &Visibility,
     client: &Client,
     keyring: &Keyring,
@@ -64,16 +64,16 @@ pub(crate) fn find_despite_damage(
     if spec.len() < 4 || !spec.bytes().all(|b| b.is_ascii_hexdigit()) {
         return Err(not_found());
     }
-    let wanted = spec.to_ascii_lowercase();
+    let digits = spec.to_ascii_lowercase();
     let (visibility, epoch_damage) = Visibility::read_despite_damage(client, keyring)?;
-    if let Some(snapshot) = find_unlisted(client, keyring, &visibility, &wanted) {
+    if let Some(snapshot) = find_unlisted(client, keyring, &visibility, &digits) {
         return Ok((snapshot, epoch_damage));
     }
-    let objects = snapshot::objects(stored(client, keyring)?);
+    let objects = snapshot::parse_objects(stored(client, keyring)?);
     let mut matches: Vec<Snapshot> = Vec::new();
     let mut damaged = None;
     for (key, host, id) in &objects {
-        if !id.to_string().starts_with(&wanted) {
+        if !id.to_string().starts_with(&digits) {
             continue;
         }
         match snapshot::read_object(client, keyring, key, host, id).1 {
@@ -102,8 +102,8 @@ fn find_unlisted(
     digits: &str,
 ) -> Option<Snapshot> {
     let id = SnapshotId::parse(digits).or_else(|| complete_id(visibility, digits))?;
-    let noted = visibility.newest_note(client, keyring)?.host_of(&id).map(str::to_owned);
-    let host = noted
+    let noted_host = visibility.newest_note(client, keyring)?.host_of(&id).map(str::to_owned);
+    let host = noted_host
         .or_else(|| stored_hosts(client)?.into_iter().find(|host| snapshot::id_belongs_to(host, &id)))?;
     let read = snapshot::read_object(client, keyring, &snapshot::object_key(&host, &id).ok()?, &host, &id).1;
     read.ok().filter(|snapshot| visibility.is_visible(snapshot))
@@ -112,16 +112,18 @@ fn find_unlisted(
 /// The id in the ledger that begins with `digits`. Needs at least eight digits, because a shorter prefix might also
 /// match a snapshot that is not in the ledger yet.
 fn complete_id(visibility: &Visibility, digits: &str) -> Option<SnapshotId> {
-    let start = u32::from_str_radix(digits.get(..8)?, 16).ok()?.to_be_bytes();
+    let prefix = u32::from_str_radix(digits.get(..8)?, 16).ok()?.to_be_bytes();
     let mut ids =
-        visibility.ledger.iter().filter(|id| id.0.starts_with(&start) && id.to_string().starts_with(digits));
+        visibility.ledger.iter().filter(|id| id.0.starts_with(&prefix) && id.to_string().starts_with(digits));
     ids.next().filter(|_| ids.next().is_none()).copied()
 }
 
 /// The hosts that have records or redundant copies, named as in object keys; `None` if that needs a full listing.
 pub(crate) fn stored_hosts(client: &Client) -> Option<BTreeSet<String>> {
     let records = ObjectKind::Snapshot.prefix();
-    let (spared, hosts) =
-        client.join(|| client.folders(&format!("{}{records}", sidecar::PREFIX)), || client.folders(records));
-    Some(hosts?.ok()?.into_iter().chain(spared?.unwrap_or_default()).collect())
+    let (hosts_with_spares, hosts) = client.join(
+        || client.list_folders(&format!("{}{records}", sidecar::PREFIX)),
+        || client.list_folders(records),
+    );
+    Some(hosts?.ok()?.into_iter().chain(hosts_with_spares?.unwrap_or_default()).collect())
 }

@@ -79,8 +79,8 @@ impl ChainHead {
         let bytes = std::fs::read(path).ok()?;
         let end = bytes.iter().position(|byte| *byte == b'\n')?;
         let (json, hash) = bytes.split_at(end);
-        let is_whole = blake3::hash(json).to_hex().as_bytes() == &hash[1..];
-        if is_whole { serde_json::from_slice(json).ok() } else { None }
+        let is_intact = blake3::hash(json).to_hex().as_bytes() == &hash[1..];
+        if is_intact { serde_json::from_slice(json).ok() } else { None }
     }
 }
 
@@ -101,8 +101,8 @@ pub(in crate::repo) fn all(state_dir: &Path) -> Vec<(String, ChainHead)> {
     let files = std::fs::read_dir(directory(state_dir)).into_iter().flatten().flatten();
     let head = |path: PathBuf| {
         let name = path.file_name()?.to_str()?;
-        let lost = || name.strip_suffix(".lost")?.rsplit_once('.').map(|(host, _)| host);
-        let host = name.strip_suffix(".json").or_else(lost)?.to_owned();
+        let host_of_lost = || name.strip_suffix(".lost")?.rsplit_once('.').map(|(host, _)| host);
+        let host = name.strip_suffix(".json").or_else(host_of_lost)?.to_owned();
         Some((host, ChainHead::load(&path)?))
     };
     let mut heads: Vec<(String, ChainHead)> = files.filter_map(|file| head(file.path())).collect();

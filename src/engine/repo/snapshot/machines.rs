@@ -29,13 +29,13 @@ const SINCE_FILE: &str = "since";
 /// The file with two identities: this machine's, and that of the lost machine that it replaces.
 const SUCCESSOR_FILE: &str = "machine-succeeds";
 /// Minimum length of a usable system id.
-const ID_MIN: usize = 8;
+const ID_MIN_LEN: usize = 8;
 /// Length of the id prefix used as a machine's short name.
-const NAME_CHARS: usize = 4;
+const SHORT_NAME_CHARS: usize = 4;
 /// A machine is considered replaced once its last snapshot trails its host's newest by this much.
 const REPLACED_AFTER_SECONDS: i64 = 14 * 24 * 3600;
 /// This many single-snapshot machines are treated as one machine without lasting state: a container.
-pub(crate) const EPHEMERAL_MIN: usize = 3;
+pub(crate) const EPHEMERAL_MACHINES_MIN: usize = 3;
 /// Maximum lifetime of a container that runs several jobs under one id; its successor has another name.
 pub(crate) const SHORT_LIVED_SECONDS: i64 = 6 * 3600;
 /// The file with the host name under which this machine has made snapshots since that time.
@@ -66,15 +66,15 @@ impl BackupCounter {
 }
 
 impl SnapshotMachine {
-    /// The string that distinguishes this machine from others; compare with [`is_same`].
+    /// The string that distinguishes this machine from others; compare with [`is_same_machine`].
     pub fn identity(&self) -> String {
         self.name
             .as_ref()
             .map_or_else(|| self.id.clone(), |name| format!("{}{NAME_SEPARATOR}{name}", self.id))
     }
 
-    pub fn is(&self, identity: &str) -> bool {
-        is_same(&self.identity(), identity)
+    pub fn has_identity(&self, identity: &str) -> bool {
+        is_same_machine(&self.identity(), identity)
     }
 }
 
@@ -97,7 +97,7 @@ pub fn take_over_identity(state_dir: &Path, lost: &SnapshotMachine) -> SysResult
 fn effective_identity(state_dir: &Path, id: String, name: String) -> (String, String) {
     let text = fs::read_to_string(state_dir.join(SUCCESSOR_FILE)).unwrap_or_default();
     match text.lines().collect::<Vec<_>>()[..] {
-        [own, lost] if is_same(own, &format!("{id}{NAME_SEPARATOR}{name}")) => {
+        [own, lost] if is_same_machine(own, &format!("{id}{NAME_SEPARATOR}{name}")) => {
             let (lost_id, lost_name) = split_name(lost);
             (lost_id.to_owned(), lost_name.map_or(name, str::to_owned))
         }
@@ -107,14 +107,14 @@ fn effective_identity(state_dir: &Path, id: String, name: String) -> (String, St
 
 /// Gives an id to a machine whose system has none.
 fn new_id(state_dir: &Path) -> Option<String> {
-    let new = hex::encode(&random_bytes::<16>());
-    let (draft, file) = (state_dir.join(format!("{ID_FILE}-{new}")), state_dir.join(ID_FILE));
-    create_private_dir(state_dir).and_then(|()| atomic_write(&draft, new.as_bytes())).ok()?;
+    let id = hex::encode(&random_bytes::<16>());
+    let (temp_path, file) = (state_dir.join(format!("{ID_FILE}-{id}")), state_dir.join(ID_FILE));
+    create_private_dir(state_dir).and_then(|()| atomic_write(&temp_path, id.as_bytes())).ok()?;
     // Creating a hard link never overwrites, so concurrent first backups agree on one id.
-    if fs::hard_link(&draft, &file).is_err() && own_id(state_dir).is_none() {
-        let _ = fs::rename(&draft, &file);
+    if fs::hard_link(&temp_path, &file).is_err() && own_id(state_dir).is_none() {
+        let _ = fs::rename(&temp_path, &file);
     }
-    let _ = fs::remove_file(&draft);
+    let _ = fs::remove_file(&temp_path);
     own_id(state_dir)
 }
 
@@ -125,13 +125,13 @@ fn own_name() -> String {
 fn own_id(state_dir: &Path) -> Option<String> {
     let read = |path: &Path| Some(fs::read_to_string(path).ok()?.trim().to_owned());
     if let Some(text) = read(&state_dir.join(ID_FILE)).filter(|text| !text.is_empty()) {
-        return Some(short(&text));
+        return Some(short_hash(&text));
     }
-    let read = |path| read(path).filter(|text| text.len() >= ID_MIN && text != "uninitialized");
-    let system = short(&read(Path::new("/etc/machine-id"))?);
+    let read = |path| read(path).filter(|text| text.len() >= ID_MIN_LEN && text != "uninitialized");
+    let system = short_hash(&read(Path::new("/etc/machine-id"))?);
     // Add the hardware id, because clones often share the system id.
     Some(match read(Path::new("/sys/class/dmi/id/product_uuid")) {
-        Some(hardware) => format!("{system}{HARDWARE_SEPARATOR}{}", short(&hardware)),
+        Some(hardware) => format!("{system}{HARDWARE_SEPARATOR}{}", short_hash(&hardware)),
         None => system,
     })
 }
@@ -149,19 +149,19 @@ pub(crate) fn this_machine(
     let (id, name) =
         effective_identity(state_dir, own_id(state_dir).or_else(|| new_id(state_dir))?, own_name());
     let file = repository_dir.join(SINCE_FILE);
-    let noted = fs::read_to_string(&file).ok().and_then(|text| text.parse().ok());
-    let noted = noted.map(|seconds| Timestamp { seconds, nanos: 0 });
+    let recorded_since = fs::read_to_string(&file).ok().and_then(|text| text.parse().ok());
+    let recorded_since = recorded_since.map(|seconds| Timestamp { seconds, nanos: 0 });
     // Older versions stored this time as the mtime of an empty file.
-    let noted = noted.or_else(|| Some(fs::metadata(&file).ok()?.modified().ok()?.into()));
-    let named = fs::read_to_string(repository_dir.join(NAME_FILE)).ok();
+    let recorded_since = recorded_since.or_else(|| Some(fs::metadata(&file).ok()?.modified().ok()?.into()));
+    let recorded_name = fs::read_to_string(repository_dir.join(NAME_FILE)).ok();
     // A clone inherits these files from the original machine, but its own history starts now.
-    let noted = noted.filter(|_| named.as_ref().is_none_or(|named| *named == name));
-    if named.as_ref() != Some(&name) {
+    let recorded_since = recorded_since.filter(|_| recorded_name.as_ref().is_none_or(|named| *named == name));
+    if recorded_name.as_ref() != Some(&name) {
         let _ = write(repository_dir, NAME_FILE, &name);
     }
     // Keep `since` even if the clock is set back: it determines which sequence numbers are comparable.
-    let since = noted.unwrap_or(now);
-    if noted.is_none() {
+    let since = recorded_since.unwrap_or(now);
+    if recorded_since.is_none() {
         // If this write fails, the next snapshot tries again.
         let _ = write(repository_dir, SINCE_FILE, &since.seconds.to_string());
     }
@@ -169,7 +169,7 @@ pub(crate) fn this_machine(
 }
 
 /// Hashes `text` into a short id that does not reveal it.
-fn short(text: &str) -> String {
+fn short_hash(text: &str) -> String {
     let hash = blake3::Hasher::new_derive_key("lifeboat v1 machine").update(text.as_bytes()).finalize();
     hex::encode(&hash.as_bytes()[..8])
 }
@@ -187,11 +187,11 @@ fn split_ids(identity: &str) -> (&str, Option<&str>) {
 
 /// True if two identities can belong to one machine. Only root can read the hardware's id, and earlier releases
 /// record no name: a part that either identity lacks is not compared.
-pub fn is_same(one: &str, other: &str) -> bool {
+pub fn is_same_machine(one: &str, other: &str) -> bool {
     let names = split_name(one).1.zip(split_name(other).1);
-    let ((one, hardware), (other, others)) = (split_ids(one), split_ids(other));
+    let ((one, hardware), (other, other_hardware)) = (split_ids(one), split_ids(other));
     one == other
-        && hardware.zip(others).is_none_or(|(one, other)| one == other)
+        && hardware.zip(other_hardware).is_none_or(|(one, other)| one == other)
         && names.is_none_or(|(one, other)| one.eq_ignore_ascii_case(other))
 }
 
@@ -226,31 +226,34 @@ pub fn label_clones<'a>(snapshots: impl Iterator<Item = &'a mut Snapshot>) {
 /// its clock is also slow, only those numbers show which snapshot is newer. So this restores its earlier `since`, which
 /// makes the numbers comparable.
 fn continue_numbering(snapshots: &mut [&mut Snapshot]) {
-    let start = |machine: &SnapshotMachine| (machine.identity(), machine.since.seconds);
+    let numbering_key = |machine: &SnapshotMachine| (machine.identity(), machine.since.seconds);
     // The numbers of copies and rewritten snapshots are in the order in which those were made.
     let originals = snapshots.iter().filter(|one| one.origin.is_none() && one.replaces.is_none());
-    let mut made: Vec<(&Snapshot, &SnapshotMachine)> = originals
+    let mut records: Vec<(&Snapshot, &SnapshotMachine)> = originals
         .filter_map(|one| Some((&**one, one.machine.as_ref().filter(|machine| machine.name.is_some())?)))
         .collect();
-    made.sort_by_key(|(one, machine)| (&machine.id, &machine.name, one.sequence));
-    let mut earlier: HashMap<(String, i64), Timestamp> = HashMap::new();
-    for own in made.chunk_by(|(_, one), (_, next)| (&one.id, &one.name) == (&next.id, &next.name)) {
-        let mut newest = own[0];
-        for &(one, machine) in own {
+    records.sort_by_key(|(one, machine)| (&machine.id, &machine.name, one.sequence));
+    let mut inherited_since: HashMap<(String, i64), Timestamp> = HashMap::new();
+    for machine_records in
+        records.chunk_by(|(_, one), (_, next)| (&one.id, &one.name) == (&next.id, &next.name))
+    {
+        let mut newest = machine_records[0];
+        for &(snapshot, machine) in machine_records {
             // Numbering continued from the store begins at the time of its newest record, in milliseconds. A merely
             // higher number proves nothing: a machine that finds no records begins at 1, and the records may reappear.
-            let has_seen_newest = one.sequence / 1000 + 1 >= newest.0.time.seconds.unsigned_abs();
-            if one.time >= newest.0.time {
-                newest = (one, machine);
-            } else if has_seen_newest && one.finished < newest.0.time.min(newest.0.finished) {
-                let since = earlier.get(&start(newest.1)).copied().unwrap_or(newest.1.since);
-                earlier.insert(start(machine), since);
+            let has_seen_newest = snapshot.sequence / 1000 + 1 >= newest.0.time.seconds.unsigned_abs();
+            if snapshot.time >= newest.0.time {
+                newest = (snapshot, machine);
+            } else if has_seen_newest && snapshot.finished < newest.0.time.min(newest.0.finished) {
+                let since = inherited_since.get(&numbering_key(newest.1)).copied().unwrap_or(newest.1.since);
+                inherited_since.insert(numbering_key(machine), since);
             }
         }
     }
-    for machine in snapshots.iter_mut().filter_map(|one| one.machine.as_mut()).filter(|_| !earlier.is_empty())
+    for machine in
+        snapshots.iter_mut().filter_map(|one| one.machine.as_mut()).filter(|_| !inherited_since.is_empty())
     {
-        machine.since = earlier.get(&start(machine)).copied().unwrap_or(machine.since);
+        machine.since = inherited_since.get(&numbering_key(machine)).copied().unwrap_or(machine.since);
     }
 }
 
@@ -259,27 +262,30 @@ fn continue_numbering(snapshots: &mut [&mut Snapshot]) {
 fn drop_changing_names(snapshots: &mut [&mut Snapshot]) {
     let mut states: BTreeMap<(String, String), Vec<&mut SnapshotMachine>> = BTreeMap::new();
     for machine in snapshots.iter_mut().filter_map(|one| one.machine.as_mut()) {
-        if let Some(tally) = &machine.tally {
-            states.entry((machine.id.clone(), tally.token.clone())).or_default().push(machine);
+        if let Some(counter) = &machine.tally {
+            states.entry((machine.id.clone(), counter.token.clone())).or_default().push(machine);
         }
     }
-    for mut made in states.into_values() {
+    for mut machines in states.into_values() {
         let count = |machine: &SnapshotMachine| machine.tally.as_ref().map(|tally| tally.count);
-        made.sort_by_key(|machine| machine.sequence);
-        let rises = made.windows(2).all(|pair| count(pair[0]) < count(pair[1]) || pair[0] == pair[1]);
-        if rises && made.chunk_by(|one, next| one.name == next.name).count() >= EPHEMERAL_MIN {
-            made.iter_mut().for_each(|machine| machine.name = None);
+        machines.sort_by_key(|machine| machine.sequence);
+        let is_increasing =
+            machines.windows(2).all(|pair| count(pair[0]) < count(pair[1]) || pair[0] == pair[1]);
+        if is_increasing
+            && machines.chunk_by(|one, next| one.name == next.name).count() >= EPHEMERAL_MACHINES_MIN
+        {
+            machines.iter_mut().for_each(|machine| machine.name = None);
         }
     }
 }
 
 fn active_periods(snapshots: &[&mut Snapshot]) -> Vec<ActivePeriod> {
-    let mut spans: Vec<ActivePeriod> = Vec::new();
+    let mut periods: Vec<ActivePeriod> = Vec::new();
     for snapshot in snapshots {
         // Skip snapshots that predate machine ids: they are no evidence of another machine.
         let Some(machine) = &snapshot.machine else { continue };
         let identity = machine.identity();
-        match spans.iter_mut().find(|span| span.machine == identity) {
+        match periods.iter_mut().find(|span| span.machine == identity) {
             Some(span) => {
                 span.first = span.first.min(machine.since);
                 span.last = span.last.max(snapshot.time);
@@ -288,74 +294,79 @@ fn active_periods(snapshots: &[&mut Snapshot]) -> Vec<ActivePeriod> {
             None => {
                 let (first, last) = (machine.since.min(snapshot.time), snapshot.time);
                 let is_single = first.seconds == last.seconds;
-                spans.push(ActivePeriod { machine: identity, first, last, is_single });
+                periods.push(ActivePeriod { machine: identity, first, last, is_single });
             }
         }
     }
-    spans.sort_by_key(|span| span.first);
-    spans
+    periods.sort_by_key(|span| span.first);
+    periods
 }
 
 /// A lineage: machines that replaced one another, and are treated as one.
 type MachineLineage<'a> = Vec<&'a ActivePeriod>;
 
 /// Maps each machine id to its lineage's unique name. Empty if there is one lineage.
-fn lineage_names(spans: &[ActivePeriod]) -> HashMap<String, String> {
-    let newest = spans.iter().map(|span| span.last.seconds).max().unwrap_or(0);
-    let is_temporary = spans.iter().filter(|span| span.is_single).count() >= EPHEMERAL_MIN;
-    let mut lines: Vec<MachineLineage<'_>> = Vec::new();
-    for span in spans {
+fn lineage_names(periods: &[ActivePeriod]) -> HashMap<String, String> {
+    let newest = periods.iter().map(|span| span.last.seconds).max().unwrap_or(0);
+    let has_ephemeral_machines =
+        periods.iter().filter(|span| span.is_single).count() >= EPHEMERAL_MACHINES_MIN;
+    let mut lineages: Vec<MachineLineage<'_>> = Vec::new();
+    for period in periods {
         let is_brief = |one: &&ActivePeriod| {
-            split_name(&one.machine).0 == split_name(&span.machine).0
+            split_name(&one.machine).0 == split_name(&period.machine).0
                 && one.last.seconds - one.first.seconds <= SHORT_LIVED_SECONDS
         };
-        let is_ephemeral = is_brief(&span) && spans.iter().filter(is_brief).count() >= EPHEMERAL_MIN;
+        let is_ephemeral =
+            is_brief(&period) && periods.iter().filter(is_brief).count() >= EPHEMERAL_MACHINES_MIN;
         let is_predecessor = |one: &ActivePeriod| {
             let is_silent = newest.saturating_sub(one.last.seconds) > REPLACED_AFTER_SECONDS;
             let is_container =
-                is_temporary && one.is_single && span.is_single || is_ephemeral && is_brief(&one);
-            one.last < span.first && (is_silent || is_container)
+                has_ephemeral_machines && one.is_single && period.is_single || is_ephemeral && is_brief(&one);
+            one.last < period.first && (is_silent || is_container)
         };
-        let matches = |one: &&ActivePeriod| is_same(&one.machine, &span.machine);
+        let matches = |one: &&ActivePeriod| is_same_machine(&one.machine, &period.machine);
         let is_clone = |one: &&ActivePeriod| {
-            split_ids(&one.machine).0 == split_ids(&span.machine).0 && !matches(one) && !is_predecessor(one)
+            split_ids(&one.machine).0 == split_ids(&period.machine).0 && !matches(one) && !is_predecessor(one)
         };
         // An id without a hardware part matches every clone, but must not join two clones.
-        let is_own = |line: &MachineLineage<'_>| line.iter().any(matches) && !line.iter().any(is_clone);
-        let last = |at: &usize| lines[*at].iter().max_by_key(|one| one.last);
-        let is_replaced = |at: &usize| last(at).is_some_and(|last| is_predecessor(last));
-        let end = |at: &usize| last(at).map(|one| one.last);
-        let before = || (0..lines.len()).filter(is_replaced).max_by_key(end);
-        match lines.iter().position(is_own).or_else(before) {
-            Some(at) => lines[at].push(span),
-            None => lines.push(vec![span]),
+        let belongs_to =
+            |lineage: &MachineLineage<'_>| lineage.iter().any(matches) && !lineage.iter().any(is_clone);
+        let last_period = |at: &usize| lineages[*at].iter().max_by_key(|one| one.last);
+        let is_replaced = |at: &usize| last_period(at).is_some_and(|last| is_predecessor(last));
+        let end_time = |at: &usize| last_period(at).map(|one| one.last);
+        let predecessor = || (0..lineages.len()).filter(is_replaced).max_by_key(end_time);
+        match lineages.iter().position(belongs_to).or_else(predecessor) {
+            Some(at) => lineages[at].push(period),
+            None => lineages.push(vec![period]),
         }
     }
-    if lines.len() < 2 {
+    if lineages.len() < 2 {
         return HashMap::new();
     }
-    let (mut names, mut taken) = (HashMap::new(), HashSet::new());
-    for (at, line) in lines.iter().enumerate() {
-        let (first, last) = (&line[0].machine, &line[line.len() - 1].machine);
-        let others = || lines.iter().enumerate().filter(|(other, _)| *other != at).flat_map(|(_, line)| line);
-        let has_clone = others().any(|other| is_same(split_name(&other.machine).0, split_name(last).0));
+    let (mut names, mut used_names) = (HashMap::new(), HashSet::new());
+    for (index, lineage) in lineages.iter().enumerate() {
+        let (first, last) = (&lineage[0].machine, &lineage[lineage.len() - 1].machine);
+        let others =
+            || lineages.iter().enumerate().filter(|(other, _)| *other != index).flat_map(|(_, line)| line);
+        let has_clone =
+            others().any(|other| is_same_machine(split_name(&other.machine).0, split_name(last).0));
         let own_name = split_name(last).1.filter(|_| has_clone);
         let own_name =
             own_name.filter(|name| others().all(|other| split_name(&other.machine).1 != Some(name)));
         let mut name: String =
-            own_name.map_or_else(|| first.chars().take(NAME_CHARS).collect(), str::to_owned);
+            own_name.map_or_else(|| first.chars().take(SHORT_NAME_CHARS).collect(), str::to_owned);
         // Clones share the start of their ids, so later clones add a hash of the whole id.
-        while !taken.insert(name.clone()) {
-            name.push_str(&short(first)[..NAME_CHARS]);
+        while !used_names.insert(name.clone()) {
+            name.push_str(&short_hash(first)[..SHORT_NAME_CHARS]);
         }
-        names.extend(line.iter().map(|span| (span.machine.clone(), name.clone())));
+        names.extend(lineage.iter().map(|span| (span.machine.clone(), name.clone())));
     }
     names
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{ActivePeriod, is_same, lineage_names, this_machine};
+    use super::{ActivePeriod, is_same_machine, lineage_names, this_machine};
     use crate::base::time::Timestamp;
 
     /// A machine that made snapshots from one day to another.
@@ -420,6 +431,11 @@ mod tests {
 
     #[test]
     fn clones_share_the_systems_id_and_not_the_hardwares() {
-        assert!(is_same("a.1", "a.1") && is_same("a", "a.1") && !is_same("a.1", "a.2") && !is_same("a", "b"));
+        assert!(
+            is_same_machine("a.1", "a.1")
+                && is_same_machine("a", "a.1")
+                && !is_same_machine("a.1", "a.2")
+                && !is_same_machine("a", "b")
+        );
     }
 }

@@ -32,15 +32,20 @@ pub(crate) struct NewestNote {
 }
 
 impl NewestNote {
-    /// The key of the note about the ledger of `epoch`, unless its `count` of snapshots is too small for one.
-    pub(crate) fn key(epoch: &Epoch, count: usize) -> Option<ObjectKey> {
-        let ledger = epoch.ledger.filter(|_| count >= MANY_SNAPSHOTS)?;
+    /// The key of the note about the ledger of `epoch`, unless its `snapshot_count` of snapshots is too small for one.
+    pub(crate) fn key(epoch: &Epoch, snapshot_count: usize) -> Option<ObjectKey> {
+        let ledger = epoch.ledger.filter(|_| snapshot_count >= MANY_SNAPSHOTS)?;
         ObjectKey::new(format!("{}{ledger}", ObjectKind::Lookup.prefix())).ok()
     }
 
     /// The note about that ledger, if there is a valid one.
-    pub(crate) fn read(client: &Client, keyring: &Keyring, epoch: &Epoch, count: usize) -> Option<Self> {
-        let object = client.get_bounded(&Self::key(epoch, count)?, RECORD_MAX_BYTES).ok()?;
+    pub(crate) fn read(
+        client: &Client,
+        keyring: &Keyring,
+        epoch: &Epoch,
+        snapshot_count: usize,
+    ) -> Option<Self> {
+        let object = client.get_bounded(&Self::key(epoch, snapshot_count)?, RECORD_MAX_BYTES).ok()?;
         let identities = keyring.meta_identities("reading snapshots").ok()?;
         let (note, signer) =
             record::unseal::<Self>(keyring, SIGN_CONTEXT, &object, identities, RECORD_MAX_BYTES).ok()?;

@@ -35,7 +35,7 @@ use crate::sys::process::ProcessIdentity;
 pub(crate) const SESSIONS_PREFIX: &str = ObjectKind::Session.prefix();
 const SCHEMA: &str = "lifeboat.session/1";
 /// Appended to the key in a session's local state file once the session has announced its snapshot.
-const ANNOUNCED: &str = "\nannounced";
+const ANNOUNCED_SUFFIX: &str = "\nannounced";
 pub(crate) const SESSION_CONTEXT: &str = "session";
 
 /// Maximum number of restarts of a backup that concurrent prunes keep invalidating.
@@ -96,10 +96,10 @@ fn record_failure(
     host: &str,
     id: SnapshotId,
 ) -> Result<(), SessionError> {
-    let (schema, own, host) = (SCHEMA.into(), snapshot::id_of(host, random_bytes()), host.to_owned());
+    let (schema, record_id, host) = (SCHEMA.into(), snapshot::id_of(host, random_bytes()), host.to_owned());
     let record = SessionRecord {
         schema,
-        id: own,
+        id: record_id,
         host,
         started: Timestamp::default(),
         process: None,
@@ -113,22 +113,22 @@ pub(crate) fn unfinished(
     client: &Client,
     keyring: &Keyring,
 ) -> Result<HashMap<SnapshotId, String>, StoreError> {
-    let mut found = HashMap::new();
+    let mut sessions = HashMap::new();
     for meta in client.list(SESSIONS_PREFIX)? {
         let key = meta.key.as_str();
-        found.extend(SnapshotId::parse(meta.key.split().1).map(|id| (id, key.to_owned())));
+        sessions.extend(SnapshotId::parse(meta.key.split().1).map(|id| (id, key.to_owned())));
         let body = match client.get_bounded(&meta.key, limits::RECORD_MAX_BYTES) {
             Err(error) if error.affects_one_object() => continue,
             body => body?,
         };
         let read = record::decode::<SessionRecord>(keyring, SESSION_CONTEXT, &body).ok();
-        let own = read.filter(|(record, signer)| signer.allows_host(&record.host));
+        let authorised = read.filter(|(record, signer)| signer.allows_host(&record.host));
         // A host may only report the failure of its own sessions.
-        let failed =
-            own.and_then(|(record, _)| record.failed.filter(|id| snapshot::id_belongs_to(&record.host, id)));
-        found.extend(failed.map(|id| (id, key.to_owned())));
+        let failed = authorised
+            .and_then(|(record, _)| record.failed.filter(|id| snapshot::id_belongs_to(&record.host, id)));
+        sessions.extend(failed.map(|id| (id, key.to_owned())));
     }
-    Ok(found)
+    Ok(sessions)
 }
 
 fn session_key(host: &str, id: &SnapshotId) -> String {
@@ -158,7 +158,7 @@ pub enum SessionError {
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
     #[error("an object with this snapshot's name already exists; run the backup again")]
-    Taken,
+    IdInUse,
     #[error(
         "the key of this backup was removed from the repository, so its signatures are no longer valid; \
          have a restorer add a new key with `lifeboat key add`"
@@ -237,7 +237,7 @@ impl PendingSession {
             }
             Ok((epoch_state, epoch)) => {
                 let (client, keyring) = (client.clone(), keyring.clone());
-                let (chain, note, is_announced) = Default::default();
+                let (chain, state_file, is_announced) = Default::default();
                 Ok(WriteSession {
                     client,
                     id,
@@ -246,7 +246,7 @@ impl PendingSession {
                     epoch_state,
                     epoch,
                     chain,
-                    state_file: note,
+                    state_file,
                     keyring,
                     is_announced,
                 })
@@ -291,20 +291,21 @@ impl WriteSession {
         &self.key
     }
 
-    /// Keeps the key of the session's record in the file `note` for as long as the record exists. A record
+    /// Keeps the key of the session's record in the file `state_file` for as long as the record exists. A record
     /// that the file names already was left by an interrupted run; it is deleted, so that `prune` does not wait
     /// for it. Errors are ignored: at worst `prune` has to wait.
-    pub(crate) fn track_in_file(&mut self, note: PathBuf) {
-        if let Ok(left) = fs::read_to_string(&note) {
-            self.end_interrupted(&left);
+    pub(crate) fn track_in_file(&mut self, state_file: PathBuf) {
+        if let Ok(state_text) = fs::read_to_string(&state_file) {
+            self.end_interrupted(&state_text);
         }
-        let _ = fs::write(&note, self.key.as_str());
-        self.state_file = Some(note);
+        let _ = fs::write(&state_file, self.key.as_str());
+        self.state_file = Some(state_file);
     }
 
-    /// Ends the interrupted session named in `left`, the contents of its state file.
-    fn end_interrupted(&self, left: &str) {
-        let (key, is_announced) = left.strip_suffix(ANNOUNCED).map_or((left, false), |key| (key, true));
+    /// Ends the interrupted session named in `state_text`, the contents of its state file.
+    fn end_interrupted(&self, state_text: &str) {
+        let (key, is_announced) =
+            state_text.strip_suffix(ANNOUNCED_SUFFIX).map_or((state_text, false), |key| (key, true));
         if let (Some((host, id)), Ok(key)) = (parse_session_key(key), ObjectKey::new(key))
             && (!is_announced || record_failure(&self.client, &self.keyring, host, id).is_ok())
         {
@@ -330,7 +331,7 @@ impl WriteSession {
 
     /// Sorts `rows`, whose packs are durable, and publishes them as the session's next segment.
     pub fn publish(&self, keyring: &Keyring, rows: &mut SegmentRows) -> Result<SegmentName, SessionError> {
-        self.publish_as(keyring, rows, false)
+        self.publish_segment(keyring, rows, false)
     }
 
     /// Like [`Self::publish`], for the segment that announces the snapshot. It may be empty. From here on, a
@@ -341,11 +342,12 @@ impl WriteSession {
         rows: &mut SegmentRows,
     ) -> Result<SegmentName, SessionError> {
         self.is_announced.store(true, Ordering::Relaxed);
-        let _ = self.state_file.as_ref().map(|note| fs::write(note, format!("{}{ANNOUNCED}", self.key)));
-        self.publish_as(keyring, rows, true)
+        let _ =
+            self.state_file.as_ref().map(|note| fs::write(note, format!("{}{ANNOUNCED_SUFFIX}", self.key)));
+        self.publish_segment(keyring, rows, true)
     }
 
-    fn publish_as(
+    fn publish_segment(
         &self,
         keyring: &Keyring,
         rows: &mut SegmentRows,
@@ -399,9 +401,9 @@ impl WriteSession {
     /// Fails unless the stored `snapshot` is valid. Any later prune will see it before deleting anything.
     fn confirm(&self, snapshot: &Snapshot) -> Result<(), SessionError> {
         let newest = epoch_store::newest_since(&self.client, &self.keyring, &self.epoch_state.epoch)?;
-        let (known, found) = (self.epoch, newest.number);
-        if found < known {
-            return Err(EpochError::RolledBack { known, found }.into());
+        let (start_epoch, newest_epoch) = (self.epoch, newest.number);
+        if newest_epoch < start_epoch {
+            return Err(EpochError::RolledBack { highest_seen: start_epoch, found: newest_epoch }.into());
         }
         if newest.has_invalidated(snapshot.epoch) {
             return Err(SessionError::InvalidatedByPrune);
@@ -421,7 +423,7 @@ impl WriteSession {
                 // The existing object may be our own write, if the store's response was lost.
                 let found = self.client.get_bounded(&key, limits::SNAPSHOT_MAX_BYTES);
                 let is_own = found.map_err(SessionError::Store)? == object;
-                if is_own { Ok((key, object)) } else { Err(SessionError::Taken) }
+                if is_own { Ok((key, object)) } else { Err(SessionError::IdInUse) }
             }
             Err(error) => Err(SessionError::Store(error)),
         }

@@ -18,20 +18,20 @@ use crate::store::key::ObjectKey;
 use crate::store::{ObjectMeta, sidecar};
 use crate::sys::parallel;
 
-/// Lists the records below `folder`, including those of which only a spare is left. These can then be read.
-pub(crate) fn list(client: &Client, keyring: &Keyring, folder: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+/// Lists the records below `prefix`, including those of which only a spare is left. These can then be read.
+pub(crate) fn list(client: &Client, keyring: &Keyring, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
     let (spares, listed) =
-        client.join(|| client.list(&format!("{}{folder}", sidecar::PREFIX)), || client.list(folder));
+        client.join(|| client.list(&format!("{}{prefix}", sidecar::PREFIX)), || client.list(prefix));
     let mut listed = listed?;
     // If the spares cannot be listed, a lost record is reported as lost.
-    let lone = orphaned(&listed, spares.unwrap_or_default());
-    let Some(Ok(records)) = (!lone.is_empty()).then(|| ValidityRecords::read_gc_state(client, keyring))
+    let orphans = orphaned(&listed, spares.unwrap_or_default());
+    let Some(Ok(records)) = (!orphans.is_empty()).then(|| ValidityRecords::read_gc_state(client, keyring))
     else {
         return Ok(listed);
     };
     let check = |meta: &ObjectMeta| replaces_record(client, keyring, &records, &meta.key).unwrap_or(false);
-    let verdicts = parallel::map(client.concurrency(lone.len()), &lone, check);
-    for (meta, _) in lone.into_iter().zip(verdicts).filter(|(_, stands_in)| *stands_in) {
+    let verdicts = parallel::map(client.concurrency(orphans.len()), &orphans, check);
+    for (meta, _) in orphans.into_iter().zip(verdicts).filter(|(_, is_replacement)| *is_replacement) {
         client.repair_tracker().record_lost(&meta.key);
         listed.push(meta);
     }
@@ -41,12 +41,12 @@ pub(crate) fn list(client: &Client, keyring: &Keyring, folder: &str) -> Result<V
 /// The `spares` whose records are not `listed`, each under its record's key.
 fn orphaned(listed: &[ObjectMeta], spares: Vec<ObjectMeta>) -> Vec<ObjectMeta> {
     // A case-insensitive share may spell the two folders of a host differently.
-    let spelled = |meta: &ObjectMeta| meta.key.as_str().to_ascii_lowercase();
-    let stored: HashSet<String> = listed.iter().map(spelled).collect();
-    let spared = spares
+    let lowercase_key = |meta: &ObjectMeta| meta.key.as_str().to_ascii_lowercase();
+    let stored: HashSet<String> = listed.iter().map(lowercase_key).collect();
+    let spare_records = spares
         .into_iter()
         .filter_map(|meta| Some(ObjectMeta { key: sidecar::object_of(&meta.key)?, ..meta }));
-    spared.filter(|meta| !stored.contains(&spelled(meta))).collect()
+    spare_records.filter(|meta| !stored.contains(&lowercase_key(meta))).collect()
 }
 
 /// Whether the spare of the missing record `key` takes its place. Read `records` after finding it missing.
@@ -75,7 +75,7 @@ pub(crate) fn replaces_record(
 }
 
 /// Whether the spare of the record `key` holds the record with this `hash`.
-pub(crate) fn holds(client: &Client, key: &ObjectKey, hash: &ObjectHash) -> bool {
+pub(crate) fn matches_hash(client: &Client, key: &ObjectKey, hash: &ObjectHash) -> bool {
     matches!(
         client.get_repaired(key, SNAPSHOT_MAX_BYTES, |body| (hash_of(body) == *hash).then_some(())),
         Ok(Some(()))

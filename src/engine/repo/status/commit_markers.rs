@@ -37,8 +37,8 @@ use crate::sys::parallel;
 /// The cache file for segment headers. Segments are immutable, so entries stay valid.
 const FILE: &str = "segment-headers";
 /// Larger segments are read one by one, so that memory stays bounded.
-const SMALL_BYTES: u64 = 1 << 20;
-const READERS: usize = 16;
+const SMALL_SEGMENT_MAX_BYTES: u64 = 1 << 20;
+const READ_CONCURRENCY: usize = 16;
 
 /// A session that may have made a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,26 +67,26 @@ impl CommitMarkers {
     /// Reads the commit markers in the index. Call before listing the snapshots.
     pub(super) fn read(repository: &Repository) -> Result<Self, StoreError> {
         let listed = repository.client().list(ObjectKind::Segment.prefix())?;
-        let mut known: BTreeMap<String, Option<CommitMarker>> = read_cache_file(repository, FILE);
-        let (before, stored) =
-            (known.len(), listed.iter().map(|meta| meta.key.as_str()).collect::<HashSet<_>>());
-        known.retain(|key, _| stored.contains(key.as_str()));
+        let mut cached: BTreeMap<String, Option<CommitMarker>> = read_cache_file(repository, FILE);
+        let (cached_count, stored) =
+            (cached.len(), listed.iter().map(|meta| meta.key.as_str()).collect::<HashSet<_>>());
+        cached.retain(|key, _| stored.contains(key.as_str()));
         let is_new = |meta: &&ObjectMeta| {
-            segment::segment_name(meta.key.as_str()).is_some() && !known.contains_key(meta.key.as_str())
+            segment::segment_name(meta.key.as_str()).is_some() && !cached.contains_key(meta.key.as_str())
         };
         let (small, large): (Vec<_>, Vec<_>) =
-            listed.iter().filter(is_new).partition(|meta| meta.size <= SMALL_BYTES);
-        let is_changed = known.len() != before || !small.is_empty() || !large.is_empty();
-        for (threads, metas) in [(repository.client().concurrency(READERS), small), (1, large)] {
+            listed.iter().filter(is_new).partition(|meta| meta.size <= SMALL_SEGMENT_MAX_BYTES);
+        let is_changed = cached.len() != cached_count || !small.is_empty() || !large.is_empty();
+        for (threads, metas) in [(repository.client().concurrency(READ_CONCURRENCY), small), (1, large)] {
             let read = parallel::try_map(threads, &metas, |meta| read_marker(repository, &meta.key))?;
-            known.extend(
+            cached.extend(
                 metas.iter().zip(read).filter_map(|(meta, marker)| Some((meta.key.to_string(), marker?))),
             );
         }
         if is_changed {
-            write_cache_file(repository, FILE, &known);
+            write_cache_file(repository, FILE, &cached);
         }
-        Ok(Self { markers: known.into_values().flatten().collect(), ..Self::default() })
+        Ok(Self { markers: cached.into_values().flatten().collect(), ..Self::default() })
     }
 
     /// Reads the sessions and host notes that may explain markers without a listed snapshot, and void records that no
@@ -102,8 +102,8 @@ impl CommitMarkers {
         if has_unseen && let Some(heads) = records.visibility.epoch.heads {
             self.listed_at = epoch_store::time_of(client, keyring, heads.number.saturating_sub(1));
         }
-        let open = self.unresolved(records, listed);
-        if open.iter().any(|marker| marker.epoch.is_none() && !marker.is_writer) {
+        let unresolved = self.unresolved(records, listed);
+        if unresolved.iter().any(|marker| marker.epoch.is_none() && !marker.is_writer) {
             let notes = client.list(ObjectKind::HostNote.prefix())?;
             let hosts = notes.iter().filter_map(|meta| meta.key.as_str().split('/').nth(1));
             self.hosts_with_notes = hosts.map(str::to_owned).collect();
@@ -128,25 +128,25 @@ impl CommitMarkers {
             let is_unseen = heads.is_some_and(|heads| heads.is_complete() && heads.highest(host).is_none());
             (epoch.settled == 0 || is_unseen) && !hosts.contains(&host.to_ascii_lowercase())
         };
-        let is_open = |marker: &&CommitMarker| {
+        let is_unresolved = |marker: &&CommitMarker| {
             !ids.contains(&marker.session)
                 && marker.epoch.map_or_else(|| is_new_host(&marker.host), |number| number >= epoch.settled)
                 && !epoch.removed_keys().any(|key| *key == marker.signer)
                 && !records.visibility.decisions.is_forgotten(&marker.session)
                 && !heads.is_some_and(|heads| heads.saw_unreadable(&marker.session))
         };
-        self.markers.iter().filter(is_open).collect()
+        self.markers.iter().filter(is_unresolved).collect()
     }
 
     /// The losses that only the index reveals.
     pub(super) fn losses(&self, records: &ValidityRecords, listed: &[StoredSnapshot]) -> Vec<LossEvidence> {
         let is_unexplained = |id: &SnapshotId| !self.unfinished_sessions.contains_key(id);
-        let mut open = self.unresolved(records, listed);
+        let mut unresolved = self.unresolved(records, listed);
         // Checks with a restorer's key publish segments too, under the name of a host that makes no backups.
-        open.retain(|marker| {
+        unresolved.retain(|marker| {
             marker.epoch.is_some() || marker.is_writer || self.hosts_with_notes.contains(&marker.host)
         });
-        let unlisted = open.iter().filter(|marker| is_unexplained(&marker.session));
+        let unlisted = unresolved.iter().filter(|marker| is_unexplained(&marker.session));
         let unlisted: BTreeSet<_> = unlisted.map(|marker| (marker.host.clone(), marker.session)).collect();
         // A backup that a prune invalidated finished after the prune's listing, and never reported success.
         let was_missed = |entry: &&StoredSnapshot| {

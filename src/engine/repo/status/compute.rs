@@ -70,12 +70,17 @@ fn collect_stable(
             break;
         }
     }
-    for (host, head) in &statuses.evidence.local_heads {
-        let is_it = |trace: &LossEvidence| matches!(trace, LossEvidence::Head { id, .. } if *id == head.id);
-        head.record_status(&state_dir, host, statuses.losses.iter().any(|loss| is_it(&loss.evidence)));
+    for (host, head) in &statuses.inputs.local_heads {
+        let is_loss_of_head =
+            |evidence: &LossEvidence| matches!(evidence, LossEvidence::Head { id, .. } if *id == head.id);
+        head.record_status(
+            &state_dir,
+            host,
+            statuses.losses.iter().any(|loss| is_loss_of_head(&loss.evidence)),
+        );
     }
     let protected = statuses.protected();
-    if protected != statuses.evidence.protected {
+    if protected != statuses.inputs.protected {
         protections::save_local(repository, &protected);
     }
     Ok(statuses)
@@ -112,24 +117,24 @@ fn collect_once(
     list: impl FnOnce() -> Result<Vec<StoredSnapshot>, SnapshotError>,
 ) -> Result<SnapshotStatuses, SnapshotError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let (witnesses, records) = client.join(markers, || ValidityRecords::read(client, keyring));
-    let (records, mut witnesses) = (records?, witnesses.map_err(SnapshotError::Store)?);
+    let (commit_markers, records) = client.join(markers, || ValidityRecords::read(client, keyring));
+    let (records, mut commit_markers) = (records?, commit_markers.map_err(SnapshotError::Store)?);
     let listed = list()?;
-    witnesses.load_explanations(repository, &records, &listed).map_err(SnapshotError::Store)?;
-    let evidence = StatusInputs {
+    commit_markers.load_explanations(repository, &records, &listed).map_err(SnapshotError::Store)?;
+    let inputs = StatusInputs {
         local_heads: remembered,
         protected,
         records,
-        commit_markers: witnesses,
+        commit_markers,
         listed,
         ..StatusInputs::default()
     };
-    let statuses = SnapshotStatuses::of(evidence);
+    let statuses = SnapshotStatuses::of(inputs);
     // Accepted damage only matters if something is lost.
     if statuses.losses.is_empty() {
         return Ok(statuses);
     }
-    Ok(SnapshotStatuses::of(StatusInputs { known_damage: damage::load(repository), ..statuses.evidence }))
+    Ok(SnapshotStatuses::of(StatusInputs { known_damage: damage::load(repository), ..statuses.inputs }))
 }
 
 /// The keys of the lost snapshots that this machine made. Works with any role, and costs one request per host. A head
@@ -139,7 +144,7 @@ pub fn lost_heads(repository: &Repository) -> Vec<String> {
     let is_stored = |host: &str, head: &ChainHead| {
         let Ok(key) = ObjectKey::new(snapshot_key(host, &head.id)) else { return true };
         !matches!(client.stat(&key), Err(StoreError::NotFound { .. }))
-            || snapshot::spares::holds(client, &key, &head.hash)
+            || snapshot::spares::matches_hash(client, &key, &head.hash)
     };
     let mut suspects = local_heads::all(&state_dir);
     suspects.retain(|(host, head)| head.is_lost || !is_stored(host, head));
@@ -148,8 +153,8 @@ pub fn lost_heads(repository: &Repository) -> Vec<String> {
     }
     match ValidityRecords::read_gc_state(client, repository.keyring()) {
         Ok(records) => suspects.retain(|(host, head)| {
-            let is_back = head.is_lost && is_stored(host, head);
-            let is_lost = records.status_of_head(host, head, is_back) == SnapshotStatus::Lost;
+            let has_reappeared = head.is_lost && is_stored(host, head);
+            let is_lost = records.status_of_head(host, head, has_reappeared) == SnapshotStatus::Lost;
             head.record_status(&state_dir, host, is_lost);
             is_lost
         }),

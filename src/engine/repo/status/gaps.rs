@@ -23,27 +23,28 @@ const STEP_MAX: u64 = 16;
 struct HostChain<'a> {
     name: &'a str,
     listed: &'a [&'a StoredSnapshot],
-    evidence: &'a StatusInputs,
+    inputs: &'a StatusInputs,
     /// The readable snapshots that no prune has seen, with their hashes.
     recent: Vec<(&'a Snapshot, ObjectHash)>,
     /// True if a snapshot that the ledger names is missing.
-    lacks_expected: bool,
+    has_missing_ledger_entry: bool,
 }
 
 /// The gaps of the host `name`, whose records are `listed`.
 pub(super) fn find<'a>(
     name: &'a str,
     listed: &'a [&'a StoredSnapshot],
-    evidence: &'a StatusInputs,
-    lacks_expected: bool,
+    inputs: &'a StatusInputs,
+    has_missing_ledger_entry: bool,
 ) -> Vec<LossEvidence> {
-    let is_recent = |(one, hash): &(&Snapshot, ObjectHash)| !evidence.records.has_seen(name, one, hash);
+    let is_recent =
+        |(snapshot, hash): &(&Snapshot, ObjectHash)| !inputs.records.has_seen(name, snapshot, hash);
     let host = HostChain {
         name,
         listed,
-        evidence,
+        inputs,
         recent: readable(listed).filter(is_recent).collect(),
-        lacks_expected,
+        has_missing_ledger_entry,
     };
     let stored: HashSet<ObjectHash> = listed.iter().map(|entry| entry.hash).collect();
     let first = host.first_predecessor();
@@ -64,12 +65,12 @@ pub(super) fn find<'a>(
     gaps.retain(|next| !host.fill_with_unreadable(next[0], &mut unreadable));
     let mut lost: Vec<&Snapshot> = gaps.into_iter().flatten().collect();
     lost.sort_by_key(|next| (next.sequence, next.id));
-    lost.into_iter().map(|next| host.trace(next)).collect()
+    lost.into_iter().map(|next| host.gap_evidence(next)).collect()
 }
 
 impl HostChain<'_> {
     fn heads(&self) -> Option<&HeadsList> {
-        self.evidence.records.heads.as_ref()
+        self.inputs.records.heads.as_ref()
     }
 
     fn has(&self, id: &SnapshotId) -> bool {
@@ -79,39 +80,40 @@ impl HostChain<'_> {
     /// The hash of the record that precedes the first recent snapshot.
     fn first_predecessor(&self) -> Option<ObjectHash> {
         let recent: HashSet<ObjectHash> = self.recent.iter().map(|(_, hash)| *hash).collect();
-        let begins =
+        let chain_starts =
             self.recent.iter().filter(|(one, _)| one.previous.is_none_or(|hash| !recent.contains(&hash)));
-        begins.min_by_key(|(one, _)| (one.time, one.id))?.0.previous
+        chain_starts.min_by_key(|(one, _)| (one.time, one.id))?.0.previous
     }
 
     /// Whether a prune has seen the record `missing`, which precedes `next`. If so, it was deleted, or the ledger
     /// reveals its loss. Unless the prune listed it as deleted, this is possible only for the predecessor of the first
     /// recent snapshot.
     fn was_collected(&self, next: &Snapshot, missing: &ObjectHash, is_first: bool) -> bool {
-        let epoch = &self.evidence.records.visibility.epoch;
-        if self.evidence.records.has_deleted(missing) {
+        let epoch = &self.inputs.records.visibility.epoch;
+        if self.inputs.records.has_deleted(missing) {
             return true;
         }
         if next.follows_loss || epoch.settled == 0 || !is_first {
             return false;
         }
         // A backup links to a record that it has just listed. It links to a missing one only if the listing is empty.
-        let doomed_in = epoch.heads.or(epoch.ledger).map_or(epoch.number, |list| list.number);
-        let ran_concurrently = epoch.doomed.is_some() || next.epoch <= doomed_in;
-        let listed_none = self.recent.len() == readable(self.listed).count();
-        let Some(heads) = self.heads() else { return ran_concurrently || listed_none };
-        if (ran_concurrently || listed_none) && next.parent.is_some_and(|id| heads.saw_unreadable(&id)) {
+        let doom_epoch = epoch.heads.or(epoch.ledger).map_or(epoch.number, |list| list.number);
+        let ran_concurrently = epoch.doomed.is_some() || next.epoch <= doom_epoch;
+        let prune_saw_none = self.recent.len() == readable(self.listed).count();
+        let Some(heads) = self.heads() else { return ran_concurrently || prune_saw_none };
+        if (ran_concurrently || prune_saw_none) && next.parent.is_some_and(|id| heads.saw_unreadable(&id)) {
             return true;
         }
-        let (highest, before) = (heads.highest(self.name), Some(next.sequence.saturating_sub(1)));
+        let (highest, previous_sequence) = (heads.highest(self.name), Some(next.sequence.saturating_sub(1)));
         match heads.deletions_from() {
             Some(from) => {
-                from > 0 && listed_none && highest >= before || self.lacks_expected && highest == before
+                from > 0 && prune_saw_none && highest >= previous_sequence
+                    || self.has_missing_ledger_entry && highest == previous_sequence
             }
             // Only sequence numbers are available, and a jump means nothing if a prune ran concurrently.
             None => {
-                highest == before
-                    || (ran_concurrently || listed_none) && highest > before
+                highest == previous_sequence
+                    || (ran_concurrently || prune_saw_none) && highest > previous_sequence
                     || ran_concurrently && self.gap_width(next).is_none()
             }
         }
@@ -122,10 +124,11 @@ impl HostChain<'_> {
     fn gap_width(&self, next: &Snapshot) -> Option<u64> {
         let seen = match self.heads() {
             Some(heads) => heads.highest(self.name).or(heads.is_complete().then_some(0))?,
-            None => (self.evidence.records.visibility.epoch.settled == 0).then_some(0)?,
+            None => (self.inputs.records.visibility.epoch.settled == 0).then_some(0)?,
         };
-        let below = readable(self.listed).map(|(one, _)| one.sequence).filter(|one| *one < next.sequence);
-        let width = next.sequence.checked_sub(below.fold(seen, u64::max))?.checked_sub(1)?;
+        let lower_sequences =
+            readable(self.listed).map(|(one, _)| one.sequence).filter(|one| *one < next.sequence);
+        let width = next.sequence.checked_sub(lower_sequences.fold(seen, u64::max))?.checked_sub(1)?;
         (next.sequence < TIME_BASED_SEQUENCE_MIN || width <= STEP_MAX).then_some(width)
     }
 
@@ -137,20 +140,20 @@ impl HostChain<'_> {
         }
         let width = self.gap_width(next);
         let needed = usize::try_from(width.unwrap_or(1).max(1)).unwrap_or(usize::MAX);
-        let mut fitting: Vec<SnapshotId> =
+        let mut candidates: Vec<SnapshotId> =
             unreadable.iter().copied().filter(|id| self.may_precede(id, next, width)).collect();
-        fitting.sort_by_key(|id| next.parent != Some(*id));
-        fitting.truncate(needed);
-        unreadable.retain(|id| fitting.len() < needed || !fitting.contains(id));
-        fitting.len() == needed
+        candidates.sort_by_key(|id| next.parent != Some(*id));
+        candidates.truncate(needed);
+        unreadable.retain(|id| candidates.len() < needed || !candidates.contains(id));
+        candidates.len() == needed
     }
 
     /// False if there is evidence that the unreadable record `id` does not belong in the gap before `next`.
     fn may_precede(&self, id: &SnapshotId, next: &Snapshot, width: Option<u64>) -> bool {
-        if let Some((_, head)) = self.evidence.local_heads.iter().find(|(_, head)| head.id == *id) {
+        if let Some((_, head)) = self.inputs.local_heads.iter().find(|(_, head)| head.id == *id) {
             return next.previous == Some(head.hash) || width > Some(1) && head.sequence < next.sequence;
         }
-        if self.evidence.records.visibility.ledger.contains(id) && self.heads().is_some() {
+        if self.inputs.records.visibility.ledger.contains(id) && self.heads().is_some() {
             // The record is older than every snapshot that no prune has seen.
             return width.map_or(next.parent == Some(*id), |width| width == 0);
         }
@@ -158,20 +161,21 @@ impl HostChain<'_> {
         next.parent.is_none_or(|parent| self.has(&parent))
     }
 
-    fn trace(&self, next: &Snapshot) -> LossEvidence {
-        let Epoch { settled, number, .. } = self.evidence.records.visibility.epoch;
+    fn gap_evidence(&self, next: &Snapshot) -> LossEvidence {
+        let Epoch { settled, number, .. } = self.inputs.records.visibility.epoch;
         // A chain tip from before the last prune may have been deleted by that prune; the ledger covers those.
-        let witnesses =
-            loss::accepted_chain_tips(&self.evidence.known_damage, self.name, &next.id).into_iter();
-        let grown = witnesses.filter(|(epoch, id)| *epoch >= settled && !self.has(id)).map(|(_, id)| id);
+        let accepted_tips =
+            loss::accepted_chain_tips(&self.inputs.known_damage, self.name, &next.id).into_iter();
+        let lost_tips =
+            accepted_tips.filter(|(epoch, id)| *epoch >= settled && !self.has(id)).map(|(_, id)| id);
         let followed: HashSet<ObjectHash> =
             readable(self.listed).filter_map(|(one, _)| one.previous).collect();
-        let ends = self.listed.iter().filter(|entry| !followed.contains(&entry.hash));
+        let tips = self.listed.iter().filter(|entry| !followed.contains(&entry.hash));
         LossEvidence::Gap {
             host: self.name.to_owned(),
             next: next.id,
-            grown: grown.collect(),
-            ends: ends.map(|end| (end.snapshot.as_ref().map_or(number, |one| one.epoch), end.id)).collect(),
+            lost_tips: lost_tips.collect(),
+            tips: tips.map(|end| (end.snapshot.as_ref().map_or(number, |one| one.epoch), end.id)).collect(),
         }
     }
 }

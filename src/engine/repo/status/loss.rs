@@ -9,8 +9,8 @@ use crate::repo::snapshot::snapshot_key;
 
 /// Prefix of an entry that records a chain tip that existed when a gap was accepted. Its epoch and id follow.
 const CHAIN_TIP_PREFIX: &str = "there ";
-const GAP: &str = "chain-gap";
-const HEAD: &str = "chain-head";
+const GAP_CODE: &str = "chain-gap";
+const HEAD_CODE: &str = "chain-head";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotLoss {
@@ -29,10 +29,10 @@ pub enum LossEvidence {
         host: String,
         next: SnapshotId,
         /// Snapshots that existed when the gap was accepted, and are now missing too.
-        grown: Vec<SnapshotId>,
+        lost_tips: Vec<SnapshotId>,
         /// The host's chain tips (snapshots without a successor), with their epochs. Losing one would only widen the
         /// gap.
-        ends: BTreeSet<(u64, SnapshotId)>,
+        tips: BTreeSet<(u64, SnapshotId)>,
     },
     /// This machine made it. The gaps before `followers` are the same loss.
     Head { host: String, id: SnapshotId, followers: Vec<SnapshotId> },
@@ -45,24 +45,24 @@ pub enum LossEvidence {
 }
 
 impl SnapshotLoss {
-    pub(super) fn new(trace: LossEvidence, known: &KnownDamage) -> Self {
-        Self { is_accepted: trace.is_accepted(known), evidence: trace }
+    pub(super) fn new(evidence: LossEvidence, known_damage: &KnownDamage) -> Self {
+        Self { is_accepted: evidence.is_accepted(known_damage), evidence }
     }
 }
 
 impl LossEvidence {
-    pub(crate) fn is_accepted(&self, known: &KnownDamage) -> bool {
+    pub(crate) fn is_accepted(&self, known_damage: &KnownDamage) -> bool {
         // A lost head is acknowledged on its own machine, which then stops tracking it.
         !matches!(self, LossEvidence::Head { .. })
-            && known.has_accepted(&format!("{} {}", self.code(), self.object()), &self.parts())
+            && known_damage.has_accepted(&format!("{} {}", self.code(), self.object()), &self.parts())
     }
 
     /// The code of its finding.
     pub(crate) fn code(&self) -> &'static str {
         match self {
             LossEvidence::Expected { .. } => "snapshot-missing",
-            LossEvidence::Gap { .. } => GAP,
-            LossEvidence::Head { .. } => HEAD,
+            LossEvidence::Gap { .. } => GAP_CODE,
+            LossEvidence::Head { .. } => HEAD_CODE,
             LossEvidence::Unlisted { .. } => "snapshot-unlisted",
             LossEvidence::Returned { .. } => "snapshot-returned",
             LossEvidence::Protection { .. } => "protection-missing",
@@ -110,46 +110,51 @@ impl LossEvidence {
         &self,
         others: &[LossEvidence],
         listed: &[StoredSnapshot],
-        known: &KnownDamage,
+        known_damage: &KnownDamage,
     ) -> bool {
-        let (LossEvidence::Unlisted { id: own, .. } | LossEvidence::Returned { id: own, .. }) = self else {
+        let (LossEvidence::Unlisted { id: lost_id, .. } | LossEvidence::Returned { id: lost_id, .. }) = self
+        else {
             return false;
         };
         let parent_of =
             |id: &SnapshotId| listed.iter().find(|one| one.id == *id)?.snapshot.as_ref().ok()?.parent;
-        let is_it = |other: &LossEvidence| match other {
-            LossEvidence::Expected { id } | LossEvidence::Head { id, .. } => id == own,
-            LossEvidence::Gap { next, grown, .. } => parent_of(next) == Some(*own) || grown.contains(own),
+        let is_same_loss = |other: &LossEvidence| match other {
+            LossEvidence::Expected { id } | LossEvidence::Head { id, .. } => id == lost_id,
+            LossEvidence::Gap { next, lost_tips: grown, .. } => {
+                parent_of(next) == Some(*lost_id) || grown.contains(lost_id)
+            }
             LossEvidence::Unlisted { .. }
             | LossEvidence::Returned { .. }
             | LossEvidence::Protection { .. } => false,
         };
-        others.iter().any(is_it) || known.accepted.contains_key(&format!("{HEAD} {}", self.object()))
+        others.iter().any(is_same_loss)
+            || known_damage.accepted.contains_key(&format!("{HEAD_CODE} {}", self.object()))
     }
 
     /// The entries that an accepted damage record must contain to cover this loss.
     pub(crate) fn parts(&self) -> BTreeSet<String> {
-        let grown = if let LossEvidence::Gap { grown, .. } = self { grown.as_slice() } else { &[] };
-        grown.iter().map(SnapshotId::to_string).chain([self.description()]).collect()
+        let lost_tips =
+            if let LossEvidence::Gap { lost_tips: grown, .. } = self { grown.as_slice() } else { &[] };
+        lost_tips.iter().map(SnapshotId::to_string).chain([self.description()]).collect()
     }
 
     /// Further entries for the accepted damage record, which keep it from covering a later loss.
     pub(crate) fn chain_tips(&self) -> Vec<String> {
-        let LossEvidence::Gap { ends, .. } = self else { return Vec::new() };
+        let LossEvidence::Gap { tips: ends, .. } = self else { return Vec::new() };
         ends.iter().map(|(epoch, id)| format!("{CHAIN_TIP_PREFIX}{epoch} {id}")).collect()
     }
 }
 
 /// The chain tips that were recorded each time the gap before `next` was accepted.
 pub(super) fn accepted_chain_tips(
-    known: &KnownDamage,
+    known_damage: &KnownDamage,
     host: &str,
     next: &SnapshotId,
 ) -> Vec<(u64, SnapshotId)> {
-    let read = |part: &String| {
+    let parse_tip = |part: &String| {
         let (epoch, id) = part.strip_prefix(CHAIN_TIP_PREFIX)?.split_once(' ')?;
         Some((epoch.parse().ok()?, SnapshotId::parse(id)?))
     };
-    let parts = known.accepted.get(&format!("{GAP} {}", snapshot_key(host, next)));
-    parts.into_iter().flatten().filter_map(read).collect()
+    let parts = known_damage.accepted.get(&format!("{GAP_CODE} {}", snapshot_key(host, next)));
+    parts.into_iter().flatten().filter_map(parse_tip).collect()
 }

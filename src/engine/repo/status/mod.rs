@@ -61,41 +61,42 @@ pub(crate) struct StatusInputs {
 
 #[derive(Debug)]
 pub struct SnapshotStatuses {
-    evidence: StatusInputs,
+    inputs: StatusInputs,
     losses: Vec<SnapshotLoss>,
 }
 
 impl SnapshotStatuses {
-    fn of(evidence: StatusInputs) -> Self {
-        let stored: HashSet<SnapshotId> = evidence.listed.iter().map(|entry| entry.id).collect();
-        let mut expected: Vec<SnapshotId> =
-            evidence.records.expected().difference(&stored).copied().collect();
+    fn of(inputs: StatusInputs) -> Self {
+        let stored: HashSet<SnapshotId> = inputs.listed.iter().map(|entry| entry.id).collect();
+        let mut expected: Vec<SnapshotId> = inputs.records.expected().difference(&stored).copied().collect();
         expected.sort_unstable();
-        let lacks_expected = expected.iter().any(|id| evidence.records.visibility.ledger.contains(id));
-        let mut traces: Vec<LossEvidence> =
+        let has_missing_ledger_entry =
+            expected.iter().any(|id| inputs.records.visibility.ledger.contains(id));
+        let mut evidence_list: Vec<LossEvidence> =
             expected.into_iter().map(|id| LossEvidence::Expected { id }).collect();
         let mut hosts: BTreeMap<&str, Vec<&StoredSnapshot>> = BTreeMap::new();
-        for entry in &evidence.listed {
+        for entry in &inputs.listed {
             hosts.entry(&entry.host).or_default().push(entry);
         }
         for (host, listed) in &hosts {
-            traces.extend(gaps::find(host, listed, &evidence, lacks_expected));
+            evidence_list.extend(gaps::find(host, listed, &inputs, has_missing_ledger_entry));
         }
-        for (host, head) in &evidence.local_heads {
+        for (host, head) in &inputs.local_heads {
             // A case-insensitive share has one folder for all spellings of a name.
-            let folders = hosts.iter().filter(|(name, _)| name.eq_ignore_ascii_case(host));
+            let matching_hosts = hosts.iter().filter(|(name, _)| name.eq_ignore_ascii_case(host));
             let listed: Vec<&StoredSnapshot> =
-                folders.flat_map(|(_, listed)| listed.iter().copied()).collect();
-            traces.extend(lost_head(host, head, &listed, &evidence.records));
+                matching_hosts.flat_map(|(_, listed)| listed.iter().copied()).collect();
+            evidence_list.extend(lost_head(host, head, &listed, &inputs.records));
         }
-        let mut from_index = evidence.commit_markers.losses(&evidence.records, &evidence.listed);
-        from_index.retain(|trace| !trace.is_duplicate_of(&traces, &evidence.listed, &evidence.known_damage));
-        traces.extend(from_index);
-        let unprotected = protections::lost(&evidence.records, &evidence.listed, &evidence.protected);
-        traces.extend(unprotected.into_iter().map(|id| LossEvidence::Protection { id }));
+        let mut from_index = inputs.commit_markers.losses(&inputs.records, &inputs.listed);
+        from_index
+            .retain(|trace| !trace.is_duplicate_of(&evidence_list, &inputs.listed, &inputs.known_damage));
+        evidence_list.extend(from_index);
+        let unprotected = protections::lost(&inputs.records, &inputs.listed, &inputs.protected);
+        evidence_list.extend(unprotected.into_iter().map(|id| LossEvidence::Protection { id }));
         let losses =
-            traces.into_iter().map(|trace| SnapshotLoss::new(trace, &evidence.known_damage)).collect();
-        Self { evidence, losses }
+            evidence_list.into_iter().map(|trace| SnapshotLoss::new(trace, &inputs.known_damage)).collect();
+        Self { inputs, losses }
     }
 
     /// All detected losses, accepted or not. One snapshot may appear several times.
@@ -125,7 +126,7 @@ impl SnapshotStatuses {
 
     /// The stored records with their statuses, oldest first; unreadable ones at the end.
     pub(crate) fn stored(&self) -> impl Iterator<Item = (&StoredSnapshot, SnapshotStatus)> {
-        self.evidence.listed.iter().map(|entry| (entry, self.evidence.records.status_of(entry)))
+        self.inputs.listed.iter().map(|entry| (entry, self.inputs.records.status_of(entry)))
     }
 
     /// The readable snapshots with this status, oldest first.
@@ -136,7 +137,7 @@ impl SnapshotStatuses {
     /// True if no record is stored, and no prune is deleting packs. Any data then belongs to backups that never
     /// finished, or all records are lost.
     pub(crate) fn has_no_records(&self) -> bool {
-        self.evidence.listed.is_empty() && self.visibility().epoch.doomed.is_none()
+        self.inputs.listed.is_empty() && self.visibility().epoch.doomed.is_none()
     }
 
     /// The next step towards discarding the unreadable snapshot `id`. A protection must be released first, because it
@@ -152,16 +153,16 @@ impl SnapshotStatuses {
 
     /// Whether a recent prune deleted the record with this hash.
     pub(crate) fn has_deleted(&self, record: &ObjectHash) -> bool {
-        self.evidence.records.has_deleted(record)
+        self.inputs.records.has_deleted(record)
     }
 
     pub(crate) fn visibility(&self) -> &Visibility {
-        &self.evidence.records.visibility
+        &self.inputs.records.visibility
     }
 
     /// Returns the records that were read, so that they can be reused.
     pub(crate) fn into_listed(self) -> Vec<StoredSnapshot> {
-        self.evidence.listed
+        self.inputs.listed
     }
 }
 
@@ -173,9 +174,9 @@ fn lost_head(
     records: &ValidityRecords,
 ) -> Option<LossEvidence> {
     // An unreadable record has a status of its own; a readable one with another hash is a replacement.
-    let is_it =
+    let is_head =
         |entry: &&StoredSnapshot| entry.id == head.id && (entry.hash == head.hash || entry.snapshot.is_err());
-    if records.status_of_head(host, head, listed.iter().any(is_it)) != SnapshotStatus::Lost {
+    if records.status_of_head(host, head, listed.iter().any(is_head)) != SnapshotStatus::Lost {
         return None;
     }
     let followers = readable(listed).filter(|(one, _)| one.previous == Some(head.hash));

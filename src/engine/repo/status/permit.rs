@@ -24,7 +24,7 @@ pub enum PruneBlocker {
     /// A decision cannot be read; it may undelete a forgotten snapshot.
     Decision {
         key: String,
-        what: String,
+        reason: String,
     },
     /// This many losses are not accepted.
     Lost {
@@ -46,7 +46,7 @@ pub enum RevokedPolicy {
 #[derive(Clone, Debug)]
 pub struct PrunePermit {
     /// The keys of the snapshots that may be deleted.
-    records: BTreeSet<String>,
+    deletable_keys: BTreeSet<String>,
     /// The records of sessions that explain why an announced snapshot is missing.
     protected_sessions: HashSet<String>,
 }
@@ -54,7 +54,7 @@ pub struct PrunePermit {
 impl SnapshotStatuses {
     pub fn prune_permit(&self, revoked: RevokedPolicy) -> Result<PrunePermit, PruneBlocker> {
         if let Some((key, what)) = self.visibility().decisions.damaged.first() {
-            return Err(PruneBlocker::Decision { key: key.to_string(), what: what.clone() });
+            return Err(PruneBlocker::Decision { key: key.to_string(), reason: what.clone() });
         }
         let count = self.unaccepted_losses().count();
         if count > 0 {
@@ -63,8 +63,8 @@ impl SnapshotStatuses {
         if let Some((entry, _)) = self.stored().find(|(_, status)| *status == SnapshotStatus::Unreadable) {
             return Err(PruneBlocker::Unreadable { id: entry.id });
         }
-        let records = &self.evidence.records;
-        let link = |entry: &StoredSnapshot| {
+        let records = &self.inputs.records;
+        let previous_hash = |entry: &StoredSnapshot| {
             entry
                 .snapshot
                 .as_ref()
@@ -72,7 +72,7 @@ impl SnapshotStatuses {
                 .filter(|one| !records.has_seen(&entry.host, one, &entry.hash))?
                 .previous
         };
-        let followed: HashSet<ObjectHash> = self.evidence.listed.iter().filter_map(link).collect();
+        let followed: HashSet<ObjectHash> = self.inputs.listed.iter().filter_map(previous_hash).collect();
         // Delete a record only if the resulting gap in the chain cannot be mistaken for a loss. Other records wait for
         // the next prune, which lists them as deleted.
         let is_deletable =
@@ -97,29 +97,32 @@ impl SnapshotStatuses {
                 }
                 _ => false,
             };
-        let records =
+        let deletable_keys =
             self.stored().filter(is_deletable).map(|(entry, _)| snapshot_key(&entry.host, &entry.id));
-        let StatusInputs { commit_markers: witnesses, listed, .. } = &self.evidence;
+        let StatusInputs { commit_markers, listed, .. } = &self.inputs;
         let unlisted =
-            witnesses.unresolved(&self.evidence.records, listed).into_iter().map(|marker| marker.session);
+            commit_markers.unresolved(&self.inputs.records, listed).into_iter().map(|marker| marker.session);
         let unseen =
-            listed.iter().filter(|entry| self.evidence.records.is_unseen_void(entry)).map(|entry| entry.id);
+            listed.iter().filter(|entry| self.inputs.records.is_unseen_void(entry)).map(|entry| entry.id);
         let protected_sessions =
-            unlisted.chain(unseen).filter_map(|id| witnesses.unfinished_sessions.get(&id).cloned());
-        Ok(PrunePermit { records: records.collect(), protected_sessions: protected_sessions.collect() })
+            unlisted.chain(unseen).filter_map(|id| commit_markers.unfinished_sessions.get(&id).cloned());
+        Ok(PrunePermit {
+            deletable_keys: deletable_keys.collect(),
+            protected_sessions: protected_sessions.collect(),
+        })
     }
 
     /// The ledger and heads list for the epoch record that dooms packs. This needs a permit, because every snapshot
     /// from before the epoch floor that is not in this ledger becomes void.
     pub(crate) fn next_ledger_and_heads(&self, _: &PrunePermit) -> (HashSet<SnapshotId>, HeadsList) {
         let epoch = &self.visibility().epoch;
-        let mut heads = self.evidence.records.heads.clone().unwrap_or_else(|| HeadsList::begin(epoch));
+        let mut heads = self.inputs.records.heads.clone().unwrap_or_else(|| HeadsList::begin(epoch));
         heads.advance(epoch.floor);
         let mut ledger = HashSet::new();
         for (entry, status) in self.stored() {
-            let counts = matches!(status, SnapshotStatus::Visible | SnapshotStatus::Forgotten);
+            let is_valid = matches!(status, SnapshotStatus::Visible | SnapshotStatus::Forgotten);
             match &entry.snapshot {
-                Ok(snapshot) if counts => {
+                Ok(snapshot) if is_valid => {
                     // The two names can differ on a case-insensitive share.
                     heads.record_sequence(&entry.host, snapshot.sequence);
                     heads.record_sequence(&host_for_key(&snapshot.host), snapshot.sequence);
@@ -129,7 +132,7 @@ impl SnapshotStatuses {
             }
             // Later snapshots are valid without the ledger. It names them so that their loss is noticed.
             let is_later = entry.snapshot.as_ref().is_ok_and(|one| one.epoch >= epoch.floor);
-            if status == SnapshotStatus::Visible || counts && is_later {
+            if status == SnapshotStatus::Visible || is_valid && is_later {
                 ledger.insert(entry.id);
             } else {
                 heads.record_deleted(&entry.hash);
@@ -141,13 +144,14 @@ impl SnapshotStatuses {
 
 impl PrunePermit {
     /// The keys of the snapshots that may be deleted.
-    pub(crate) fn records(&self) -> impl Iterator<Item = &str> {
-        self.records.iter().map(String::as_str)
+    pub(crate) fn deletable_keys(&self) -> impl Iterator<Item = &str> {
+        self.deletable_keys.iter().map(String::as_str)
     }
 
     /// False for the record of a snapshot or a session that has to stay.
     pub(crate) fn allows(&self, key: &str) -> bool {
-        (parse_key(key).is_none() || self.records.contains(key)) && !self.protected_sessions.contains(key)
+        (parse_key(key).is_none() || self.deletable_keys.contains(key))
+            && !self.protected_sessions.contains(key)
     }
 
     /// Deletes those of `keys` that it [allows](Self::allows), in any order.
@@ -200,8 +204,8 @@ pub(crate) struct DeleteMarkerPermit<'a>(&'a Client);
 impl<'a> DeleteMarkerPermit<'a> {
     /// `None` unless the store says that it keeps versions now.
     pub(crate) fn of(client: &'a Client) -> Option<Self> {
-        let guard = client.block_on(client.store().vault()?.protection()).ok()?;
-        (guard.versioning == Some(true)).then_some(Self(client))
+        let protection = client.block_on(client.store().vault()?.protection()).ok()?;
+        (protection.versioning == Some(true)).then_some(Self(client))
     }
 
     pub(crate) fn hide(&self, key: &ObjectKey) -> Result<(), StoreError> {
@@ -217,10 +221,10 @@ pub struct ReplicaPurgePermit {
 }
 
 impl ReplicaPurgePermit {
-    /// Checks the objects `held` by a replica. Fails with the keys of those that would be lost with it. Snapshots and
+    /// Checks the objects `keys` by a replica. Fails with the keys of those that would be lost with it. Snapshots and
     /// packs in `garbage` count as garbage only if a prune permit allows it.
     pub fn of(
-        held: Vec<ObjectKey>,
+        keys: Vec<ObjectKey>,
         is_elsewhere: impl Fn(&ObjectKey) -> bool,
         garbage: &BTreeSet<String>,
         permit: Option<&PrunePermit>,
@@ -228,11 +232,11 @@ impl ReplicaPurgePermit {
         let is_garbage =
             |key: &str| garbage.contains(key) && permit.map_or(!is_data(key), |cleared| cleared.allows(key));
         let is_deletable = |key: &ObjectKey| is_elsewhere(key) || is_garbage(key.as_str());
-        let only_here = held.iter().filter(|key| {
+        let sole_copies = keys.iter().filter(|key| {
             !is_deletable(key) && !sidecar::object_of(key).is_some_and(|object| is_deletable(&object))
         });
-        let only_here: Vec<String> = only_here.map(ObjectKey::to_string).collect();
-        if only_here.is_empty() { Ok(Self { keys: held }) } else { Err(only_here) }
+        let sole_copies: Vec<String> = sole_copies.map(ObjectKey::to_string).collect();
+        if sole_copies.is_empty() { Ok(Self { keys }) } else { Err(sole_copies) }
     }
 
     /// Deletes the objects that were checked from the `replica`, and returns their number.

@@ -14,7 +14,7 @@ use crate::repo::open::Repository;
 use crate::repo::snapshot::StoredSnapshot;
 use crate::repo::status::SnapshotStatus;
 use crate::repo::status::records::ValidityRecords;
-use crate::repo::validity::decisions::{DecisionError, DecisionKind, NewDecision, decide};
+use crate::repo::validity::decisions::{DecisionError, DecisionKind, NewDecision, write_decision};
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::repo::validity::visible::Visibility;
 use crate::sys::file::{atomic_write, create_private_dir};
@@ -39,10 +39,10 @@ pub fn protect(
     now: Timestamp,
 ) -> Result<(), DecisionError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    decide(client, keyring, NewDecision::protect(snapshots, until), now)?;
-    let mut all = load_local(repository);
-    all.extend(snapshots);
-    save_local(repository, &all);
+    write_decision(client, keyring, NewDecision::protect(snapshots, until), now)?;
+    let mut protected = load_local(repository);
+    protected.extend(snapshots);
+    save_local(repository, &protected);
     // With replicas, the other copies reveal a lost decision. Without exclusive create, our epoch record could
     // overwrite that of a prune.
     if client.store().replicas().is_some() || !repository.config().has_exclusive_create() {
@@ -73,9 +73,9 @@ pub(super) fn lost(
     listed: &[StoredSnapshot],
     remembered: &BTreeSet<SnapshotId>,
 ) -> Vec<SnapshotId> {
-    let known = without_decision(&records.visibility, remembered);
+    let undecided = without_decision(&records.visibility, remembered);
     let is_lost = |entry: &&StoredSnapshot| {
-        known.contains(&entry.id) && records.status_of(entry) != SnapshotStatus::Void
+        undecided.contains(&entry.id) && records.status_of(entry) != SnapshotStatus::Void
     };
     listed.iter().filter(is_lost).map(|entry| entry.id).collect()
 }
@@ -83,9 +83,10 @@ pub(super) fn lost(
 /// The snapshots that nothing may forget or replace at `now`, each with its expiry time; `None` means never. A lost
 /// protection holds until it is released. It may also name snapshots that are gone.
 pub fn in_force(repository: &Repository, visibility: &Visibility, now: Timestamp) -> Protections {
-    let mut all = visibility.decisions.protected(now);
-    all.extend(without_decision(visibility, &load_local(repository)).into_iter().map(|id| (id, None)));
-    all
+    let mut protections = visibility.decisions.protected(now);
+    protections
+        .extend(without_decision(visibility, &load_local(repository)).into_iter().map(|id| (id, None)));
+    protections
 }
 
 /// Reads the records for [`in_force`].

@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::repo::snapshot::choose::series;
-use crate::repo::snapshot::mass_change::{is_unacknowledged, onsets, to_retain};
+use crate::repo::snapshot::mass_change::{is_unacknowledged, onsets, snapshots_to_retain};
 use crate::repo::snapshot::{Snapshot, machines, parse_key, snapshot_key};
 use crate::repo::status::permit::{PrunePermit, RevokedPolicy};
 use crate::repo::status::{SnapshotStatus, SnapshotStatuses};
@@ -45,9 +45,9 @@ pub struct RetainedSet {
     pub prune_permit: Option<PrunePermit>,
     pub now: Timestamp,
     /// The need for each stored snapshot record, by key.
-    records: BTreeMap<String, ObjectNeed>,
+    record_needs: BTreeMap<String, ObjectNeed>,
     /// The snapshots whose decisions still matter.
-    decided: HashSet<SnapshotId>,
+    with_live_decisions: HashSet<SnapshotId>,
     /// The snapshots whose protection is lost.
     unprotected: Vec<SnapshotId>,
 }
@@ -57,7 +57,7 @@ impl RetainedSet {
         let (visibility, prune_permit) =
             (statuses.visibility().clone(), statuses.prune_permit(RevokedPolicy::Keep).ok());
         let (mut visible, mut recoverable) = (Vec::new(), Vec::new());
-        let (mut records, mut decided) = (BTreeMap::new(), HashSet::new());
+        let (mut record_needs, mut with_live_decisions) = (BTreeMap::new(), HashSet::new());
         for (entry, status) in statuses.stored() {
             let key = snapshot_key(&entry.host, &entry.id);
             let is_needed = match (status, &entry.snapshot) {
@@ -80,9 +80,9 @@ impl RetainedSet {
                 (false, false) => ObjectNeed::Unknown,
             };
             if need != ObjectNeed::Garbage && status != SnapshotStatus::Void {
-                decided.insert(entry.id);
+                with_live_decisions.insert(entry.id);
             }
-            records.insert(key, need);
+            record_needs.insert(key, need);
         }
         Self {
             visible,
@@ -90,37 +90,37 @@ impl RetainedSet {
             visibility,
             prune_permit,
             now,
-            records,
-            decided,
+            record_needs,
+            with_live_decisions,
             unprotected: statuses.unprotected().collect(),
         }
     }
 
     /// Updates the set to its state after `forgotten` are forgotten and a prune has finished.
-    pub(crate) fn after_forgetting(&mut self, forgotten: &[SnapshotId]) {
+    pub(crate) fn apply_forget(&mut self, forgotten: &[SnapshotId]) {
         self.visible.retain(|one| !forgotten.contains(&one.id));
         self.recoverable.clear();
     }
 
     /// Updates the set to its state after `snapshots` are valid again.
-    pub(crate) fn after_undeleting(&mut self, snapshots: &[Snapshot]) {
+    pub(crate) fn apply_undelete(&mut self, snapshots: &[Snapshot]) {
         let ids: HashSet<SnapshotId> = snapshots.iter().map(|one| one.id).collect();
         self.recoverable.retain(|one| !ids.contains(&one.id));
         self.visible.retain(|one| !ids.contains(&one.id));
         self.visible.extend_from_slice(snapshots);
         self.visible.sort_by_key(|one| (one.time, one.sequence, one.id));
-        for (key, need) in &mut self.records {
+        for (key, need) in &mut self.record_needs {
             if parse_key(key).is_some_and(|(_, id)| ids.contains(&id)) {
                 *need = ObjectNeed::Needed;
             }
         }
-        self.decided.extend(ids);
+        self.with_live_decisions.extend(ids);
     }
 
     /// Whether everything that these snapshots do not need is garbage. False if there are no records at all, because
     /// all of them may be lost.
     pub(crate) fn is_complete(&self) -> bool {
-        self.prune_permit.is_some() && !(self.records.is_empty() && self.visibility.ledger.is_empty())
+        self.prune_permit.is_some() && !(self.record_needs.is_empty() && self.visibility.ledger.is_empty())
     }
 
     /// The snapshots whose data has to stay.
@@ -130,47 +130,53 @@ impl RetainedSet {
 
     /// Whether the snapshot record `key` is still needed.
     pub(crate) fn need_of_record(&self, key: &str) -> ObjectNeed {
-        self.records.get(key).copied().unwrap_or(ObjectNeed::Unknown)
+        self.record_needs.get(key).copied().unwrap_or(ObjectNeed::Unknown)
     }
 
     /// The decisions that no longer have any effect.
     pub(crate) fn obsolete_decisions(&self) -> Vec<&Decision> {
-        self.visibility.decisions.obsolete(&self.decided)
+        self.visibility.decisions.obsolete(&self.with_live_decisions)
     }
 
-    /// The files of `logs` that no recovery window needs.
-    pub(crate) fn expired_wal(&self, logs: Vec<WalArchive>) -> Vec<ObjectMeta> {
+    /// The files of `archives` that no recovery window needs.
+    pub(crate) fn expired_wal(&self, archives: Vec<WalArchive>) -> Vec<ObjectMeta> {
         let (visible, all) = (BackupSpan::all(&self.visible), BackupSpan::all(self.snapshots()));
-        let mut found = Vec::new();
-        for log in
-            logs.into_iter().filter(|_| self.prune_permit.is_some()).map(|log| log.with_timelines_of(&all))
+        let mut expired_files = Vec::new();
+        for log in archives
+            .into_iter()
+            .filter(|_| self.prune_permit.is_some())
+            .map(|log| log.with_timelines_of(&all))
         {
             // A forgotten backup may extend the retained WAL, but must never shorten it.
-            let also: HashSet<_> =
-                window::expired(&log, &all, self.now).into_iter().map(|(one, _)| &one.key).collect();
-            let expired = window::expired(&log, &visible, self.now).into_iter();
-            found.extend(expired.filter(|(one, _)| also.contains(&one.key)).map(|(_, meta)| meta.clone()));
+            let expired_for_all: HashSet<_> =
+                window::expired_files(&log, &all, self.now).into_iter().map(|(one, _)| &one.key).collect();
+            let expired = window::expired_files(&log, &visible, self.now).into_iter();
+            expired_files.extend(
+                expired.filter(|(one, _)| expired_for_all.contains(&one.key)).map(|(_, meta)| meta.clone()),
+            );
         }
-        found
+        expired_files
     }
 
-    /// The files of `logs` that a recovery window is known to need.
-    pub(crate) fn needed_wal(&self, mut logs: Vec<WalArchive>) -> HashSet<ObjectKey> {
+    /// The files of `archives` that a recovery window is known to need.
+    pub(crate) fn needed_wal(&self, mut archives: Vec<WalArchive>) -> HashSet<ObjectKey> {
         let bases = BackupSpan::all(&self.visible);
-        logs.retain(|log| self.prune_permit.is_some() && bases.iter().any(|base| base.system == log.system));
+        archives.retain(|log| {
+            self.prune_permit.is_some() && bases.iter().any(|base| base.system == log.system_id)
+        });
         let mut needed = HashSet::new();
-        for log in logs.into_iter().map(|log| log.with_timelines_of(&bases)) {
-            needed.extend(log.files.iter().map(|(one, _)| one.key.clone()));
-            for (one, _) in window::expired(&log, &bases, self.now) {
-                needed.remove(&one.key);
+        for archive in archives.into_iter().map(|log| log.with_timelines_of(&bases)) {
+            needed.extend(archive.files.iter().map(|(one, _)| one.key.clone()));
+            for (object, _) in window::expired_files(&archive, &bases, self.now) {
+                needed.remove(&object.key);
             }
         }
         needed
     }
 
-    /// The snapshots whose locks are renewed, oldest first: those younger than `young`, and, regardless of age,
+    /// The snapshots whose locks are renewed, oldest first: those younger than `max_age`, and, regardless of age,
     /// protected ones, the base backups of each recovery window, and the last good ones of each job.
-    pub(crate) fn to_lock(&self, young: Duration) -> Vec<Snapshot> {
+    pub(crate) fn snapshots_to_lock(&self, max_age: Duration) -> Vec<Snapshot> {
         let mut all = self.visible.clone();
         machines::label_clones(all.iter_mut());
         let mut chosen: HashSet<SnapshotId> =
@@ -180,23 +186,24 @@ impl RetainedSet {
         let mut jobs: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
         all.iter().for_each(|one| jobs.entry(series(one)).or_default().push(one));
         chosen.extend(jobs.values().flat_map(|own| last_good(own, self.now)));
-        let begin = self.now.minus(young);
-        all.retain(|one| one.time >= begin || chosen.contains(&one.id));
+        let cutoff = self.now.minus(max_age);
+        all.retain(|one| one.time >= cutoff || chosen.contains(&one.id));
         all
     }
 }
 
 /// The snapshots of one job (given oldest first) that stay locked even if nobody notices that the job has stopped, is
 /// failing, has a wrong clock, or is backing up data that an attacker encrypted.
-fn last_good(own: &[&Snapshot], now: Timestamp) -> Vec<SnapshotId> {
+fn last_good(snapshots: &[&Snapshot], now: Timestamp) -> Vec<SnapshotId> {
     let chosen = [
-        own.iter().rfind(|one| one.time <= now),
-        own.iter().max_by_key(|one| one.sequence),
-        own.iter().rfind(|one| one.faults == 0 && one.missing.is_empty()),
+        snapshots.iter().rfind(|one| one.time <= now),
+        snapshots.iter().max_by_key(|one| one.sequence),
+        snapshots.iter().rfind(|one| one.faults == 0 && one.missing.is_empty()),
     ];
-    let mut onsets = onsets(own);
+    let mut onsets = onsets(snapshots);
     let last = onsets.pop();
-    onsets.retain(|[_, marked]| is_unacknowledged(own, marked));
-    let intact = onsets.into_iter().chain(last).map(|[intact, _]| intact).chain(to_retain(own));
+    onsets.retain(|[_, marked]| is_unacknowledged(snapshots, marked));
+    let intact =
+        onsets.into_iter().chain(last).map(|[intact, _]| intact).chain(snapshots_to_retain(snapshots));
     chosen.into_iter().flatten().copied().chain(intact).map(|one| one.id).collect()
 }

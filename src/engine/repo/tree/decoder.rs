@@ -9,10 +9,10 @@ use crate::repo::tree::{OmittedEntries, TreeEntry, TreeError, decode_entry, left
 pub(crate) struct TreeDecoder {
     /// The beginning of a line whose end has not come yet.
     partial_line: Vec<u8>,
-    lines: usize,
+    line_count: usize,
     bytes: u64,
     last_name: Vec<u8>,
-    left_out: OmittedEntries,
+    omitted: OmittedEntries,
 }
 
 impl TreeDecoder {
@@ -21,14 +21,14 @@ impl TreeDecoder {
         self.bytes += part.len() as u64;
         if self.bytes > limits::TREE_MAX_BYTES {
             return Err(TreeError::Value {
-                line: self.lines + 1,
-                what: "the directory exceeds the size limit",
+                line: self.line_count + 1,
+                reason: "the directory exceeds the size limit",
             });
         }
         let (mut entries, mut line) = (Vec::new(), std::mem::take(&mut self.partial_line));
         // Reading from memory cannot fail.
         while part.read_until(b'\n', &mut line).is_ok() && line.ends_with(b"\n") {
-            entries.extend(self.line(&line)?);
+            entries.extend(self.decode_line(&line)?);
             line.clear();
         }
         self.partial_line = line;
@@ -39,20 +39,23 @@ impl TreeDecoder {
     pub(crate) fn finish(mut self) -> Result<OmittedEntries, TreeError> {
         let partial_line = std::mem::take(&mut self.partial_line);
         if !partial_line.is_empty() {
-            self.line(&partial_line)?;
+            self.decode_line(&partial_line)?;
         }
-        Ok(self.left_out)
+        Ok(self.omitted)
     }
 
-    fn line(&mut self, text: &[u8]) -> Result<Option<TreeEntry>, TreeError> {
-        self.lines += 1;
-        if self.lines == 1 && text.starts_with(left_out::LINE_PREFIX) {
-            self.left_out = OmittedEntries::decode(text)?;
+    fn decode_line(&mut self, text: &[u8]) -> Result<Option<TreeEntry>, TreeError> {
+        self.line_count += 1;
+        if self.line_count == 1 && text.starts_with(left_out::LINE_PREFIX) {
+            self.omitted = OmittedEntries::decode(text)?;
             return Ok(None);
         }
-        let entry = decode_entry(text, self.lines)?;
+        let entry = decode_entry(text, self.line_count)?;
         if self.last_name >= entry.name {
-            return Err(TreeError::Value { line: self.lines, what: "names are not in ascending order" });
+            return Err(TreeError::Value {
+                line: self.line_count,
+                reason: "names are not in ascending order",
+            });
         }
         self.last_name.clone_from(&entry.name);
         Ok(Some(entry))

@@ -10,14 +10,14 @@ use crate::repo::tree::{TreeError, encode_bytes, parse_bytes};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OmittedEntries {
     /// Names of excluded entries.
-    pub names: Vec<Vec<u8>>,
+    pub excluded: Vec<Vec<u8>>,
     /// Names of entries that should have been included, but could not be read.
-    pub unread: Vec<Vec<u8>>,
+    pub unreadable: Vec<Vec<u8>>,
     /// Names that were later removed from the snapshot, hashed because a name may itself be the secret.
     pub removed_hashes: Vec<String>,
     /// True if every name not in the tree is excluded, even if it is created later. Set for a mount point
     /// that was not entered, a tagged cache, or an ancestor of a source.
-    pub rest: bool,
+    pub excludes_all_others: bool,
     /// In the tree of `/`: the rules of the whole backup, if it had any.
     pub rules: Option<ExcludeRules>,
 }
@@ -25,19 +25,22 @@ pub struct OmittedEntries {
 impl OmittedEntries {
     /// Marks everything that is not in the tree as left out.
     pub(crate) fn everything() -> Self {
-        Self { rest: true, ..Self::default() }
+        Self { excludes_all_others: true, ..Self::default() }
     }
 
     /// True if the directory was backed up completely.
     fn is_empty(&self) -> bool {
-        let names = [self.names.len(), self.unread.len(), self.removed_hashes.len()];
-        !self.rest && names == [0; 3] && self.rules.is_none()
+        let counts = [self.excluded.len(), self.unreadable.len(), self.removed_hashes.len()];
+        !self.excludes_all_others && counts == [0; 3] && self.rules.is_none()
     }
 
     /// True if `name`, which is not in the tree, may have existed and been left out.
     pub fn covers(&self, name: &[u8]) -> bool {
         let has = |names: &[Vec<u8>]| names.binary_search_by(|known| known.as_slice().cmp(name)).is_ok();
-        self.rest || has(&self.names) || has(&self.unread) || self.removed_hashes.contains(&name_hash(name))
+        self.excludes_all_others
+            || has(&self.excluded)
+            || has(&self.unreadable)
+            || self.removed_hashes.contains(&name_hash(name))
     }
 
     /// Records that `name` was removed from the tree.
@@ -47,25 +50,25 @@ impl OmittedEntries {
 
     /// Appends this as the first line of `tree`, unless nothing was left out.
     pub fn encode(&mut self, tree: &mut Vec<u8>) -> Result<(), TreeError> {
-        let longest = self.names.len().max(self.unread.len()).max(self.removed_hashes.len());
-        if self.rest || longest > limits::OMITTED_NAMES_MAX {
-            (self.rest, self.names, self.removed_hashes) = (true, Vec::new(), Vec::new());
+        let longest = self.excluded.len().max(self.unreadable.len()).max(self.removed_hashes.len());
+        if self.excludes_all_others || longest > limits::OMITTED_NAMES_MAX {
+            (self.excludes_all_others, self.excluded, self.removed_hashes) = (true, Vec::new(), Vec::new());
         }
         if self.is_empty() {
             return Ok(());
         }
-        for names in [&mut self.names, &mut self.unread] {
+        for names in [&mut self.excluded, &mut self.unreadable] {
             names.sort_unstable();
             names.dedup();
             names.truncate(limits::OMITTED_NAMES_MAX);
         }
         self.removed_hashes.sort_unstable();
-        let spell = |names: &[Vec<u8>]| names.iter().map(|name| encode_bytes(name)).collect();
+        let encode_names = |names: &[Vec<u8>]| names.iter().map(|name| encode_bytes(name)).collect();
         let line = LeftOutLine {
-            left_out: spell(&self.names),
-            unread: spell(&self.unread),
+            left_out: encode_names(&self.excluded),
+            unread: encode_names(&self.unreadable),
             taken_out: self.removed_hashes.clone(),
-            rest: self.rest,
+            rest: self.excludes_all_others,
             rules: self.rules.clone(),
         };
         serde_json::to_writer(&mut *tree, &line).map_err(TreeError::Encode)?;
@@ -78,13 +81,21 @@ impl OmittedEntries {
             serde_json::from_slice(text).map_err(|source| TreeError::Syntax { line: 1, source })?;
         let parse = |names: &[String]| {
             let names = names.iter().map(|name| parse_bytes(name)).collect::<Option<Vec<_>>>();
-            let mut names =
-                names.ok_or(TreeError::Value { line: 1, what: "the name of an omitted entry is not valid base64" })?;
+            let mut names = names.ok_or(TreeError::Value {
+                line: 1,
+                reason: "the name of an omitted entry is not valid base64",
+            })?;
             names.sort_unstable();
             Ok(names)
         };
-        let (names, unread) = (parse(&line.left_out)?, parse(&line.unread)?);
-        Ok(Self { names, unread, removed_hashes: line.taken_out, rest: line.rest, rules: line.rules })
+        let (excluded, unreadable) = (parse(&line.left_out)?, parse(&line.unread)?);
+        Ok(Self {
+            excluded,
+            unreadable,
+            removed_hashes: line.taken_out,
+            excludes_all_others: line.rest,
+            rules: line.rules,
+        })
     }
 }
 

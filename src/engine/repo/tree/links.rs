@@ -14,16 +14,19 @@ pub(crate) type FileIdentity = [u8; 16];
 pub(crate) fn identity(entry: &TreeEntry) -> Option<FileIdentity> {
     let (device, inode) = entry.hardlink.filter(|_| entry.kind != EntryKind::Dir)?;
     let mut hasher = blake3::Hasher::new();
-    let mut number = |value: u64| {
+    let mut hash_u64 = |value: u64| {
         hasher.update(&value.to_le_bytes());
     };
     let (major, minor) = entry.device.unwrap_or_default();
     let mode = u64::from(entry.mode) << 32 | u64::from(entry.flags);
-    let facts = [device, inode, entry.kind as u64, entry.size, mode, u64::from(entry.chunks.indirect)];
-    facts.into_iter().for_each(&mut number);
-    [entry.uid, entry.gid, major, minor, entry.mtime.nanos].into_iter().map(u64::from).for_each(&mut number);
-    number(entry.mtime.seconds as u64);
-    entry.holes.iter().for_each(|(offset, len)| [*offset, *len].into_iter().for_each(&mut number));
+    let fields = [device, inode, entry.kind as u64, entry.size, mode, u64::from(entry.chunks.indirect)];
+    fields.into_iter().for_each(&mut hash_u64);
+    [entry.uid, entry.gid, major, minor, entry.mtime.nanos]
+        .into_iter()
+        .map(u64::from)
+        .for_each(&mut hash_u64);
+    hash_u64(entry.mtime.seconds as u64);
+    entry.holes.iter().for_each(|(offset, len)| [*offset, *len].into_iter().for_each(&mut hash_u64));
     let pairs = entry.xattrs.iter().flat_map(|(name, value)| [name.as_slice(), value]);
     let texts = pairs.chain(entry.target.as_deref());
     let ids = entry.chunks.ids.iter().map(|id| id.0.as_slice());

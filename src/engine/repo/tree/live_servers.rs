@@ -25,13 +25,18 @@ const MARKER_FILES: [(ServerFamily, &[u8], &[u8]); 3] = [
 impl ServerFamily {
     /// The server that runs on a directory; `size_of` gives the length of a file in it.
     pub fn running_in(size_of: impl Fn(&[u8]) -> Option<u64>) -> Option<Self> {
-        let runs = |always: &[u8], running: &[u8]| size_of(running) > Some(0) && size_of(always).is_some();
-        MARKER_FILES.iter().find(|(_, always, running)| runs(always, running)).map(|(family, ..)| *family)
+        let is_running = |data_marker: &[u8], running_marker: &[u8]| {
+            size_of(running_marker) > Some(0) && size_of(data_marker).is_some()
+        };
+        MARKER_FILES
+            .iter()
+            .find(|(_, always, running)| is_running(always, running))
+            .map(|(family, ..)| *family)
     }
 
-    /// The server whose data a directory holds, running or not; `has` says whether it has a file.
-    pub fn stored_in(has: impl Fn(&[u8]) -> bool) -> Option<Self> {
-        MARKER_FILES.iter().find(|(_, always, _)| has(always)).map(|(family, ..)| *family)
+    /// The server whose data a directory holds, running or not; `has_file` says whether it has a file.
+    pub fn stored_in(has_file: impl Fn(&[u8]) -> bool) -> Option<Self> {
+        MARKER_FILES.iter().find(|(_, always, _)| has_file(always)).map(|(family, ..)| *family)
     }
 
     /// The family of a dump's engine.
@@ -71,15 +76,16 @@ pub struct DumpTarget<'a> {
 /// The servers that `dumps` may not cover. Nothing ties a dump to a directory, so all servers of a family are
 /// named if this machine has fewer dumps of it.
 pub fn without_dump<'a>(servers: &'a [LiveServer], dumps: &[DumpTarget<'_>]) -> Vec<&'a LiveServer> {
-    let is_here = |host: &str| ["localhost", "127.", "::1", "/"].iter().any(|here| host.starts_with(here));
-    let lacks_dump = |server: &&LiveServer| {
-        let fits = |dump: &&DumpTarget<'_>| {
-            ServerFamily::of_engine(dump.engine) == Some(server.family) && dump.host.is_none_or(is_here)
+    let is_local =
+        |host: &str| ["localhost", "127.", "::1", "/"].iter().any(|prefix| host.starts_with(prefix));
+    let has_no_dump = |server: &&LiveServer| {
+        let covers_server = |dump: &&DumpTarget<'_>| {
+            ServerFamily::of_engine(dump.engine) == Some(server.family) && dump.host.is_none_or(is_local)
         };
-        dumps.iter().filter(fits).count()
+        dumps.iter().filter(covers_server).count()
             < servers.iter().filter(|other| other.family == server.family).count()
     };
-    servers.iter().filter(lacks_dump).collect()
+    servers.iter().filter(has_no_dump).collect()
 }
 
 #[cfg(test)]

@@ -45,12 +45,12 @@ pub enum LookupError<E> {
 /// A path that the snapshot does not have.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MissingPath {
-    #[error("the snapshot has no {}{}", show_path(path), suggestion_text(near, link.as_ref()))]
+    #[error("the snapshot has no {}{}", show_path(path), suggestion_text(suggestions, link.as_ref()))]
     NotFound {
         /// The first missing part of the path, with links resolved.
         path: Vec<u8>,
         /// Paths in the same directory with similar names.
-        near: Vec<Vec<u8>>,
+        suggestions: Vec<Vec<u8>>,
         /// The last link followed, with its target.
         link: Option<(Vec<u8>, Vec<u8>)>,
     },
@@ -63,16 +63,16 @@ pub enum MissingPath {
 }
 
 /// Completes the message "the snapshot has no PATH" with the link that led there and similar paths.
-pub(crate) fn suggestion_text(near: &[Vec<u8>], link: Option<&(Vec<u8>, Vec<u8>)>) -> String {
+pub(crate) fn suggestion_text(suggestions: &[Vec<u8>], link: Option<&(Vec<u8>, Vec<u8>)>) -> String {
     let mut text = link.map_or_else(String::new, |(link, target)| {
         format!(" ({} is a link to {})", show_path(link), show_path(target))
     });
-    let near: Vec<String> = near.iter().map(|path| show_path(path)).collect();
-    if near.is_empty() {
+    let suggestions: Vec<String> = suggestions.iter().map(|path| show_path(path)).collect();
+    if suggestions.is_empty() {
         text.push_str("; `lifeboat ls` lists its contents");
     } else {
         text.push_str("; it has ");
-        text.push_str(&near.join(", "));
+        text.push_str(&suggestions.join(", "));
     }
     text
 }
@@ -94,54 +94,54 @@ pub(crate) fn look_up_with_name<E>(
 ) -> Result<ResolvedPath, LookupError<E>> {
     let missing = |why| Err(LookupError::Missing(why));
     let follows_last = path.ends_with(b"/") || path.ends_with(b"/.");
-    let mut left: Vec<Vec<u8>> = names_of(path);
-    let mut reached: Vec<TreeEntry> = Vec::new();
-    let (mut links, mut last_link) = (0, None);
-    while let Some(name) = left.pop() {
+    let mut remaining: Vec<Vec<u8>> = reversed_components(path);
+    let mut resolved: Vec<TreeEntry> = Vec::new();
+    let (mut link_count, mut last_link) = (0, None);
+    while let Some(name) = remaining.pop() {
         if name == b".." {
-            reached.pop();
+            resolved.pop();
             continue;
         }
-        let above = join(reached.iter().map(|entry| &entry.name));
-        let mut entries = read(&above, reached.last().map_or(root, |entry| &entry.chunks), &name)
+        let dir_path = join(resolved.iter().map(|entry| &entry.name));
+        let mut entries = read(&dir_path, resolved.last().map_or(root, |entry| &entry.chunks), &name)
             .map_err(LookupError::Unreadable)?;
-        let path = [&above[..], b"/", &name].concat();
-        let Some(at) = entries.iter().position(|entry| entry.name == name) else {
-            let near = similar_names(&above, &name, &entries);
-            return missing(MissingPath::NotFound { path, near, link: last_link });
+        let path = [&dir_path[..], b"/", &name].concat();
+        let Some(index) = entries.iter().position(|entry| entry.name == name) else {
+            let suggestions = similar_names(&dir_path, &name, &entries);
+            return missing(MissingPath::NotFound { path, suggestions, link: last_link });
         };
-        let entry = entries.swap_remove(at);
+        let entry = entries.swap_remove(index);
         match entry.kind {
-            EntryKind::Dir => reached.push(entry),
-            EntryKind::Symlink if follows_last || !left.is_empty() => {
-                links += 1;
-                if links > LINKS_MAX {
+            EntryKind::Dir => resolved.push(entry),
+            EntryKind::Symlink if follows_last || !remaining.is_empty() => {
+                link_count += 1;
+                if link_count > LINKS_MAX {
                     return missing(MissingPath::SymlinkLoop { path });
                 }
                 let target = entry.target.unwrap_or_default();
                 if target.starts_with(b"/") {
-                    reached.clear();
+                    resolved.clear();
                 }
-                left.extend(names_of(&target));
+                remaining.extend(reversed_components(&target));
                 last_link = Some((path, target));
             }
-            _ if left.is_empty() => {
-                let mut names: Vec<Vec<u8>> = reached.into_iter().map(|entry| entry.name).collect();
+            _ if remaining.is_empty() => {
+                let mut names: Vec<Vec<u8>> = resolved.into_iter().map(|entry| entry.name).collect();
                 names.push(name);
                 return Ok(ResolvedPath { names, entry: Some(entry) });
             }
             _ => return missing(MissingPath::NotADirectory { path }),
         }
     }
-    let names = reached.iter().map(|entry| entry.name.clone()).collect();
-    Ok(ResolvedPath { names, entry: reached.pop() })
+    let names = resolved.iter().map(|entry| entry.name.clone()).collect();
+    Ok(ResolvedPath { names, entry: resolved.pop() })
 }
 
 /// Finds many paths of one snapshot, given in order, without reading their directories again for each.
 #[derive(Debug, Default)]
 pub struct LookupCache {
     /// The name and the entries of each directory on the way to the last path.
-    open: Vec<(Vec<u8>, Vec<TreeEntry>)>,
+    dir_stack: Vec<(Vec<u8>, Vec<TreeEntry>)>,
 }
 
 impl LookupCache {
@@ -155,42 +155,42 @@ impl LookupCache {
         if path.ends_with(b"/") || path.ends_with(b"/.") {
             return None;
         }
-        let mut found = ResolvedPath::default();
-        for (depth, name) in names_of(path).into_iter().rev().enumerate() {
-            let (own, tree): (&[u8], &ChunkList) = match &found.entry {
+        let mut resolved = ResolvedPath::default();
+        for (depth, name) in reversed_components(path).into_iter().rev().enumerate() {
+            let (dir_name, tree): (&[u8], &ChunkList) = match &resolved.entry {
                 None => (&b""[..], root),
                 Some(entry) if entry.kind == EntryKind::Dir => (entry.name.as_slice(), &entry.chunks),
                 Some(_) => return None,
             };
-            if self.open.get(depth).is_none_or(|(known, _)| known.as_slice() != own) {
-                self.open.truncate(depth);
-                self.open.push((own.to_vec(), read(tree).ok()?));
+            if self.dir_stack.get(depth).is_none_or(|(known, _)| known.as_slice() != dir_name) {
+                self.dir_stack.truncate(depth);
+                self.dir_stack.push((dir_name.to_vec(), read(tree).ok()?));
             }
-            let entries = &self.open[depth].1;
-            let at = entries.binary_search_by(|entry| entry.name.cmp(&name)).ok()?;
-            found.entry = Some(entries[at].clone());
-            found.names.push(name);
+            let entries = &self.dir_stack[depth].1;
+            let index = entries.binary_search_by(|entry| entry.name.cmp(&name)).ok()?;
+            resolved.entry = Some(entries[index].clone());
+            resolved.names.push(name);
         }
-        Some(found)
+        Some(resolved)
     }
 }
 
 /// The names in `path`, the last one first.
-fn names_of(path: &[u8]) -> Vec<Vec<u8>> {
+fn reversed_components(path: &[u8]) -> Vec<Vec<u8>> {
     names_in(path).rev().map(<[u8]>::to_vec).collect()
 }
 
-/// The entries of `above` most similar to `name`; all of them if there are few.
-fn similar_names(above: &[u8], name: &[u8], entries: &[TreeEntry]) -> Vec<Vec<u8>> {
-    let typed = normalize(name);
-    let mut rated: Vec<(f64, &TreeEntry)> =
-        entries.iter().map(|entry| (similarity(&typed, &normalize(&entry.name)), entry)).collect();
-    rated.sort_by(|one, two| two.0.total_cmp(&one.0));
-    if entries.len() > SUGGESTIONS_MAX || rated.first().is_some_and(|(best, _)| *best >= SIMILARITY_MIN) {
-        rated.retain(|(similarity, _)| *similarity >= SIMILARITY_MIN);
+/// The entries of `dir_path` most similar to `name`; all of them if there are few.
+fn similar_names(dir_path: &[u8], name: &[u8], entries: &[TreeEntry]) -> Vec<Vec<u8>> {
+    let user_input = normalize(name);
+    let mut scored: Vec<(f64, &TreeEntry)> =
+        entries.iter().map(|entry| (similarity(&user_input, &normalize(&entry.name)), entry)).collect();
+    scored.sort_by(|one, two| two.0.total_cmp(&one.0));
+    if entries.len() > SUGGESTIONS_MAX || scored.first().is_some_and(|(best, _)| *best >= SIMILARITY_MIN) {
+        scored.retain(|(similarity, _)| *similarity >= SIMILARITY_MIN);
     }
-    rated.truncate(SUGGESTIONS_MAX);
-    rated.into_iter().map(|(_, entry)| [above, b"/", &entry.name].concat()).collect()
+    scored.truncate(SUGGESTIONS_MAX);
+    scored.into_iter().map(|(_, entry)| [dir_path, b"/", &entry.name].concat()).collect()
 }
 
 #[cfg(test)]

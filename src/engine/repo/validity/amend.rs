@@ -23,17 +23,17 @@ pub struct EpochAmendment {
     /// The hashes of forged records that later backups link to. The gaps that they leave are not losses.
     pub forged_records: Vec<ObjectHash>,
     /// Packs that the index names again, although they are gone.
-    pub gone: Vec<PackName>,
+    pub missing_packs: Vec<PackName>,
     /// Removed keys that become valid again.
-    pub keys: BTreeSet<PublicKey>,
+    pub reinstated_keys: BTreeSet<PublicKey>,
 }
 
 impl EpochAmendment {
     pub(crate) fn is_empty(&self) -> bool {
         self.snapshots.is_empty()
             && self.forged_records.is_empty()
-            && self.gone.is_empty()
-            && self.keys.is_empty()
+            && self.missing_packs.is_empty()
+            && self.reinstated_keys.is_empty()
     }
 }
 
@@ -48,25 +48,25 @@ pub(crate) fn write(
         return Ok(());
     }
     let newest = epoch_store::newest_decided(client, keyring)?;
-    let (before, number) = (&newest.epoch, newest.next);
+    let (previous, number) = (&newest.epoch, newest.next_number);
     // Keep the previous record's host, which determines the machine that may prune.
-    let mut epoch = epoch_store::successor(&newest, &before.host, now);
-    epoch.closing.retain(|key| !amendment.keys.contains(key));
-    epoch.revoked.retain(|key| !amendment.keys.contains(key));
-    let mut heads = HeadsList::read(client, before)?.unwrap_or_else(|| HeadsList::begin(before));
+    let mut epoch = epoch_store::successor(&newest, &previous.host, now);
+    epoch.closing.retain(|key| !amendment.reinstated_keys.contains(key));
+    epoch.revoked.retain(|key| !amendment.reinstated_keys.contains(key));
+    let mut heads = HeadsList::read(client, previous)?.unwrap_or_else(|| HeadsList::begin(previous));
     amendment.forged_records.iter().for_each(|hash| heads.record_deleted(hash));
     for snapshot in &amendment.snapshots {
         heads.record_sequence(&host_for_key(&snapshot.host), snapshot.sequence);
     }
     epoch.heads = Some(heads.write(client, number)?);
     if !amendment.snapshots.is_empty() {
-        let ledger = epoch_store::read_ledger(client, before)?;
-        let all = ledger.into_iter().chain(amendment.snapshots.iter().map(|one| one.id));
-        epoch.ledger = Some(epoch_store::write_list(client, number, all.map(|id| id.0).collect())?);
+        let ledger = epoch_store::read_ledger(client, previous)?;
+        let ledger_ids = ledger.into_iter().chain(amendment.snapshots.iter().map(|one| one.id));
+        epoch.ledger = Some(epoch_store::write_list(client, number, ledger_ids.map(|id| id.0).collect())?);
     }
-    if before.doomed.is_some() || !amendment.gone.is_empty() {
-        let mut packs = amendment.gone.clone();
-        for list in [before.condemned, before.doomed].into_iter().flatten() {
+    if previous.doomed.is_some() || !amendment.missing_packs.is_empty() {
+        let mut packs = amendment.missing_packs.clone();
+        for list in [previous.condemned, previous.doomed].into_iter().flatten() {
             packs.extend(epoch_store::read_packs(client, &list)?);
         }
         let list = epoch_store::write_list(client, number, packs.into_iter().map(|name| name.0).collect())?;

@@ -74,8 +74,9 @@ impl Decision {
     pub(crate) fn cancels<'a>(&'a self, other: &'a Decision) -> impl Iterator<Item = SnapshotId> {
         let is_unaware = other.kind == DecisionKind::Forget && !other.after.contains(&self.name);
         let applies = self.kind == DecisionKind::Undo && (is_unaware || self.undoes.contains(&other.name));
-        let theirs: HashSet<_> = if applies { other.snapshots.iter().collect() } else { HashSet::new() };
-        self.snapshots.iter().copied().filter(move |id| theirs.contains(id))
+        let other_snapshots: HashSet<_> =
+            if applies { other.snapshots.iter().collect() } else { HashSet::new() };
+        self.snapshots.iter().copied().filter(move |id| other_snapshots.contains(id))
     }
 }
 
@@ -140,12 +141,12 @@ impl Decisions {
             undone.extend(all.iter().flat_map(|other| undo.cancels(other).map(|id| (other.name, id))));
         }
         let mut decisions = Self { all, undone, ..Self::default() };
-        let ends = decisions.protection_ends();
-        let is_free = |(forget, id): &(&Decision, SnapshotId)| {
-            ends.get(id).is_none_or(|end| end.is_some_and(|end| end <= forget.time))
+        let expiries = decisions.protection_expiries();
+        let is_unprotected = |(forget, id): &(&Decision, SnapshotId)| {
+            expiries.get(id).is_none_or(|end| end.is_some_and(|end| end <= forget.time))
         };
         decisions.forgotten =
-            decisions.in_force(DecisionKind::Forget).filter(is_free).map(|(_, id)| id).collect();
+            decisions.in_force(DecisionKind::Forget).filter(is_unprotected).map(|(_, id)| id).collect();
         decisions
     }
 
@@ -167,28 +168,28 @@ impl Decisions {
 
     /// The snapshots that are protected at `now`, with their expiry times; `None` means never.
     pub fn protected(&self, now: Timestamp) -> HashMap<SnapshotId, Option<Timestamp>> {
-        let mut protected = self.protection_ends();
+        let mut protected = self.protection_expiries();
         protected.retain(|_, end| end.is_none_or(|end| end > now));
         protected
     }
 
     /// The latest protection expiry of each snapshot, even if already past; `None` means never.
-    fn protection_ends(&self) -> HashMap<SnapshotId, Option<Timestamp>> {
-        let mut ends: HashMap<SnapshotId, Option<Timestamp>> = HashMap::new();
-        for (one, id) in self.in_force(DecisionKind::Protect) {
-            let end = ends.entry(id).or_insert(one.until);
-            *end = (*end).zip(one.until).map(|(one, other)| one.max(other));
+    fn protection_expiries(&self) -> HashMap<SnapshotId, Option<Timestamp>> {
+        let mut expiries: HashMap<SnapshotId, Option<Timestamp>> = HashMap::new();
+        for (decision, id) in self.in_force(DecisionKind::Protect) {
+            let expiry = expiries.entry(id).or_insert(decision.until);
+            *expiry = (*expiry).zip(decision.until).map(|(one, other)| one.max(other));
         }
-        ends
+        expiries
     }
 
     /// Builds a decision that forgets `snapshots`, even those that were undeleted earlier.
     pub fn forget(&self, snapshots: &[SnapshotId]) -> NewDecision {
         let wanted: HashSet<_> = snapshots.iter().collect();
         let undos = self.all.iter().filter(|one| one.kind == DecisionKind::Undo);
-        let known = undos.filter(|one| one.snapshots.iter().any(|id| wanted.contains(id)));
+        let related_undos = undos.filter(|one| one.snapshots.iter().any(|id| wanted.contains(id)));
         NewDecision {
-            after: known.map(|one| one.name).collect(),
+            after: related_undos.map(|one| one.name).collect(),
             ..NewDecision::of(DecisionKind::Forget, snapshots)
         }
     }
@@ -199,8 +200,8 @@ impl Decisions {
         let overruled = self
             .in_force(DecisionKind::Forget)
             .filter(|(_, id)| kind == DecisionKind::Protect && !self.forgotten.contains(id));
-        let about = self.in_force(kind).chain(overruled).filter(|(_, id)| snapshots.contains(id));
-        let mut undoes: Vec<SnapshotId> = about.map(|(one, _)| one.name).collect();
+        let targets = self.in_force(kind).chain(overruled).filter(|(_, id)| snapshots.contains(id));
+        let mut undoes: Vec<SnapshotId> = targets.map(|(one, _)| one.name).collect();
         undoes.sort_unstable();
         undoes.dedup();
         NewDecision {
@@ -261,15 +262,15 @@ impl NewDecision {
     }
 }
 
-pub fn decide(
+pub fn write_decision(
     client: &Client,
     keyring: &Keyring,
-    new: NewDecision,
+    new_decision: NewDecision,
     now: Timestamp,
 ) -> Result<Decision, DecisionError> {
     keyring.require_role(Role::Maintainer, "deciding which snapshots are kept")?;
     let name = SnapshotId(random_bytes());
-    let decision = new.into_decision(name, keyring.host(), now);
+    let decision = new_decision.into_decision(name, keyring.host(), now);
     let body = record::encode(keyring, SIGN_CONTEXT, &decision).map_err(DecisionError::Encode)?;
     let key = ObjectKey::new(name_of(&name)).map_err(DecisionError::Store)?;
     spare::create(client, &key, Bytes::from(body)).map_err(DecisionError::Store)?;

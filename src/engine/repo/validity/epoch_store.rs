@@ -49,10 +49,10 @@ pub enum EpochError {
     Damaged { key: String, what: String },
     /// The store shows an older state than this machine has seen.
     #[error(
-        "this machine has seen epoch {known} of the repository, and the store now shows {found}: somebody \
+        "this machine has seen epoch {highest_seen} of the repository, and the store now shows {found}: somebody \
          restored an older state; if that was you, run `lifeboat key trust` with the repository's fingerprint"
     )]
-    RolledBack { known: u64, found: u64 },
+    RolledBack { highest_seen: u64, found: u64 },
     #[error("the epoch records change faster than they can be read; try again")]
     Contended,
     #[error(
@@ -91,7 +91,7 @@ impl EpochError {
 pub struct NewestEpoch {
     /// The newest record, or the default (number 0) before the first collection.
     pub epoch: Epoch,
-    pub next: u64,
+    pub next_number: u64,
 }
 
 /// The newest record that a maintainer signed.
@@ -111,7 +111,7 @@ pub fn newest_intact(client: &Client, keyring: &Keyring) -> Result<Epoch, EpochE
 }
 
 /// The highest number of any record, whether or not it is valid.
-pub(crate) fn highest(client: &Client) -> Result<u64, EpochError> {
+pub(crate) fn highest_number(client: &Client) -> Result<u64, EpochError> {
     Ok(client.list(PREFIX).map_err(EpochError::Store)?.iter().filter_map(number_of).max().unwrap_or(0))
 }
 
@@ -135,21 +135,21 @@ fn newest_below(client: &Client, keyring: &Keyring, limit: u64) -> Result<Newest
         let mut numbers: Vec<u64> = listed.iter().filter_map(number_of).collect();
         numbers.sort_unstable();
         numbers.dedup();
-        let taken: HashSet<u64> = numbers.iter().copied().collect();
-        let found = |epoch: Epoch| {
-            let free = (epoch.number + 1..=NUMBER_MAX).find(|number| !taken.contains(number));
-            NewestEpoch { next: free.unwrap_or(NUMBER_MAX), epoch }
+        let used_numbers: HashSet<u64> = numbers.iter().copied().collect();
+        let with_next_number = |epoch: Epoch| {
+            let free_number = (epoch.number + 1..=NUMBER_MAX).find(|number| !used_numbers.contains(number));
+            NewestEpoch { next_number: free_number.unwrap_or(NUMBER_MAX), epoch }
         };
         for number in numbers.into_iter().rev().filter(|number| *number < limit) {
             match read_record(client, keyring, number) {
-                Ok(Some(epoch)) => return Ok(found(epoch)),
+                Ok(Some(epoch)) => return Ok(with_next_number(epoch)),
                 // A record signed by a writer is ignored, and does not hide a valid one.
                 Ok(None) => {}
                 Err(error) if error.is_not_found() => continue 'anew,
                 Err(error) => return Err(error),
             }
         }
-        return Ok(found(Epoch::default()));
+        return Ok(with_next_number(Epoch::default()));
     }
     Err(EpochError::Contended)
 }
@@ -162,7 +162,7 @@ fn number_of(meta: &ObjectMeta) -> Option<u64> {
 
 /// The newest record. Skips the read if that is still `known`, because records never change.
 pub(crate) fn newest_since(client: &Client, keyring: &Keyring, known: &Epoch) -> Result<Epoch, EpochError> {
-    if highest(client)? == known.number && !is_undecided(client, known) {
+    if highest_number(client)? == known.number && !is_undecided(client, known) {
         return Ok(known.clone());
     }
     Ok(newest(client, keyring)?.epoch)
@@ -204,7 +204,7 @@ pub(crate) fn is_ignored(keyring: &Keyring, key: &str, body: &[u8]) -> bool {
 pub(crate) fn all_ledgers(client: &Client, keyring: &Keyring) -> Result<HashSet<SnapshotId>, EpochError> {
     let numbers: HashSet<u64> =
         client.list(PREFIX).map_err(EpochError::Store)?.iter().filter_map(number_of).collect();
-    let (mut found, mut names) = (HashSet::new(), HashSet::new());
+    let (mut snapshot_ids, mut names) = (HashSet::new(), HashSet::new());
     for number in numbers {
         let ledger = read_record(client, keyring, number).and_then(|epoch| match epoch {
             Some(epoch) if names.insert(epoch.ledger) => read_ledger(client, &epoch),
@@ -212,10 +212,10 @@ pub(crate) fn all_ledgers(client: &Client, keyring: &Keyring) -> Result<HashSet<
         });
         match ledger {
             Err(error) if error.is_loss() => {}
-            ledger => found.extend(ledger?),
+            ledger => snapshot_ids.extend(ledger?),
         }
     }
-    Ok(found)
+    Ok(snapshot_ids)
 }
 
 /// Whether `body` is a valid record or list for `key`.
@@ -270,15 +270,15 @@ pub(crate) fn read_state_for_backup(
     let mut state = read_state(client, keyring)?;
     let mut number = state.epoch.number;
     if is_undecided(client, &state.epoch) {
-        let before = newest_below(client, keyring, number)?.epoch;
-        for list in [before.condemned, before.doomed].into_iter().flatten() {
+        let previous = newest_below(client, keyring, number)?.epoch;
+        for list in [previous.condemned, previous.doomed].into_iter().flatten() {
             match read_packs(client, &list) {
                 // A prune has deleted the list, so the vote was already decided.
                 Err(error) if error.is_not_found() => {}
                 packs => state.excluded.extend(packs?),
             }
         }
-        number = before.number;
+        number = previous.number;
     }
     Ok((state, number))
 }
@@ -289,16 +289,16 @@ pub(crate) fn with_lists<T>(
     keyring: &Keyring,
     mut read: impl FnMut(&Epoch) -> Result<T, EpochError>,
 ) -> Result<T, EpochError> {
-    let mut before = None;
+    let mut previous = None;
     for _ in 0..ATTEMPTS_MAX {
         let epoch = newest(client, keyring)?.epoch;
         match read(&epoch) {
             Err(error) if error.is_not_found() => {
-                if before == Some(epoch.number) {
-                    let what = "a list that it refers to is missing".into();
-                    return Err(EpochError::Damaged { key: record_key(epoch.number), what });
+                if previous == Some(epoch.number) {
+                    let reason = "a list that it refers to is missing".into();
+                    return Err(EpochError::Damaged { key: record_key(epoch.number), what: reason });
                 }
-                before = Some(epoch.number);
+                previous = Some(epoch.number);
             }
             result => return result,
         }
@@ -308,7 +308,7 @@ pub(crate) fn with_lists<T>(
 
 /// The record after `newest`, written by this machine.
 pub(crate) fn successor(newest: &NewestEpoch, machine: &str, now: Timestamp) -> Epoch {
-    newest.epoch.successor(newest.next, hex::encode(&random_bytes::<16>()), machine, now)
+    newest.epoch.successor(newest.next_number, hex::encode(&random_bytes::<16>()), machine, now)
 }
 
 /// Writes `epoch`; returns false if it is not the newest record, because another collector was faster.
@@ -325,14 +325,14 @@ pub(crate) fn advance(
     let body = record::encode(keyring, SIGN_CONTEXT, epoch).map_err(EpochError::Encode)?;
     let key = ObjectKey::new(record_key(epoch.number)).map_err(EpochError::Store)?;
     let body = Bytes::from(body);
-    let own = || {
+    let read_newest = || {
         // A single store has just confirmed our write, so cache it. Replicas may disagree about the winner.
         if client.store().replicas().is_none() {
             client.add_to_cache(&key, &body);
         }
         newest(client, keyring)
     };
-    match spare::create_alongside(client, &key, body.clone(), own) {
+    match spare::create_alongside(client, &key, body.clone(), read_newest) {
         Ok(newest) => Ok(Some(newest?).filter(|newest| newest.epoch == *epoch)),
         Err(StoreError::AlreadyExists { .. }) => Ok(None),
         Err(error) => Err(EpochError::Store(error)),
@@ -399,15 +399,15 @@ pub(crate) fn highest_seen(state_dir: &Path) -> u64 {
     text.and_then(|text| text.trim().parse().ok()).unwrap_or(0)
 }
 
-/// Fails if `found` is older than epoch `known`; otherwise updates the highest epoch seen.
-pub(crate) fn check_rollback(state_dir: &Path, known: u64, found: &Epoch) -> Result<(), EpochError> {
-    if found.number < known {
-        return Err(EpochError::RolledBack { known, found: found.number });
+/// Fails if `current` is older than epoch `known`; otherwise updates the highest epoch seen.
+pub(crate) fn check_rollback(state_dir: &Path, known: u64, current: &Epoch) -> Result<(), EpochError> {
+    if current.number < known {
+        return Err(EpochError::RolledBack { highest_seen: known, found: current.number });
     }
-    if found.number > highest_seen(state_dir) {
+    if current.number > highest_seen(state_dir) {
         let path = state_dir.join(SEEN_FILE);
         create_private_dir(state_dir)?;
-        atomic_write(&path, format!("{}\n", found.number).as_bytes())?;
+        atomic_write(&path, format!("{}\n", current.number).as_bytes())?;
     }
     Ok(())
 }

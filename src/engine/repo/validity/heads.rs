@@ -21,7 +21,7 @@ const DELETIONS_FROM: &str = "deletions from";
 const DELETIONS_UNTIL: &str = "deletions until";
 
 /// Marks the entry of a deleted record. The other bits are `settled` of the prune that deleted it.
-const DELETED: u64 = 1 << 63;
+const DELETED_BIT: u64 = 1 << 63;
 /// A deletion stays listed for this many epoch records: eight prunes.
 const DELETIONS_KEPT: u64 = 32;
 
@@ -101,7 +101,7 @@ impl HeadsList {
     pub(in crate::repo) fn advance(&mut self, settled: u64) {
         let oldest = settled.saturating_sub(DELETIONS_KEPT);
         let from = self.deletions_from().unwrap_or(self.settled).max(oldest);
-        self.entries.retain(|_, value| value.checked_sub(DELETED).is_none_or(|since| since > oldest));
+        self.entries.retain(|_, value| value.checked_sub(DELETED_BIT).is_none_or(|since| since > oldest));
         self.entries.extend([(hash(DELETIONS_FROM), from), (hash(DELETIONS_UNTIL), settled)]);
         self.settled = settled;
     }
@@ -118,7 +118,7 @@ impl HeadsList {
 
     /// Records that this prune deletes the record with this hash.
     pub(in crate::repo) fn record_deleted(&mut self, record: &ObjectHash) {
-        self.record_sequence(&deleted_name(record), DELETED | self.settled);
+        self.record_sequence(&deleted_name(record), DELETED_BIT | self.settled);
     }
 
     /// Stores the list for the record `number`.

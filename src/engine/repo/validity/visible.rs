@@ -30,9 +30,9 @@ pub struct Visibility {
 impl Visibility {
     /// Reads the epoch record, ledger and decisions. Call before listing the snapshots.
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, DecisionError> {
-        let (decisions, collected) =
+        let (decisions, gc_state) =
             client.join(|| Decisions::read(client, keyring), || Self::read_gc_state(client, keyring));
-        Ok(Self { decisions: decisions?, ..collected? })
+        Ok(Self { decisions: decisions?, ..gc_state? })
     }
 
     /// Reads only the records about void snapshots, which every role can read.
@@ -88,9 +88,9 @@ impl Visibility {
 
     /// Whether `snapshot` was signed by a key that had been removed.
     pub(crate) fn is_revoked(&self, snapshot: &Snapshot) -> bool {
-        let is_theirs =
+        let has_removed_signer =
             snapshot.signer.as_ref().is_some_and(|signer| self.epoch.revoked.contains(&signer.public_key));
-        is_theirs && !self.ledger.contains(&snapshot.id)
+        has_removed_signer && !self.ledger.contains(&snapshot.id)
     }
 
     /// Whether `snapshot` is void only because its key was revoked, so the user can still accept it.
@@ -125,7 +125,7 @@ pub(crate) fn filter_visible(
 pub fn describe_revoked(hosts: &[&str]) -> Option<String> {
     let names: BTreeSet<&str> = hosts.iter().copied().collect();
     let names = names.into_iter().collect::<Vec<_>>().join(", ");
-    let count = format::counted(hosts.len() as u64, "snapshot", "snapshots");
+    let count = format::pluralize(hosts.len() as u64, "snapshot", "snapshots");
     let why = "signed with a key that had been removed; see `lifeboat undelete`";
     let text = || format!("{count} of {names} not listed: {why}");
     (!hosts.is_empty()).then(text)

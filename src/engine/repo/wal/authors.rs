@@ -17,7 +17,7 @@ use crate::repo::read::damage::{self, KnownDamage};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::KeyRejection;
 use crate::repo::validity::epoch_store;
-use crate::repo::wal::base::{ARCHIVER, SYSTEM};
+use crate::repo::wal::base::{ARCHIVER_HOST_KEY, SYSTEM_ID_KEY};
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::name::{Lsn, WalFile, WalObject};
 use crate::repo::wal::object;
@@ -27,7 +27,7 @@ use crate::sys::process::host_name;
 /// The keys that belong to the repository now.
 pub(crate) struct EnrolledKeys {
     slots: Vec<SlotInfo>,
-    removed: Vec<PublicKey>,
+    removed_keys: Vec<PublicKey>,
 }
 
 impl EnrolledKeys {
@@ -35,15 +35,15 @@ impl EnrolledKeys {
         let (client, keyring) = (repository.client(), repository.keyring());
         let (slots, epoch) =
             client.join(|| list_slots(client), || epoch_store::newest_intact(client, keyring));
-        Ok(Self { slots: slots?, removed: epoch?.removed_keys().copied().collect() })
+        Ok(Self { slots: slots?, removed_keys: epoch?.removed_keys().copied().collect() })
     }
 
     /// True if `key` was not removed. An exported key has no slot, and neither has any in a repository whose
     /// keys are kept elsewhere.
-    pub(crate) fn has(&self, key: &PublicKey, role: Role, label: &str) -> bool {
+    pub(crate) fn is_enrolled(&self, key: &PublicKey, role: Role, label: &str) -> bool {
         let mut names = self.slots.iter().filter_map(|slot| slot.parts.as_ref());
         let has_slot = names.any(|name| name.role == role && name.label == label);
-        !self.removed.contains(key) && (has_slot || self.slots.is_empty() || role == Role::Restorer)
+        !self.removed_keys.contains(key) && (has_slot || self.slots.is_empty() || role == Role::Restorer)
     }
 }
 
@@ -66,12 +66,13 @@ pub fn check_archiver_key(
         return Ok(Some(KeyRejection::Unusable("does not belong to this repository")));
     };
     let signer = keyring.verified_certificate();
-    if !EnrolledKeys::load(repository)?.has(&signer.public_key, signer.role, &signer.label) {
+    if !EnrolledKeys::load(repository)?.is_enrolled(&signer.public_key, signer.role, &signer.label) {
         return Ok(Some(KeyRejection::Unusable("was removed")));
     }
     let is_trusted =
         is_trusted_signer(signer, host, repository.keyring().verified_certificate().group.as_ref());
-    Ok((!is_trusted).then(|| KeyRejection::OtherHost { theirs: signer.host.clone(), own: host.to_owned() }))
+    Ok((!is_trusted)
+        .then(|| KeyRejection::OtherHost { key_host: signer.host.clone(), backup_host: host.to_owned() }))
 }
 
 /// Reads WAL files, and rejects those of untrusted authors.
@@ -111,24 +112,32 @@ impl<'a> WalReader<'a> {
     }
 
     /// Records the damage for `status` and the archiver. If that fails, the next `check --read-data` records it.
-    fn record_damage(&self, key: &str, what: &str) {
-        let known =
-            KnownDamage { log: [(key.to_owned(), what.to_owned())].into(), ..damage::load(self.repository) };
-        let _ =
-            damage::save(self.repository, &KnownDamage::default(), &known, &host_name(), SystemClock.now());
+    fn record_damage(&self, key: &str, reason: &str) {
+        let known_damage = KnownDamage {
+            log: [(key.to_owned(), reason.to_owned())].into(),
+            ..damage::load(self.repository)
+        };
+        let _ = damage::save(
+            self.repository,
+            &KnownDamage::default(),
+            &known_damage,
+            &host_name(),
+            SystemClock.now(),
+        );
     }
 
     fn rejection_reason(&self, signer: &Certificate, stored: &WalObject) -> Option<String> {
-        if !self.enrolled_keys.as_ref()?.has(&signer.public_key, signer.role, &signer.label) {
+        if !self.enrolled_keys.as_ref()?.is_enrolled(&signer.public_key, signer.role, &signer.label) {
             return Some("whose key was removed".into());
         }
         let base = self.base?;
         let group = base.signer.as_ref().and_then(|signer| signer.group.as_ref());
-        let own = base
+        let matching_dumps = base
             .attachments
             .iter()
-            .filter(|dump| dump.details.get(SYSTEM) == Some(&stored.system.to_string()));
-        let mut hosts = own.filter_map(|dump| dump.details.get(ARCHIVER)).chain([&base.host]);
+            .filter(|dump| dump.details.get(SYSTEM_ID_KEY) == Some(&stored.system_id.to_string()));
+        let mut hosts =
+            matching_dumps.filter_map(|dump| dump.details.get(ARCHIVER_HOST_KEY)).chain([&base.host]);
         (!hosts.any(|host| is_trusted_signer(signer, host, group)))
             .then(|| format!("whose key belongs neither to {} nor to its group", base.host))
     }

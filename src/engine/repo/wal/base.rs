@@ -15,15 +15,15 @@ use crate::repo::wal::name::{Lsn, from_micros};
 
 /// Details of the attachment: the cluster; the end of the backup by the server's clock, in microseconds since
 /// 1970; and how far back recoveries shall reach, in seconds.
-pub const SYSTEM: &str = "system_identifier";
-pub const FINISHED: &str = "finished_micros";
-pub const WINDOW: &str = "point_in_time_seconds";
+pub const SYSTEM_ID_KEY: &str = "system_identifier";
+pub const FINISHED_KEY: &str = "finished_micros";
+pub const WINDOW_KEY: &str = "point_in_time_seconds";
 /// Present if another server has written the archived WAL at the backup's position.
-pub const WAL_IS_FOREIGN: &str = "log_is_foreign";
+pub const WAL_IS_FOREIGN_KEY: &str = "log_is_foreign";
 /// The host whose key the server archives with, if the backup was made from another machine.
-pub const ARCHIVER: &str = "archiver_host";
+pub const ARCHIVER_HOST_KEY: &str = "archiver_host";
 /// The data directory, as the machine that made the backup sees it.
-pub const DIRECTORY: &str = "data_directory";
+pub const DATA_DIRECTORY_KEY: &str = "data_directory";
 
 /// The position of a base backup in the WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,8 +48,8 @@ pub struct BackupSpan {
 
 impl BackupSpan {
     /// `None` unless `attachment` is a complete base backup with a known position. Earlier releases did not record when
-    /// it finished; `stored` is used instead.
-    pub fn of(attachment: &Attachment, stored: Timestamp) -> Option<Self> {
+    /// it finished; `stored_at` is used instead.
+    pub fn of(attachment: &Attachment, stored_at: Timestamp) -> Option<Self> {
         if !attachment.engine().is_some_and(DatabaseEngine::is_base_backup) || attachment.fault.is_some() {
             return None;
         }
@@ -57,13 +57,13 @@ impl BackupSpan {
         let (start, end) = range.split_once(" to ")?;
         let detail = |name: &str| attachment.details.get(name);
         Some(Self {
-            system: detail(SYSTEM)?.parse().ok()?,
+            system: detail(SYSTEM_ID_KEY)?.parse().ok()?,
             timeline: timeline.parse().ok()?,
             start: start.parse().ok()?,
             end: end.parse().ok()?,
-            finished: detail(FINISHED).and_then(|it| it.parse().ok()).map_or(stored, from_micros),
-            window: detail(WINDOW).and_then(|it| it.parse().ok()).map(Duration::from_secs),
-            is_apart: detail(WAL_IS_FOREIGN).is_some(),
+            finished: detail(FINISHED_KEY).and_then(|it| it.parse().ok()).map_or(stored_at, from_micros),
+            window: detail(WINDOW_KEY).and_then(|it| it.parse().ok()).map(Duration::from_secs),
+            is_apart: detail(WAL_IS_FOREIGN_KEY).is_some(),
             circle: [0; 16],
             job: [0; 16],
         })
@@ -93,7 +93,7 @@ impl Deref for BaseBackup<'_> {
 
 impl<'a> BaseBackup<'a> {
     pub fn of(snapshot: &'a Snapshot, attachment: &'a Attachment) -> Option<Self> {
-        let circle = match snapshot.signer.as_ref().map(|signer| (signer.role, &signer.group)) {
+        let trust_group = match snapshot.signer.as_ref().map(|signer| (signer.role, &signer.group)) {
             Some((Role::Maintainer | Role::Restorer, _)) => String::new(),
             Some((_, Some(group))) => format!("group {group}"),
             _ => format!("host {}", snapshot.host),
@@ -101,18 +101,20 @@ impl<'a> BaseBackup<'a> {
         let digest = |text: String| blake3::hash(text.as_bytes()).as_bytes().as_chunks::<16>().0[0];
         let job = digest(format!("{:?}", (&snapshot.host, &snapshot.job, &attachment.name)));
         let span =
-            BackupSpan { circle: digest(circle), job, ..BackupSpan::of(attachment, snapshot.finished)? };
+            BackupSpan { circle: digest(trust_group), job, ..BackupSpan::of(attachment, snapshot.finished)? };
         Some(Self { snapshot, attachment, span })
     }
 
     pub fn directory(&self) -> Option<&'a Path> {
-        self.attachment.details.get(DIRECTORY).map(Path::new)
+        self.attachment.details.get(DATA_DIRECTORY_KEY).map(Path::new)
     }
 
     /// The base backups in `snapshots`, oldest first.
     pub fn all(snapshots: impl IntoIterator<Item = &'a Snapshot>) -> Vec<Self> {
-        let of = |one: &'a Snapshot| one.attachments.iter().filter_map(move |dump| Self::of(one, dump));
-        let mut all: Vec<Self> = snapshots.into_iter().flat_map(of).collect();
+        let bases_of = |snapshot: &'a Snapshot| {
+            snapshot.attachments.iter().filter_map(move |dump| Self::of(snapshot, dump))
+        };
+        let mut all: Vec<Self> = snapshots.into_iter().flat_map(bases_of).collect();
         all.sort_by_key(|base| base.finished);
         all
     }
@@ -120,12 +122,12 @@ impl<'a> BaseBackup<'a> {
 
 /// Substrings of the omission messages that concern the backup's own files. Stored backups have no other record of
 /// these.
-pub const DAMAGED: &str = "the server's own files are damaged";
-pub const LEFT_OUT: &str = "is left out: it leads to nothing that the server owns";
+pub const DAMAGED_MESSAGE: &str = "the server's own files are damaged";
+pub const SKIPPED_MESSAGE: &str = "is left out: it leads to nothing that the server owns";
 
 /// The problem, if any, that was found in the files of the base backup `attachment` when it was taken.
 pub fn known_fault(attachment: &Attachment) -> Option<&String> {
-    attachment.omissions.iter().find(|text| text.contains(DAMAGED) || text.contains(LEFT_OUT))
+    attachment.omissions.iter().find(|text| text.contains(DAMAGED_MESSAGE) || text.contains(SKIPPED_MESSAGE))
 }
 
 pub fn spans(bases: &[BaseBackup<'_>]) -> Vec<BackupSpan> {
@@ -134,5 +136,6 @@ pub fn spans(bases: &[BaseBackup<'_>]) -> Vec<BackupSpan> {
 
 /// True if the job that made `attachment` requires point-in-time recovery.
 pub fn has_window(attachment: &Attachment) -> bool {
-    attachment.engine().is_some_and(DatabaseEngine::is_base_backup) && attachment.details.contains_key(WINDOW)
+    attachment.engine().is_some_and(DatabaseEngine::is_base_backup)
+        && attachment.details.contains_key(WINDOW_KEY)
 }

@@ -9,18 +9,18 @@ use crate::repo::wal::name::Lsn;
 
 /// Only the first sector is written atomically, so all fields are within it.
 const FIELDS_MAX_BYTES: usize = 512;
-const FLOAT_TEST: f64 = 1_234_567.0;
+const FLOAT_FORMAT_VALUE: f64 = 1_234_567.0;
 
 pub(super) fn crc32c(bytes: &[u8]) -> u32 {
     checksum(CrcAlgorithm::Crc32Iscsi, bytes) as u32
 }
 
-pub(super) fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
-    bytes.get(at..at + N)?.try_into().ok()
+pub(super) fn field<const N: usize>(bytes: &[u8], offset: usize) -> Option<[u8; N]> {
+    bytes.get(offset..offset + N)?.try_into().ok()
 }
 
-fn number(bytes: &[u8], at: usize) -> Option<u32> {
-    field(bytes, at).map(u32::from_le_bytes)
+fn read_u32(bytes: &[u8], offset: usize) -> Option<u32> {
+    field(bytes, offset).map(u32::from_le_bytes)
 }
 
 /// The settings that a server writes to its WAL whenever they change, because a replay depends on them.
@@ -44,11 +44,15 @@ impl ServerLimits {
         Self::at(data, 0, [20, 24, 25])
     }
 
-    /// `counts` is where the five numbers begin; the others are the offsets of the level and the two switches.
-    fn at(bytes: &[u8], counts: usize, [level, hints, times]: [usize; 3]) -> Option<Self> {
-        let count = |index: usize| number(bytes, counts + 4 * index);
-        let switch = |at: usize| bytes.get(at).copied().map(u32::from);
-        let level = number(bytes, level)?;
+    /// `counts_offset` is where the five numbers begin; the others are the offsets of the level and the two switches.
+    fn at(
+        bytes: &[u8],
+        counts_offset: usize,
+        [level_offset, hints_offset, timestamps_offset]: [usize; 3],
+    ) -> Option<Self> {
+        let count = |index: usize| read_u32(bytes, counts_offset + 4 * index);
+        let flag = |at: usize| bytes.get(at).copied().map(u32::from);
+        let level = read_u32(bytes, level_offset)?;
         Some(Self([
             count(0)?,
             count(1)?,
@@ -56,8 +60,8 @@ impl ServerLimits {
             count(3)?,
             count(4)?,
             level,
-            switch(hints)?,
-            switch(times)?,
+            flag(hints_offset)?,
+            flag(timestamps_offset)?,
         ]))
     }
 
@@ -105,16 +109,22 @@ impl ControlFile {
     /// `None` unless the checksum is valid, which it is not while the server is writing the file.
     pub fn of(bytes: &[u8]) -> Option<Self> {
         let bytes = bytes.get(..FIELDS_MAX_BYTES)?;
-        let test = (136..FIELDS_MAX_BYTES)
+        let float_offset = (136..FIELDS_MAX_BYTES)
             .step_by(8)
-            .find(|at| field(bytes, *at) == Some(FLOAT_TEST.to_le_bytes()))?;
-        (test..FIELDS_MAX_BYTES).step_by(4).find(|at| number(bytes, *at) == Some(crc32c(&bytes[..*at])))?;
+            .find(|at| field(bytes, *at) == Some(FLOAT_FORMAT_VALUE.to_le_bytes()))?;
+        (float_offset..FIELDS_MAX_BYTES)
+            .step_by(4)
+            .find(|at| read_u32(bytes, *at) == Some(crc32c(&bytes[..*at])))?;
         Some(Self {
             system: u64::from_le_bytes(field(bytes, 0)?),
-            catalog_version: number(bytes, 12)?,
+            catalog_version: read_u32(bytes, 12)?,
             checkpoint: Lsn(u64::from_le_bytes(field(bytes, 32)?)),
-            timeline: number(bytes, 48)?,
-            limits: ServerLimits::at(bytes, test - 28, [test - 36, test - 32, test - 8])?,
+            timeline: read_u32(bytes, 48)?,
+            limits: ServerLimits::at(
+                bytes,
+                float_offset - 28,
+                [float_offset - 36, float_offset - 32, float_offset - 8],
+            )?,
         })
     }
 }

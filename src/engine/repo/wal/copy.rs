@@ -11,11 +11,11 @@ use crate::repo::wal::archive::{WalArchive, WalGapKind};
 use crate::repo::wal::authors::WalReader;
 use crate::repo::wal::base::{BaseBackup, spans};
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::name::{WalObject, folder_of};
+use crate::repo::wal::name::{WalObject, key_prefix};
 use crate::repo::wal::object::PlainWalFile;
 use crate::repo::wal::stream::read_ahead_count;
 use crate::repo::wal::upload::{PushStats, WalUploader};
-use crate::repo::wal::window::{coverage, expired};
+use crate::repo::wal::window::{coverage, expired_files};
 use crate::sys::parallel;
 
 /// What a WAL copy has done, or would do.
@@ -35,28 +35,29 @@ pub fn copy(
     now: Timestamp,
     interrupt: &Interrupt,
 ) -> Result<WalCopyReport, WalError> {
-    let (known, source) = (source.damage(), source.repository());
-    let (bases, mut copied) = (BaseBackup::all(snapshots), WalCopyReport::default());
+    let (known_damage, source) = (source.damage(), source.repository());
+    let (bases, mut report) = (BaseBackup::all(snapshots), WalCopyReport::default());
     for system in bases.iter().map(|base| base.system).collect::<BTreeSet<u64>>() {
         let spans = spans(&bases);
-        let log = WalArchive::load(source, system)?.validated(source)?.with_timelines_of(&spans);
-        let there = WalArchive::load(target, system)?.validated(target)?;
-        let gaps = coverage(&log, &spans, now).gaps.into_iter().map(|(gap, _)| gap);
-        let finding = |name: &str| format!("wal-gap {}{name}", folder_of(system, name));
-        let is_accepted = |name: &str| known.has_accepted(&finding(name), &BTreeSet::new());
+        let source_archive = WalArchive::load(source, system)?.validated(source)?.with_timelines_of(&spans);
+        let target_archive = WalArchive::load(target, system)?.validated(target)?;
+        let gaps = coverage(&source_archive, &spans, now).gaps.into_iter().map(|(gap, _)| gap);
+        let finding = |name: &str| format!("wal-gap {}{name}", key_prefix(system, name));
+        let is_accepted = |name: &str| known_damage.has_accepted(&finding(name), &BTreeSet::new());
         let gaps = gaps.filter(|gap| gap.is_settled(now) && gap.kind == WalGapKind::Missing);
-        let gaps = gaps.filter(|gap| !there.has(&gap.name) && !is_accepted(&gap.name));
-        copied.failures.extend(gaps.map(|gap| WalError::Gap { name: gap.name, reach: String::new() }));
-        let intact = there.files.iter().filter(|(stored, _)| there.is_intact(stored));
-        let skipped = intact.chain(expired(&log, &spans, now));
+        let gaps = gaps.filter(|gap| !target_archive.has(&gap.name) && !is_accepted(&gap.name));
+        report.failures.extend(gaps.map(|gap| WalError::Gap { name: gap.name, reach: String::new() }));
+        let intact = target_archive.files.iter().filter(|(stored, _)| target_archive.is_intact(stored));
+        let skipped = intact.chain(expired_files(&source_archive, &spans, now));
         let skipped: BTreeSet<&str> = skipped.map(|(stored, _)| stored.name.as_str()).collect();
-        let is_wanted =
-            |one: &WalObject| !skipped.contains(one.name.as_str()) && log.file(&one.name) == Some(one);
-        let wanted = log.files.iter().filter(|(stored, _)| is_wanted(stored));
-        let known = WalUploader { files: there.files.clone(), keyring: target.keyring().clone() };
+        let is_wanted = |one: &WalObject| {
+            !skipped.contains(one.name.as_str()) && source_archive.file(&one.name) == Some(one)
+        };
+        let wanted = source_archive.files.iter().filter(|(stored, _)| is_wanted(stored));
+        let uploader = WalUploader { files: target_archive.files.clone(), keyring: target.keyring().clone() };
         if is_dry_run {
-            let each = wanted.map(|(_, meta)| PushStats { files: 1, stored_bytes: meta.size });
-            copied.pushed = each.fold(copied.pushed, PushStats::plus);
+            let file_stats = wanted.map(|(_, meta)| PushStats { file_count: 1, stored_bytes: meta.size });
+            report.pushed = file_stats.fold(report.pushed, PushStats::plus);
             continue;
         }
         let wanted: Vec<&WalObject> = wanted.map(|(stored, _)| stored).collect();
@@ -67,7 +68,7 @@ pub fn copy(
             if interrupt.is_set() {
                 return Err(WalError::Interrupted);
             }
-            if log.conflicts.contains(&stored.name) {
+            if source_archive.conflicts.contains(&stored.name) {
                 return Ok(Err(WalError::Conflict { system, name: stored.name.clone() }));
             }
             let contents = match reader.read(stored) {
@@ -77,14 +78,14 @@ pub fn copy(
                 contents => contents?,
             };
             let plain = PlainWalFile::new(target.keyring(), &stored.name, contents, || Ok(system))?;
-            known.add(target, &plain, None).map(Ok)
+            uploader.add(target, &plain, None).map(Ok)
         })?;
         for result in results {
             match result {
-                Ok(pushed) => copied.pushed = copied.pushed.plus(pushed),
-                Err(error) => copied.failures.push(error),
+                Ok(pushed) => report.pushed = report.pushed.plus(pushed),
+                Err(error) => report.failures.push(error),
             }
         }
     }
-    Ok(copied)
+    Ok(report)
 }

@@ -47,7 +47,7 @@ pub enum WalError {
     #[error(
         "this key was removed from the repository; `lifeboat wal setup --apply` gives the server a new one"
     )]
-    Removed,
+    KeyRemoved,
     /// The WAL ends before the target.
     #[error("{0}")]
     TargetBeyondEnd(String),
@@ -58,19 +58,23 @@ pub enum WalError {
     #[error("{0}")]
     UnresolvedTarget(String),
     #[error(
-        "the tablespace that was created at {at} would be written to the original tablespace's directory; recover with \
-         `--at {at}`, or into the original data directory"
+        "the tablespace that was created at {position} would be written to the original tablespace's directory; recover with \
+         `--at {position}`, or into the original data directory"
     )]
-    Tablespace { at: String },
+    Tablespace { position: String },
     #[error("interrupted")]
     Interrupted,
 }
 
 impl WalError {
     /// The segment `name`, which begins at `start`, is damaged in the object `key`.
-    pub(crate) fn of_segment(key: String, what: &str, name: &str, start: Lsn) -> Self {
-        let hint = format!("if a server still has the file, `lifeboat wal push DIR/pg_wal/{name}` repairs it");
-        WalError::Damaged { key, what: format!("{what}; `--at {start}` recovers up to this segment; {hint}") }
+    pub(crate) fn of_segment(key: String, reason: &str, name: &str, start: Lsn) -> Self {
+        let hint =
+            format!("if a server still has the file, `lifeboat wal push DIR/pg_wal/{name}` repairs it");
+        WalError::Damaged {
+            key,
+            what: format!("{reason}; `--at {start}` recovers up to this segment; {hint}"),
+        }
     }
     pub fn kind(&self) -> ErrorKind {
         match self {
@@ -80,7 +84,7 @@ impl WalError {
             WalError::Slot(error) => error.kind(),
             WalError::Epoch(error) => error.kind(),
             WalError::Damaged { .. } | WalError::Gap { .. } | WalError::Minimal { .. } => ErrorKind::Damage,
-            WalError::Removed => ErrorKind::Key,
+            WalError::KeyRemoved => ErrorKind::Key,
             WalError::Interrupted => ErrorKind::Interrupted,
             WalError::NotWalFile { .. }
             | WalError::Untrusted { .. }

@@ -12,70 +12,83 @@ use crate::repo::wal::target::format_exact;
 /// Another timeline that `latest` does not follow.
 #[derive(Clone, Debug)]
 pub(crate) struct RivalTimeline<'a> {
-    pub line: &'a TimelinePath,
+    pub timeline: &'a TimelinePath,
     /// Its last transaction in a segment after the fork. A transaction in the fork's segment may belong to both timelines.
-    pub last: Option<Timestamp>,
+    pub last_commit: Option<Timestamp>,
     /// True if it may be the one that is meant.
     pub is_candidate: bool,
 }
 
 /// The timeline that was written last, going by its commits and its `bases`. Ties go to the highest timeline.
-pub fn newest<'a>(log: &'a WalArchive, bases: &[BackupSpan]) -> Option<&'a TimelinePath> {
-    log.timelines.iter().max_by_key(|line| {
-        let on_line = bases.iter().filter(|base| line.can_start_from(base)).map(|base| base.finished);
-        (on_line.chain(log.last_commit(line)).max(), line.timeline)
+pub fn newest<'a>(archive: &'a WalArchive, bases: &[BackupSpan]) -> Option<&'a TimelinePath> {
+    archive.timelines.iter().max_by_key(|line| {
+        let finish_times = bases.iter().filter(|base| line.can_start_from(base)).map(|base| base.finished);
+        (finish_times.chain(archive.last_commit(line)).max(), line.timeline)
     })
 }
 
 /// The timelines to mention to a user who recovers `chosen`.
 pub(crate) fn rivals<'a>(
-    log: &'a WalArchive,
+    archive: &'a WalArchive,
     chosen: &TimelinePath,
     bases: &[BackupSpan],
 ) -> Vec<RivalTimeline<'a>> {
-    let rival = |line: &'a TimelinePath| {
-        let fork = chosen.fork(line)?.0 >> log.size_bits;
-        let commits = |line: &TimelinePath, from: u64| -> Vec<Timestamp> {
-            let along =
-                log.segments_on(line, from).into_iter().filter(|(_, stored, _)| log.is_intact(stored));
-            along.filter_map(|(_, stored, _)| stored.last_commit()).collect()
+    let rival = |timeline: &'a TimelinePath| {
+        let fork = chosen.fork_point(timeline)?.0 >> archive.size_bits;
+        let commits = |path: &TimelinePath, from: u64| -> Vec<Timestamp> {
+            let segments = archive
+                .segments_on(path, from)
+                .into_iter()
+                .filter(|(_, stored, _)| archive.is_intact(stored));
+            segments.filter_map(|(_, stored, _)| stored.last_commit()).collect()
         };
-        let last = commits(line, fork).into_iter().max();
-        let is_own = |base: &&BackupSpan| chosen.can_start_from(base) && !line.can_start_from(base);
-        let is_settled = bases.iter().filter(is_own).any(|base| Some(base.finished) > last);
-        if line.timeline > chosen.timeline {
-            return Some(RivalTimeline { line, last, is_candidate: last.is_some() && !is_settled });
+        let last_commit = commits(timeline, fork).into_iter().max();
+        let is_only_on_chosen =
+            |base: &&BackupSpan| chosen.can_start_from(base) && !timeline.can_start_from(base);
+        let is_settled = bases.iter().filter(is_only_on_chosen).any(|base| Some(base.finished) > last_commit);
+        if timeline.timeline > chosen.timeline {
+            return Some(RivalTimeline {
+                timeline,
+                last_commit,
+                is_candidate: last_commit.is_some() && !is_settled,
+            });
         }
-        let shared = log.segment(chosen, fork).and_then(|stored| stored.last_commit());
-        let has_more = !commits(line, fork + 1).is_empty() || last > shared;
-        let has_outlived = commits(chosen, fork + 1).first().is_some_and(|first| last > Some(*first));
-        (has_more && !is_settled).then_some(RivalTimeline { line, last, is_candidate: has_outlived })
+        let shared_commit = archive.segment(chosen, fork).and_then(|stored| stored.last_commit());
+        let has_more = !commits(timeline, fork + 1).is_empty() || last_commit > shared_commit;
+        let has_outlived = commits(chosen, fork + 1).first().is_some_and(|first| last_commit > Some(*first));
+        (has_more && !is_settled).then_some(RivalTimeline {
+            timeline,
+            last_commit,
+            is_candidate: has_outlived,
+        })
     };
-    log.timelines.iter().filter(|line| *line != chosen).filter_map(rival).collect()
+    archive.timelines.iter().filter(|line| *line != chosen).filter_map(rival).collect()
 }
 
 impl RivalTimeline<'_> {
     /// Why `latest` is ambiguous.
-    pub(crate) fn ambiguity_message(&self, log: &WalArchive, chosen: &TimelinePath) -> String {
+    pub(crate) fn ambiguity_message(&self, archive: &WalArchive, chosen: &TimelinePath) -> String {
         let until = |last: Option<Timestamp>| {
             last.map(|last| format!(" (until {})", format_exact(last))).unwrap_or_default()
         };
-        let (own, other) = (chosen.timeline, self.line.timeline);
+        let (chosen_id, rival_id) = (chosen.timeline, self.timeline.timeline);
         format!(
-            "timeline {own}{} and timeline {other}{} each have transactions that the other lacks, as when a \
-             primary comes back after a failover; choose with `--timeline {own}` or `--timeline {other}`",
-            until(log.last_commit(chosen)),
-            until(self.last)
+            "timeline {chosen_id}{} and timeline {rival_id}{} each have transactions that the other lacks, as when a \
+             primary comes back after a failover; choose with `--timeline {chosen_id}` or `--timeline {rival_id}`",
+            until(archive.last_commit(chosen)),
+            until(self.last_commit)
         )
     }
 
     /// A note that a recovery of `chosen` omits this timeline.
-    pub(crate) fn remark(&self, chosen: &TimelinePath) -> String {
-        let (own, other) = (chosen.timeline, self.line.timeline);
+    pub(crate) fn omission_note(&self, chosen: &TimelinePath) -> String {
+        let (chosen_id, rival_id) = (chosen.timeline, self.timeline.timeline);
         let until = self
-            .last
+            .last_commit
             .map(|last| format!(", with transactions until {}", format_exact(last)))
             .unwrap_or_default();
-        format!("recovery follows timeline {own}; the WAL also has timeline {other}{until}: use `--timeline {other}` for it")
+        format!(
+            "recovery follows timeline {chosen_id}; the WAL also has timeline {rival_id}{until}: use `--timeline {rival_id}` for it"
+        )
     }
 }

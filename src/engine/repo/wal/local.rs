@@ -7,14 +7,14 @@ use std::path::Path;
 use crate::base::time::Timestamp;
 use crate::repo::wal::control::ControlFile;
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::name::{Lsn, SIZE_BITS, WalFile, segment_name};
+use crate::repo::wal::name::{Lsn, SIZE_BITS_RANGE, WalFile, segment_name};
 use crate::repo::wal::records::{WalSegmentHeader, summarise};
 use crate::sys::error::SysError;
 use crate::sys::file::read_bounded;
 
-/// The system identifier of the cluster in the directory `data`.
-pub fn system_of(data: &Path) -> Result<u64, WalError> {
-    let (path, mut bytes) = (data.join("global/pg_control"), [0; 8]);
+/// The system identifier of the cluster in the directory `data_dir`.
+pub fn system_id_of(data_dir: &Path) -> Result<u64, WalError> {
+    let (path, mut bytes) = (data_dir.join("global/pg_control"), [0; 8]);
     let read = fs::File::open(&path).and_then(|mut file| file.read_exact(&mut bytes));
     read.map_err(|error| SysError::at("read", &path, error))?;
     Ok(u64::from_le_bytes(bytes))
@@ -35,7 +35,7 @@ fn size_bits(path: &Path, system: u64) -> Option<u32> {
     let (mut file, mut start) = (fs::File::open(path).ok()?, [0; 32]);
     file.read_exact(&mut start).ok()?;
     let bits = file.metadata().ok()?.len().trailing_zeros();
-    (start[24..] == system.to_le_bytes() && SIZE_BITS.contains(&bits)).then_some(bits)
+    (start[24..] == system.to_le_bytes() && SIZE_BITS_RANGE.contains(&bits)).then_some(bits)
 }
 
 /// The segments of `system` in the WAL directory `dir`, of `timeline` or a later one and from the position `from` on,
@@ -47,9 +47,9 @@ pub fn segments_with_status(
     statuses: &[&str],
 ) -> Vec<String> {
     let is_wanted = |name: &String| {
-        let Some(WalFile::Segment(place)) = WalFile::parse(name) else { return false };
+        let Some(WalFile::Segment(segment_id)) = WalFile::parse(name) else { return false };
         size_bits(&dir.join(name), system)
-            .is_some_and(|bits| place.timeline >= timeline && place.number(bits) >= from.0 >> bits)
+            .is_some_and(|bits| segment_id.timeline >= timeline && segment_id.number(bits) >= from.0 >> bits)
     };
     let name_of = |entry: fs::DirEntry| {
         let name = entry.file_name().into_string().ok()?;
@@ -61,16 +61,21 @@ pub fn segments_with_status(
     names
 }
 
-/// The segment before the last checkpoint of the cluster in `data`, if that follows `from` on `timeline` and does not
+/// The segment before the last checkpoint of the cluster in `data_dir`, if that follows `from` on `timeline` and does not
 /// wait to be archived. The server may have removed it long ago, with its status file.
-pub fn segment_before_checkpoint(data: &Path, system: u64, (timeline, from): (u32, Lsn)) -> Option<String> {
-    let control = ControlFile::of(&read_bounded(&data.join("global/pg_control"), 64 << 10).ok()?)?;
-    let dir = data.join("pg_wal");
-    let name_at = |bits: u32, back: u64| {
-        segment_name(timeline, (control.checkpoint.0 >> bits).saturating_sub(back), bits)
+pub fn segment_before_checkpoint(
+    data_dir: &Path,
+    system: u64,
+    (timeline, from): (u32, Lsn),
+) -> Option<String> {
+    let control = ControlFile::of(&read_bounded(&data_dir.join("global/pg_control"), 64 << 10).ok()?)?;
+    let dir = data_dir.join("pg_wal");
+    let name_at = |bits: u32, segments_back: u64| {
+        segment_name(timeline, (control.checkpoint.0 >> bits).saturating_sub(segments_back), bits)
     };
-    let bits =
-        SIZE_BITS.into_iter().find(|bits| size_bits(&dir.join(name_at(*bits, 0)), system) == Some(*bits))?;
+    let bits = SIZE_BITS_RANGE
+        .into_iter()
+        .find(|bits| size_bits(&dir.join(name_at(*bits, 0)), system) == Some(*bits))?;
     let (name, is_later) = (name_at(bits, 1), control.checkpoint.0 >> bits > from.0 >> bits);
     let is_waiting = dir.join(format!("archive_status/{name}.ready")).exists();
     (control.timeline == timeline && is_later && !is_waiting).then_some(name)
@@ -83,7 +88,7 @@ pub fn unfinished_commits(
     system: u64,
     (timeline, from): (u32, Lsn),
 ) -> Option<(String, Timestamp)> {
-    SIZE_BITS.into_iter().find_map(|bits| {
+    SIZE_BITS_RANGE.into_iter().find_map(|bits| {
         let name = segment_name(timeline, from.0.div_ceil(1 << bits), bits);
         size_bits(&dir.join(&name), system).filter(|own| *own == bits)?;
         let segment = read_bounded(&dir.join(&name), 1 << bits).ok()?;

@@ -39,32 +39,34 @@ pub struct StopPoint {
     /// The beginning of the last record to replay; `None` to stop as soon as the base backup is consistent.
     pub record: Option<Lsn>,
     /// The last transaction that is replayed; `None` if the WAL has none after the base backup.
-    pub last: Option<WalCommit>,
-    pub segments: u64,
+    pub last_commit: Option<WalCommit>,
+    pub segment_count: u64,
     /// Notes about other targets in the WAL that the user may have meant.
-    pub remarks: Vec<String>,
+    pub notes: Vec<String>,
     /// The latest time that the recovered server has seen.
-    moment: Timestamp,
+    reached_time: Timestamp,
 }
 
 impl StopPoint {
     /// What the recovery reaches, in words that follow "to".
     pub fn describe(&self) -> String {
-        let place = format!("{} on timeline {}", self.range.to, self.range.timeline);
-        match self.last {
+        let position = format!("{} on timeline {}", self.range.to, self.range.timeline);
+        match self.last_commit {
             Some(WalCommit { xid: 0, time, .. }) => {
-                format!("the transaction of {} ({place})", format_exact(time))
+                format!("the transaction of {} ({position})", format_exact(time))
             }
             Some(WalCommit { xid, time, .. }) => {
-                format!("transaction {xid} of {} ({place})", format_exact(time))
+                format!("transaction {xid} of {} ({position})", format_exact(time))
             }
-            None => format!("the state of the base backup, of {} ({place})", format_exact(self.moment)),
+            None => {
+                format!("the state of the base backup, of {} ({position})", format_exact(self.reached_time))
+            }
         }
     }
 }
 
 pub struct TargetSearch<'a, 'b> {
-    pub log: &'a WalArchive,
+    pub archive: &'a WalArchive,
     pub reader: &'a WalReader<'a>,
     /// The base backups to choose from, oldest first.
     pub bases: &'a [BaseBackup<'b>],
@@ -78,16 +80,17 @@ type TargetResult<'b> = Result<(BaseBackup<'b>, StopPoint), WalError>;
 impl<'b> TargetSearch<'_, 'b> {
     /// Finds `target` on `timeline`, or else on the timeline that was in use then.
     pub fn find(&self, target: &RecoveryTarget, timeline: Option<u32>) -> TargetResult<'b> {
-        let all = self.log.timelines.iter();
-        let lines: Vec<&TimelinePath> =
+        let all = self.archive.timelines.iter();
+        let timelines: Vec<&TimelinePath> =
             all.filter(|line| timeline.is_none_or(|own| own == line.timeline)).collect();
         let newest = if timeline.is_some() {
-            lines.first().copied()
+            timelines.first().copied()
         } else {
-            latest::newest(self.log, &spans(self.bases))
+            latest::newest(self.archive, &spans(self.bases))
         };
         let Some(newest) = newest else {
-            let all: Vec<String> = self.log.timelines.iter().map(|line| line.timeline.to_string()).collect();
+            let all: Vec<String> =
+                self.archive.timelines.iter().map(|line| line.timeline.to_string()).collect();
             return Err(WalError::UnresolvedTarget(format!(
                 "the WAL has no such timeline; it has {}",
                 all.join(", ")
@@ -96,50 +99,51 @@ impl<'b> TargetSearch<'_, 'b> {
         match target {
             RecoveryTarget::Latest if timeline.is_some() => self.latest(newest),
             RecoveryTarget::Latest => {
-                let remarks = self.rival_remarks(newest)?;
-                self.latest(newest).map(|(base, stop)| (base, StopPoint { remarks, ..stop }))
+                let notes = self.rival_notes(newest)?;
+                self.latest(newest).map(|(base, stop)| (base, StopPoint { notes, ..stop }))
             }
-            RecoveryTarget::Time(time) => self.at_time(&lines, *time),
-            RecoveryTarget::Position(position) => {
-                self.at_position(self.line_of(&lines, *position)?.unwrap_or(newest), *position)
-            }
-            RecoveryTarget::RestorePoint(name) => self.at_point(&lines, name),
-            RecoveryTarget::Random => self.random(&lines),
+            RecoveryTarget::Time(time) => self.at_time(&timelines, *time),
+            RecoveryTarget::Position(position) => self
+                .at_position(self.timeline_containing(&timelines, *position)?.unwrap_or(newest), *position),
+            RecoveryTarget::RestorePoint(name) => self.at_restore_point(&timelines, name),
+            RecoveryTarget::Random => self.random(&timelines),
         }
     }
 
     /// Names the timelines beside `chosen`; fails if one of them may be the latest.
-    fn rival_remarks(&self, chosen: &TimelinePath) -> Result<Vec<String>, WalError> {
-        let mut remarks = Vec::new();
-        for mut rival in latest::rivals(self.log, chosen, &spans(self.bases)) {
-            let fork = chosen.fork(rival.line).unwrap_or_default();
-            let number = fork.0 >> self.log.size_bits;
+    fn rival_notes(&self, chosen: &TimelinePath) -> Result<Vec<String>, WalError> {
+        let mut notes = Vec::new();
+        for mut rival in latest::rivals(self.archive, chosen, &spans(self.bases)) {
+            let fork = chosen.fork_point(rival.timeline).unwrap_or_default();
+            let number = fork.0 >> self.archive.size_bits;
             // The key of the fork's segment does not show whether its commits precede or follow the fork.
-            if rival.is_candidate && self.log.last_commit_before(rival.line, number + 1) >= rival.last {
+            if rival.is_candidate
+                && self.archive.last_commit_before(rival.timeline, number + 1) >= rival.last_commit
+            {
                 rival.is_candidate = false;
-                self.scan(rival.line, number..=number, |record| {
+                self.scan(rival.timeline, number..=number, |record| {
                     rival.is_candidate |=
                         record.end > fork && matches!(record.kind, WalRecordKind::Commit { .. });
                 })?;
-                rival.last = rival.last.filter(|_| rival.is_candidate);
+                rival.last_commit = rival.last_commit.filter(|_| rival.is_candidate);
             }
             if rival.is_candidate {
-                return Err(WalError::UnresolvedTarget(rival.ambiguity_message(self.log, chosen)));
+                return Err(WalError::UnresolvedTarget(rival.ambiguity_message(self.archive, chosen)));
             }
-            remarks.push(rival.remark(chosen));
+            notes.push(rival.omission_note(chosen));
         }
-        Ok(remarks)
+        Ok(notes)
     }
 
-    /// The newest base backup on `line` that `fits`.
-    fn base(
+    /// The newest base backup on `timeline` that `predicate`.
+    fn newest_base(
         &self,
-        line: &TimelinePath,
-        fits: impl Fn(&BaseBackup<'b>) -> bool,
+        timeline: &TimelinePath,
+        predicate: impl Fn(&BaseBackup<'b>) -> bool,
     ) -> Result<BaseBackup<'b>, WalError> {
-        let mut on_line = self.bases.iter().filter(|base| line.can_start_from(base));
-        let oldest = on_line.clone().next();
-        let found = on_line.rfind(|base| fits(base));
+        let mut candidates = self.bases.iter().filter(|base| timeline.can_start_from(base));
+        let oldest = candidates.clone().next();
+        let found = candidates.rfind(|base| predicate(base));
         if let Some(base) = found.filter(|base| base.is_apart) {
             return Err(WalError::NoBase(format!(
                 "another server wrote the WAL at the position of the base backup in snapshot {}, so that backup can \
@@ -158,63 +162,64 @@ impl<'b> TargetSearch<'_, 'b> {
                 None => format!(
                     "timeline {} forked before the base backup, or from another timeline; use an older \
                      snapshot, or another --timeline",
-                    line.timeline
+                    timeline.timeline
                 ),
             })
         })
     }
 
     fn first_segment(&self, base: &BaseBackup<'_>) -> u64 {
-        base.end.segment_before(self.log.size_bits)
+        base.end.segment_before(self.archive.size_bits)
     }
 
-    fn latest(&self, line: &TimelinePath) -> TargetResult<'b> {
-        let base = self.base(line, |_| true)?;
-        self.ensure_end_not_lost(line, &base)?;
-        match self.log.segments_on(line, self.first_segment(&base)).last() {
-            Some((last, ..)) => self.at_position(line, Lsn((last + 1) << self.log.size_bits)),
-            None => Ok((base, self.stop(line, &base, None, None))),
+    fn latest(&self, timeline: &TimelinePath) -> TargetResult<'b> {
+        let base = self.newest_base(timeline, |_| true)?;
+        self.ensure_end_not_lost(timeline, &base)?;
+        match self.archive.segments_on(timeline, self.first_segment(&base)).last() {
+            Some((last, ..)) => self.at_position(timeline, Lsn((last + 1) << self.archive.size_bits)),
+            None => Ok((base, self.stop_point(timeline, &base, None, None))),
         }
     }
 
-    /// Fails if the last segments of `line` are lost, and `base` does not have them itself.
-    fn ensure_end_not_lost(&self, line: &TimelinePath, base: &BaseBackup<'b>) -> Result<(), WalError> {
-        let lost = self.log.lost_end(line).filter(|last| *last > self.first_segment(base));
+    /// Fails if the last segments of `timeline` are lost, and `base` does not have them itself.
+    fn ensure_end_not_lost(&self, timeline: &TimelinePath, base: &BaseBackup<'b>) -> Result<(), WalError> {
+        let lost = self.archive.lost_end(timeline).filter(|last| *last > self.first_segment(base));
         lost.map_or(Ok(()), |last| {
-            self.log.contiguous_segments(line, self.first_segment(base)..=last).map(drop)
+            self.archive.contiguous_segments(timeline, self.first_segment(base)..=last).map(drop)
         })
     }
 
-    fn random(&self, lines: &[&TimelinePath]) -> TargetResult<'b> {
-        let fitting = lines.iter().filter(|line| self.bases.iter().any(|base| line.can_start_from(base)));
-        let line = fitting.max_by_key(|line| self.log.last_commit(line)).unwrap_or(&lines[0]);
-        let base = self.base(line, |_| true)?;
-        self.ensure_end_not_lost(line, &base)?;
+    fn random(&self, timelines: &[&TimelinePath]) -> TargetResult<'b> {
+        let recoverable =
+            timelines.iter().filter(|line| self.bases.iter().any(|base| line.can_start_from(base)));
+        let timeline = recoverable.max_by_key(|line| self.archive.last_commit(line)).unwrap_or(&timelines[0]);
+        let base = self.newest_base(timeline, |_| true)?;
+        self.ensure_end_not_lost(timeline, &base)?;
         // A drill must not pass because its random target happens to be before a gap, or before damage.
-        if let Some((last, ..)) = self.log.segments_on(line, self.first_segment(&base)).last() {
-            let chain = self.log.contiguous_segments(line, self.first_segment(&base)..=*last)?;
+        if let Some((last, ..)) = self.archive.segments_on(timeline, self.first_segment(&base)).last() {
+            let chain = self.archive.contiguous_segments(timeline, self.first_segment(&base)..=*last)?;
             stream::read_in_order(self.reader, &chain, self.interrupt, |_, _| Ok(true))?;
         }
 
         let first = to_micros(base.finished);
-        let length = self.log.last_commit(line).map_or(0, to_micros).saturating_sub(first);
+        let length = self.archive.last_commit(timeline).map_or(0, to_micros).saturating_sub(first);
         if length <= 0 {
-            return self.latest(line);
+            return self.latest(timeline);
         }
         let offset = u64::from_le_bytes(random_bytes()) % length as u64;
-        self.at_time_on_timeline(line, from_micros(first + offset as i64))
+        self.at_time_on_timeline(timeline, from_micros(first + offset as i64))
     }
 
     /// The only timeline that has `position`, if any has.
-    fn line_of<'l>(
+    fn timeline_containing<'l>(
         &self,
-        lines: &[&'l TimelinePath],
+        timelines: &[&'l TimelinePath],
         position: Lsn,
     ) -> Result<Option<&'l TimelinePath>, WalError> {
-        let number = position.segment_before(self.log.size_bits);
-        let having = lines.iter().filter(|line| self.log.segment(line, number).is_some());
+        let number = position.segment_before(self.archive.size_bits);
+        let containing = timelines.iter().filter(|line| self.archive.segment(line, number).is_some());
         let writers: BTreeMap<u32, &TimelinePath> =
-            having.map(|line| (line.timeline_at(position), *line)).collect();
+            containing.map(|line| (line.timeline_at(position), *line)).collect();
         if writers.len() > 1 {
             let all: Vec<String> = writers.keys().map(u32::to_string).collect();
             let all = all.join(" and ");
@@ -225,62 +230,72 @@ impl<'b> TargetSearch<'_, 'b> {
         Ok(writers.into_values().next())
     }
 
-    fn at_position(&self, line: &TimelinePath, position: Lsn) -> TargetResult<'b> {
-        let base = self.base(line, |base| base.end <= position)?;
-        let last = position.segment_before(self.log.size_bits);
-        Ok((base, self.find_stop(line, &base, last, |record| Some(record.end > position))?.0))
+    fn at_position(&self, timeline: &TimelinePath, position: Lsn) -> TargetResult<'b> {
+        let base = self.newest_base(timeline, |base| base.end <= position)?;
+        let last = position.segment_before(self.archive.size_bits);
+        Ok((base, self.find_stop(timeline, &base, last, |record| Some(record.end > position))?.0))
     }
 
     /// After a recovery, several timelines have a state for one time. The one that was in use then has the
     /// latest transaction before it.
-    fn at_time(&self, lines: &[&TimelinePath], time: Timestamp) -> TargetResult<'b> {
+    fn at_time(&self, timelines: &[&TimelinePath], time: Timestamp) -> TargetResult<'b> {
         let (mut found, mut failed) = (Vec::new(), Vec::new());
-        for line in lines {
-            match self.at_time_on_timeline(line, time) {
-                Ok((base, stop)) => found.push((*line, base, stop)),
-                Err(error) => failed.push((line.timeline, error)),
+        for timeline_path in timelines {
+            match self.at_time_on_timeline(timeline_path, time) {
+                Ok((base, stop)) => found.push((*timeline_path, base, stop)),
+                Err(error) => failed.push((timeline_path.timeline, error)),
             }
         }
-        let is_plain = |error: &WalError| matches!(error, WalError::TargetBeyondEnd(_) | WalError::NoBase(_));
-        let Some((line, base, stop)) = found.into_iter().max_by_key(|(_, _, stop)| stop.moment) else {
-            let worst = failed.into_iter().map(|(_, error)| error).max_by_key(|error| !is_plain(error));
+        let is_out_of_range =
+            |error: &WalError| matches!(error, WalError::TargetBeyondEnd(_) | WalError::NoBase(_));
+        let Some((chosen, base, stop)) = found.into_iter().max_by_key(|(_, _, stop)| stop.reached_time)
+        else {
+            let worst =
+                failed.into_iter().map(|(_, error)| error).max_by_key(|error| !is_out_of_range(error));
             return Err(worst.unwrap_or_else(|| WalError::UnresolvedTarget("the WAL is empty".into())));
         };
         // An unreadable earlier timeline may cover the target time.
-        let hides = |(timeline, error): &(u32, WalError)| *timeline < line.timeline && !is_plain(error);
-        if let Some((_, error)) = failed.into_iter().find(hides) {
+        let may_hide_target =
+            |(timeline, error): &(u32, WalError)| *timeline < chosen.timeline && !is_out_of_range(error);
+        if let Some((_, error)) = failed.into_iter().find(may_hide_target) {
             return Err(error);
         }
-        let is_later = |last: Timestamp| stop.moment < last && last <= time;
+        let is_later = |last: Timestamp| stop.reached_time < last && last <= time;
         let has_more = |other: &&&TimelinePath| {
-            let is_apart = |number: u64, stored: &WalObject| self.log.segment(line, number) != Some(stored);
-            let mut along = self.log.segments_on(other, 0).into_iter();
-            along.any(|(number, one, _)| is_apart(number, one) && one.last_commit().is_some_and(is_later))
+            let diverges =
+                |number: u64, stored: &WalObject| self.archive.segment(chosen, number) != Some(stored);
+            let mut segments = self.archive.segments_on(other, 0).into_iter();
+            segments.any(|(number, one, _)| diverges(number, one) && one.last_commit().is_some_and(is_later))
         };
-        match lines.iter().find(has_more) {
+        match timelines.iter().find(has_more) {
             None => Ok((base, stop)),
             Some(other) => Err(WalError::UnresolvedTarget(format!(
                 "timeline {0} has transactions before that time that timeline {1} lacks, and none after that \
                  time; choose `--timeline {0} --at latest`, or `--timeline {1}`",
-                other.timeline, line.timeline
+                other.timeline, chosen.timeline
             ))),
         }
     }
 
-    fn at_time_on_timeline(&self, line: &TimelinePath, time: Timestamp) -> TargetResult<'b> {
-        let base = self.base(line, |base| base.finished <= time)?;
-        let along = self.log.segments_on(line, self.first_segment(&base));
-        let later =
-            along.iter().find(|(_, stored, _)| stored.last_commit() > Some(time)).map(|(number, ..)| *number);
+    fn at_time_on_timeline(&self, timeline: &TimelinePath, time: Timestamp) -> TargetResult<'b> {
+        let base = self.newest_base(timeline, |base| base.finished <= time)?;
+        let segments = self.archive.segments_on(timeline, self.first_segment(&base));
+        let later = segments
+            .iter()
+            .find(|(_, stored, _)| stored.last_commit() > Some(time))
+            .map(|(number, ..)| *number);
         let later_base = self
             .other_bases
             .iter()
-            .find(|one| line.can_start_from(one) && !one.is_apart && one.finished >= time);
-        let quiet = later_base
-            .map(|one| one.end.segment_before(self.log.size_bits).max(along.last().map_or(0, |last| last.0)));
-        let Some(last) = later.or(quiet) else {
-            let last =
-                self.log.last_commit(line).map(|last| format!("; its last transaction is at {}", format_exact(last)));
+            .find(|one| timeline.can_start_from(one) && !one.is_apart && one.finished >= time);
+        let last_by_later_base = later_base.map(|one| {
+            one.end.segment_before(self.archive.size_bits).max(segments.last().map_or(0, |last| last.0))
+        });
+        let Some(last) = later.or(last_by_later_base) else {
+            let last = self
+                .archive
+                .last_commit(timeline)
+                .map(|last| format!("; its last transaction is at {}", format_exact(last)));
             return Err(WalError::TargetBeyondEnd(format!(
                 "the WAL has no transaction after {}, so earlier ones may be missing too{}; `--at latest` replays all \
                  archived WAL. If the server is still running, archive a new transaction: `SELECT txid_current()`, and \
@@ -295,7 +310,7 @@ impl<'b> TargetSearch<'_, 'b> {
             }
             _ => None,
         };
-        match self.find_stop(line, &base, last, is_past)? {
+        match self.find_stop(timeline, &base, last, is_past)? {
             (stop, None) if later.is_none() => Ok((base, stop)),
             (stop, Some(next)) if next >= base.end => Ok((base, stop)),
             _ => Err(WalError::NoBase(format!(
@@ -307,20 +322,25 @@ impl<'b> TargetSearch<'_, 'b> {
         }
     }
 
-    fn at_point(&self, lines: &[&TimelinePath], wanted: &str) -> TargetResult<'b> {
+    fn at_restore_point(&self, timelines: &[&TimelinePath], point_name: &str) -> TargetResult<'b> {
         let (mut points, mut others, mut seen) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
-        for line in lines {
-            let along = self.log.segments_on(line, 0).into_iter();
+        for timeline_path in timelines {
+            let segments = self.archive.segments_on(timeline_path, 0).into_iter();
             for (number, stored, _) in
-                along.filter(|(_, one, _)| one.summary.is_some_and(|it| it.has_restore_point))
+                segments.filter(|(_, one, _)| one.summary.is_some_and(|it| it.has_restore_point))
             {
-                let next = self.log.segment(line, number + 1);
+                let next = self.archive.segment(timeline_path, number + 1);
                 if !seen.insert((&stored.key, next.map(|next| &next.key))) {
                     continue;
                 }
-                self.scan(line, number..=number + u64::from(next.is_some()), |record| match record.kind {
-                    WalRecordKind::RestorePoint { name, time } if name == wanted => {
-                        points.insert((record.end, line.timeline_at(record.end)), (*line, time));
+                self.scan(timeline_path, number..=number + u64::from(next.is_some()), |record| match record
+                    .kind
+                {
+                    WalRecordKind::RestorePoint { name, time } if name == point_name => {
+                        points.insert(
+                            (record.end, timeline_path.timeline_at(record.end)),
+                            (*timeline_path, time),
+                        );
                     }
                     // A name in another encoding than UTF-8 cannot be typed.
                     WalRecordKind::RestorePoint { name, .. }
@@ -337,16 +357,16 @@ impl<'b> TargetSearch<'_, 'b> {
         match points.into_iter().collect::<Vec<_>>()[..] {
             [((position, _), (line, _))] => self.at_position(line, position),
             [] => Err(WalError::UnresolvedTarget(format!(
-                "the WAL has no restore point {wanted:?}; it has {}",
+                "the WAL has no restore point {point_name:?}; it has {}",
                 if others.is_empty() { "none".into() } else { list(others.into_iter().collect()) }
             ))),
             ref several => {
-                let places = several.iter().map(|((position, timeline), (_, time))| {
+                let positions = several.iter().map(|((position, timeline), (_, time))| {
                     format!("`--at {position} --timeline {timeline}` ({})", format_exact(*time))
                 });
-                let places = list(places.collect());
+                let positions = list(positions.collect());
                 Err(WalError::UnresolvedTarget(format!(
-                    "several restore points are named {wanted:?}: choose {places}"
+                    "several restore points are named {point_name:?}: choose {positions}"
                 )))
             }
         }
@@ -360,25 +380,25 @@ impl<'b> TargetSearch<'_, 'b> {
     /// `setval` take effect before their commit, in records that have no time.
     fn find_stop(
         &self,
-        line: &TimelinePath,
+        timeline: &TimelinePath,
         base: &BaseBackup<'_>,
         last: u64,
         is_past: impl Fn(&WalRecord) -> Option<bool>,
     ) -> Result<(StopPoint, Option<Lsn>), WalError> {
         let first = self.first_segment(base);
-        let chain = self.log.contiguous_segments(line, first..=last)?;
+        let chain = self.archive.contiguous_segments(timeline, first..=last)?;
         // The last transaction is in the last segment, or in the last earlier segment with commits. That segment may
         // begin with the rest of a commit record, which its key does not show.
         let earlier = &chain[..chain.len().saturating_sub(1)];
-        let busy = earlier.iter().rposition(|stored| stored.last_commit().is_some());
-        let from = first + busy.unwrap_or(0).saturating_sub(1) as u64;
-        let (mut kept, mut commit, mut moment, mut next) = (None, None, base.finished, None);
-        let mut is_cut = false;
-        self.scan(line, from..=last, |record| {
+        let last_with_commit = earlier.iter().rposition(|stored| stored.last_commit().is_some());
+        let from = first + last_with_commit.unwrap_or(0).saturating_sub(1) as u64;
+        let (mut last_record, mut commit, mut reached_time, mut next) = (None, None, base.finished, None);
+        let mut is_past_prepared = false;
+        self.scan(timeline, from..=last, |record| {
             let Some(is_past) = is_past(&record) else { return };
             let is_commit = matches!(record.kind, WalRecordKind::Commit { .. });
             if next.is_none() && matches!(record.kind, WalRecordKind::Prepared { .. }) && is_past {
-                is_cut = true;
+                is_past_prepared = true;
                 return;
             }
             if next.is_some() || is_past {
@@ -386,45 +406,53 @@ impl<'b> TargetSearch<'_, 'b> {
                 return;
             }
             if let WalRecordKind::Commit { xid, time } = record.kind {
-                (commit, moment) = (Some(WalCommit { xid, time, position: record.end }), moment.max(time));
+                (commit, reached_time) =
+                    (Some(WalCommit { xid, time, position: record.end }), reached_time.max(time));
             }
-            is_cut &= !is_commit;
-            if !is_cut {
-                kept = Some(record);
+            is_past_prepared &= !is_commit;
+            if !is_past_prepared {
+                last_record = Some(record);
             }
         })?;
-        let kept = kept.filter(|record| record.end > base.end);
-        Ok((StopPoint { moment, ..self.stop(line, base, kept, commit) }, next))
+        let last_record = last_record.filter(|record| record.end > base.end);
+        Ok((StopPoint { reached_time, ..self.stop_point(timeline, base, last_record, commit) }, next))
     }
 
-    fn stop(
+    fn stop_point(
         &self,
-        line: &TimelinePath,
+        timeline_path: &TimelinePath,
         base: &BaseBackup<'_>,
         record: Option<WalRecord>,
-        last: Option<WalCommit>,
+        last_commit: Option<WalCommit>,
     ) -> StopPoint {
         let to = record.as_ref().map_or(base.end, |record| record.end);
-        let (system, timeline) = (self.log.system, line.timeline);
+        let (system, timeline) = (self.archive.system_id, timeline_path.timeline);
         let range = ReplayRange { system, timeline, from: base.end, to, makes_tablespaces: false };
-        let segments = range.numbers(self.log.size_bits).count() as u64;
+        let segment_count = range.segment_numbers(self.archive.size_bits).count() as u64;
         let record = record.map(|record| record.start);
-        StopPoint { range, record, last, segments, remarks: Vec::new(), moment: base.finished }
+        StopPoint {
+            range,
+            record,
+            last_commit,
+            segment_count,
+            notes: Vec::new(),
+            reached_time: base.finished,
+        }
     }
 
     fn scan(
         &self,
-        line: &TimelinePath,
+        timeline: &TimelinePath,
         numbers: RangeInclusive<u64>,
-        mut each: impl FnMut(WalRecord),
+        mut on_record: impl FnMut(WalRecord),
     ) -> Result<(), WalError> {
         let mut scanner = WalScanner::default();
         stream::read_in_order(
             self.reader,
-            &self.log.contiguous_segments(line, numbers)?,
+            &self.archive.contiguous_segments(timeline, numbers)?,
             self.interrupt,
             |_, segment| {
-                scanner.scan(&segment, &mut each);
+                scanner.scan(&segment, &mut on_record);
                 Ok(true)
             },
         )

@@ -26,9 +26,9 @@ pub(crate) fn list(client: &Client, prefix: &str) -> Result<(Vec<ObjectMeta>, Ve
 pub(crate) fn from_listing(listed: &[ObjectMeta], sidecars: &[ObjectMeta]) -> Vec<WalObject> {
     let is_segment = |one: &WalObject| one.summary.is_some();
     let stored = listed.iter().filter_map(|meta| WalObject::parse(&meta.key)).filter(is_segment);
-    let last: HashMap<u64, WalObject> = stored.map(|one| (one.system, one)).collect();
+    let last: HashMap<u64, WalObject> = stored.map(|one| (one.system_id, one)).collect();
     let follows = |one: &WalObject| {
-        last.get(&one.system)
+        last.get(&one.system_id)
             .is_some_and(|last| last.file.timeline() == one.file.timeline() && last.name < one.name)
     };
     sidecars

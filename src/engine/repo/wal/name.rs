@@ -13,9 +13,9 @@ use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 
 /// PostgreSQL allows segments of 1 MiB to 1 GiB.
-pub(crate) const SIZE_BITS: RangeInclusive<u32> = 20..=30;
+pub(crate) const SIZE_BITS_RANGE: RangeInclusive<u32> = 20..=30;
 /// The folder of the files that describe timelines.
-const HISTORIES: &str = "history";
+const HISTORY_FOLDER: &str = "history";
 
 /// A position in the WAL, in bytes; written `0/16B3748`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ impl FromStr for Lsn {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let halves = text.split_once('/').and_then(|(high, low)| number(high).zip(number(low)));
+        let halves = text.split_once('/').and_then(|(high, low)| parse_hex(high).zip(parse_hex(low)));
         let (high, low) = halves.ok_or("a position in the WAL is written like 0/16B3748")?;
         Ok(Self(u64::from(high) << 32 | u64::from(low)))
     }
@@ -59,7 +59,7 @@ impl From<Lsn> for String {
     }
 }
 
-fn number(digits: &str) -> Option<u32> {
+fn parse_hex(digits: &str) -> Option<u32> {
     u32::from_str_radix(digits, 16).ok().filter(|_| digits.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
@@ -91,7 +91,7 @@ pub enum WalFile {
 impl WalFile {
     pub fn parse(name: &str) -> Option<Self> {
         let is_upper = |text: &&str| !text.bytes().any(|byte| byte.is_ascii_lowercase());
-        let part = |at: usize| number(name.get(at..at + 8).filter(is_upper)?);
+        let part = |at: usize| parse_hex(name.get(at..at + 8).filter(is_upper)?);
         let timeline = part(0).filter(|timeline| *timeline > 0)?;
         if name.get(8..) == Some(".history") {
             return Some(WalFile::History(timeline));
@@ -125,8 +125,8 @@ pub fn history_name(timeline: u32) -> String {
 }
 
 /// The prefix of the keys for the file `name`. A folder holds 4 GiB of WAL, so that it is quickly listed.
-pub(crate) fn folder_of(system: u64, name: &str) -> String {
-    let folder = if name.ends_with(".history") { HISTORIES } else { name.get(..16).unwrap_or(name) };
+pub(crate) fn key_prefix(system: u64, name: &str) -> String {
+    let folder = if name.ends_with(".history") { HISTORY_FOLDER } else { name.get(..16).unwrap_or(name) };
     format!("{PREFIX}{system}/{folder}/")
 }
 
@@ -147,7 +147,7 @@ pub struct SegmentSummary {
 pub struct WalObject {
     pub key: ObjectKey,
     /// The cluster's system identifier.
-    pub system: u64,
+    pub system_id: u64,
     pub name: String,
     pub file: WalFile,
     /// A prefix of the keyed hash of the contents.
@@ -157,15 +157,15 @@ pub struct WalObject {
 }
 
 impl WalObject {
-    /// A `copy` above 1 supersedes a damaged object, which a writer cannot overwrite.
+    /// A `copy_number` above 1 supersedes a damaged object, which a writer cannot overwrite.
     pub(crate) fn key_for(
         system: u64,
         name: &str,
         digest: &[u8; 16],
         summary: Option<SegmentSummary>,
-        copy: u16,
+        copy_number: u16,
     ) -> Result<ObjectKey, StoreError> {
-        let mut key = format!("{}{name}-{}", folder_of(system, name), hex::encode(digest));
+        let mut key = format!("{}{name}-{}", key_prefix(system, name), hex::encode(digest));
         if let Some(SegmentSummary { size_bits, last_commit, has_restore_point: has_point, is_minimal }) =
             summary
         {
@@ -173,8 +173,8 @@ impl WalObject {
             key += &format!("-{size_bits}-{micros}{}", if has_point { "-p" } else { "" });
             key += if is_minimal { "-m" } else { "" };
         }
-        if copy > 1 {
-            key += &format!("-copy{copy}");
+        if copy_number > 1 {
+            key += &format!("-copy{copy_number}");
         }
         ObjectKey::new(key)
     }
@@ -183,20 +183,28 @@ impl WalObject {
     pub(crate) fn parse(key: &ObjectKey) -> Option<Self> {
         let system = key.as_str().strip_prefix(PREFIX)?.split('/').next()?.parse().ok()?;
         let (leaf, copy) = key.split().1.rsplit_once("-copy").unwrap_or((key.split().1, "1"));
-        let (parts, copy): (Vec<&str>, u16) = (leaf.split('-').collect(), copy.parse().ok()?);
+        let (parts, copy_number): (Vec<&str>, u16) = (leaf.split('-').collect(), copy.parse().ok()?);
         let (name, digest) = (*parts.first()?, hex::decode(parts.get(1)?)?);
         let file = WalFile::parse(name)?;
         let summary = match file {
             WalFile::Segment(_) => Some(SegmentSummary {
-                size_bits: parts.get(2)?.parse().ok().filter(|bits| SIZE_BITS.contains(bits))?,
+                size_bits: parts.get(2)?.parse().ok().filter(|bits| SIZE_BITS_RANGE.contains(bits))?,
                 last_commit: Some(parts.get(3)?.parse::<i64>().ok()?).filter(|it| *it > 0).map(from_micros),
                 has_restore_point: parts.contains(&"p"),
                 is_minimal: parts.contains(&"m"),
             }),
             _ => None,
         };
-        let is_exact = Self::key_for(system, name, &digest, summary, copy).is_ok_and(|made| made == *key);
-        is_exact.then(|| Self { key: key.clone(), system, name: name.to_owned(), file, digest, summary })
+        let is_exact =
+            Self::key_for(system, name, &digest, summary, copy_number).is_ok_and(|rebuilt| rebuilt == *key);
+        is_exact.then(|| Self {
+            key: key.clone(),
+            system_id: system,
+            name: name.to_owned(),
+            file,
+            digest,
+            summary,
+        })
     }
 
     pub(crate) fn is_minimal(&self) -> bool {

@@ -37,7 +37,7 @@ pub(crate) const OBJECT_MAX_BYTES: u64 = FILE_MAX_BYTES + (FILE_MAX_BYTES >> 3);
 /// Uncompressed bytes per frame. Frames are compressed in parallel.
 const FRAME_BYTES: usize = 4 << 20;
 /// WAL is full of short repeats, which the fastest level finds nearly as well as the default.
-const LEVEL: i32 = 1;
+const COMPRESSION_LEVEL: i32 = 1;
 
 #[derive(Serialize, Deserialize)]
 struct WalFileRecord {
@@ -49,7 +49,7 @@ struct WalFileRecord {
 
 /// A WAL file, with its key in one repository.
 pub(crate) struct PlainWalFile {
-    pub stored: WalObject,
+    pub object: WalObject,
     contents: Vec<u8>,
     digest: [u8; 32],
     /// Taken before the digest, to show that the contents have not changed in memory since.
@@ -90,25 +90,26 @@ impl PlainWalFile {
         contents: Vec<u8>,
         system: impl FnOnce() -> Result<u64, WalError>,
     ) -> Result<Self, WalError> {
-        let not_log = |why| WalError::NotWalFile { path: name.to_owned(), why };
-        let file = WalFile::parse(name).ok_or_else(|| not_log("PostgreSQL does not use this file name"))?;
+        let not_wal_error = |why| WalError::NotWalFile { path: name.to_owned(), why };
+        let file =
+            WalFile::parse(name).ok_or_else(|| not_wal_error("PostgreSQL does not use this file name"))?;
         let (system, summary) = match file {
             WalFile::Segment(place) => {
-                let header =
-                    WalSegmentHeader::of(&contents).ok_or_else(|| not_log("it is not a complete segment"))?;
+                let header = WalSegmentHeader::of(&contents)
+                    .ok_or_else(|| not_wal_error("it is not a complete segment"))?;
                 if place.number(header.size_bits) != header.start.0 >> header.size_bits {
-                    return Err(not_log("its WAL position does not match its name"));
+                    return Err(not_wal_error("its WAL position does not match its name"));
                 }
-                (header.system, Some(summarise(&contents, &header)))
+                (header.system_id, Some(summarise(&contents, &header)))
             }
-            _ => (WalSegmentHeader::of(&contents).map_or_else(system, |header| Ok(header.system))?, None),
+            _ => (WalSegmentHeader::of(&contents).map_or_else(system, |header| Ok(header.system_id))?, None),
         };
-        let sum = XxHash3_64::oneshot(&contents);
-        let whole = digest(keyring, &contents);
-        let digest = std::array::from_fn(|at| whole[at]);
+        let checksum = XxHash3_64::oneshot(&contents);
+        let full_digest = digest(keyring, &contents);
+        let digest = std::array::from_fn(|at| full_digest[at]);
         let key = WalObject::key_for(system, name, &digest, summary, 1)?;
-        let stored = WalObject { key, system, name: name.to_owned(), file, digest, summary };
-        Ok(Self { stored, contents, digest: whole, checksum: sum })
+        let object = WalObject { key, system_id: system, name: name.to_owned(), file, digest, summary };
+        Ok(Self { object, contents, digest: full_digest, checksum })
     }
 
     /// The plaintext of the object `key`, compressed on up to `threads` threads.
@@ -118,12 +119,13 @@ impl PlainWalFile {
         key: &ObjectKey,
         threads: usize,
     ) -> Result<Vec<u8>, WalError> {
-        let failed = |what: String| WalError::Encode { name: self.stored.name.clone(), what };
+        let encode_error = |reason: String| WalError::Encode { name: self.object.name.clone(), what: reason };
         let parts: Vec<&[u8]> = self.contents.chunks(FRAME_BYTES).collect();
-        let frames = parallel::try_map(threads, &parts, |part| compress::compress_record(part, LEVEL));
-        let frames = frames.map_err(|error| failed(chain(&error)))?;
+        let frames =
+            parallel::try_map(threads, &parts, |part| compress::compress_record(part, COMPRESSION_LEVEL));
+        let frames = frames.map_err(|error| encode_error(chain(&error)))?;
         if XxHash3_64::oneshot(&self.contents) != self.checksum {
-            return Err(failed(CompressError::Altered.to_string()));
+            return Err(encode_error(CompressError::RoundTripMismatch.to_string()));
         }
         let signed = WalFileRecord {
             schema: SCHEMA.into(),
@@ -132,11 +134,11 @@ impl PlainWalFile {
             digest: hex::encode(&self.digest),
         };
         let mut trailer =
-            record::encode(keyring, SIGN_CONTEXT, &signed).map_err(|error| failed(chain(&error)))?;
+            record::encode(keyring, SIGN_CONTEXT, &signed).map_err(|error| encode_error(chain(&error)))?;
         let length = trailer.len() as u32;
         trailer.extend_from_slice(&length.to_le_bytes());
-        let least = frames.iter().map(Vec::len).sum::<usize>() + trailer.len();
-        let mut plain = Vec::with_capacity(sealed::sealed_len(least + least / 8 + 64));
+        let min_len = frames.iter().map(Vec::len).sum::<usize>() + trailer.len();
+        let mut plain = Vec::with_capacity(sealed::sealed_len(min_len + min_len / 8 + 64));
         frames.iter().for_each(|frame| plain.extend_from_slice(frame));
         pad_with_trailer(&mut plain, &trailer);
         Ok(plain)
@@ -149,11 +151,13 @@ impl PlainWalFile {
         key: &ObjectKey,
         packed: Vec<u8>,
     ) -> Result<Bytes, WalError> {
-        let is_history = matches!(self.stored.file, WalFile::History(_));
+        let is_history = matches!(self.object.file, WalFile::History(_));
         let recipient = if is_history { keyring.index_recipient() } else { keyring.data_recipient() };
-        let failed =
-            |error: CryptoError| WalError::Encode { name: self.stored.name.clone(), what: chain(&error) };
-        sealed::seal_marked(recipient, packed, &auth_mark(keyring, key)).map(Bytes::from).map_err(failed)
+        let encode_error =
+            |error: CryptoError| WalError::Encode { name: self.object.name.clone(), what: chain(&error) };
+        sealed::seal_marked(recipient, packed, &auth_mark(keyring, key))
+            .map(Bytes::from)
+            .map_err(encode_error)
     }
 }
 
@@ -190,15 +194,15 @@ pub(crate) fn open(
     Ok((contents, signer))
 }
 
-/// What is wrong with `stored`, if anything. A key that cannot open it relies on the damage that is `known`.
+/// What is wrong with `stored`, if anything. A key that cannot open it relies on the damage that is `known_damage`.
 pub(crate) fn find_damage(
     repository: &Repository,
     stored: &WalObject,
-    known: &KnownDamage,
+    known_damage: &KnownDamage,
 ) -> Result<Option<String>, WalError> {
     let keyring = repository.keyring();
     if identities(keyring, stored.file).is_err() || keyring.require_newest_keys().is_err() {
-        return Ok(known.log.get(stored.key.as_str()).cloned());
+        return Ok(known_damage.log.get(stored.key.as_str()).cloned());
     }
     match read(repository, stored) {
         Err(WalError::Damaged { what, .. }) => Ok(Some(what)),

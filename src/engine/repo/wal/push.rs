@@ -15,19 +15,19 @@ use crate::repo::keys::keyring::Keyring;
 use crate::repo::open::Repository;
 use crate::repo::wal::authors::EnrolledKeys;
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::local::{ready_files, system_of};
-use crate::repo::wal::name::{WalObject, folder_of, history_name};
+use crate::repo::wal::local::{ready_files, system_id_of};
+use crate::repo::wal::name::{WalObject, history_name, key_prefix};
 use crate::repo::wal::object::{FILE_MAX_BYTES, PlainWalFile};
 use crate::repo::wal::upload::{PushStats, WalUploader};
 use crate::sys::file::{create_private_dir, read_bounded};
 use crate::sys::{parallel, process};
 
 /// Maximum number of files and bytes stored by one call.
-const BATCH_MAX: u64 = 64;
+const BATCH_FILES_MAX: u64 = 64;
 const BATCH_MAX_BYTES: u64 = 1 << 30;
 /// Maximum number of files and bytes in memory at once.
-const AT_ONCE_MAX: u64 = 16;
-const AT_ONCE_MAX_BYTES: u64 = 128 << 20;
+const IN_FLIGHT_FILES_MAX: u64 = 16;
+const IN_FLIGHT_MAX_BYTES: u64 = 128 << 20;
 
 /// Where the config of an open repository came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,8 +53,8 @@ impl PushReceipts {
     /// The name is a hash of everything that distinguishes this file from others with the same name.
     fn path(&self, file: &Path) -> Option<PathBuf> {
         let stat = fs::metadata(file).ok()?;
-        let facts = (stat.dev(), stat.ino(), stat.size(), stat.ctime(), stat.ctime_nsec());
-        let hash = blake3::hash(format!("{facts:?} {:?} {}", file.file_name(), self.location).as_bytes());
+        let identity = (stat.dev(), stat.ino(), stat.size(), stat.ctime(), stat.ctime_nsec());
+        let hash = blake3::hash(format!("{identity:?} {:?} {}", file.file_name(), self.location).as_bytes());
         Some(self.dir.join(&hash.to_hex()[..32]))
     }
 
@@ -75,86 +75,98 @@ pub fn push(
     let read = |name: &str| {
         let contents = read_bounded(&dir.join(name), FILE_MAX_BYTES)?;
         // The WAL directory may be a link, so `..` would lead elsewhere.
-        PlainWalFile::new(keyring, name, contents, || system_of(dir.parent().unwrap_or(Path::new(""))))
+        PlainWalFile::new(keyring, name, contents, || system_id_of(dir.parent().unwrap_or(Path::new(""))))
     };
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let first = read(&name)?;
-    let size = 1 << first.stored.summary.map_or(20, |summary| summary.size_bits);
-    let mut others = receipts.and_then(|_| ready_files(dir).ok()).unwrap_or_default();
-    others.retain(|other| *other != name);
-    others.truncate((BATCH_MAX_BYTES / size).clamp(1, BATCH_MAX) as usize - 1);
+    let size = 1 << first.object.summary.map_or(20, |summary| summary.size_bits);
+    let mut queued = receipts.and_then(|_| ready_files(dir).ok()).unwrap_or_default();
+    queued.retain(|other| *other != name);
+    queued.truncate((BATCH_MAX_BYTES / size).clamp(1, BATCH_FILES_MAX) as usize - 1);
     // A server that was recovered with archiving off never hands over the history of its timeline.
-    let history = Some(history_name(first.stored.file.timeline())).filter(|name| dir.join(name).exists());
-    let names = others.iter().chain(&history).chain([&first.stored.name]);
-    let folders: BTreeSet<String> = names.map(|name| folder_of(first.stored.system, name)).collect();
+    let history = Some(history_name(first.object.file.timeline())).filter(|name| dir.join(name).exists());
+    let names = queued.iter().chain(&history).chain([&first.object.name]);
+    let prefixes: BTreeSet<String> = names.map(|name| key_prefix(first.object.system_id, name)).collect();
 
     let prepared = OnceLock::new();
     // A copy of the server that conflicts with this file must store none of the later ones either.
     let check_first = || {
-        let known = prepare_uploader(repository, config, &folders)?;
-        Ok::<_, WalError>((known.destination(repository, &first.stored)?, known))
+        let uploader = prepare_uploader(repository, config, &prefixes)?;
+        Ok::<_, WalError>((uploader.destination(repository, &first.object)?, uploader))
     };
     let checked = || prepared.get_or_init(check_first).as_ref().ok();
-    let own = || {
-        let body =
-            first.pack(keyring, &first.stored.key, if others.is_empty() { process::cpus() } else { 1 })?;
-        let Some((destination, known)) = checked() else { return Ok(PushStats::default()) };
+    let push_first = || {
+        let body = first.pack(
+            keyring,
+            &first.object.key,
+            if queued.is_empty() { process::cpu_count() } else { 1 },
+        )?;
+        let Some((destination, uploader)) = checked() else { return Ok(PushStats::default()) };
         let mut pushed = PushStats::default();
-        let is_new =
-            |history: &&String| **history != name && known.files.iter().all(|(one, _)| one.name != **history);
+        let is_new = |history: &&String| {
+            **history != name && uploader.files.iter().all(|(one, _)| one.name != **history)
+        };
         if let Some(history) = history.as_ref().filter(is_new) {
-            pushed = known.add(repository, &read(history)?, None)?;
+            pushed = uploader.add(repository, &read(history)?, None)?;
         }
-        Ok::<_, WalError>(pushed.plus(known.store(repository, &first, destination, Some(body))?))
+        Ok::<_, WalError>(pushed.plus(uploader.store(repository, &first, destination, Some(body))?))
     };
-    let other = |name: &String| {
+    let push_queued = |name: &String| {
         let receipt = receipts?.path(&dir.join(name))?;
-        let plain = read(name).ok().filter(|plain| plain.stored.system == first.stored.system)?;
-        let body = plain.pack(keyring, &plain.stored.key, 1).ok()?;
+        let plain = read(name).ok().filter(|plain| plain.object.system_id == first.object.system_id)?;
+        let body = plain.pack(keyring, &plain.object.key, 1).ok()?;
         let pushed = checked()?.1.add(repository, &plain, Some(body)).ok()?;
         // Without a receipt, the file's own call finds it in the repository.
         let _ = create_private_dir(&receipts?.dir).map(|()| fs::write(receipt, ""));
         Some(pushed)
     };
-    let most = if repository.client().is_remote() { AT_ONCE_MAX } else { process::cpus() as u64 };
-    let threads = (AT_ONCE_MAX_BYTES / size).clamp(1, most) as usize;
-    let rest =
-        || process::run_concurrently(|| checked().is_some(), || parallel::map(threads, &others, other)).1;
-    let (rest, own) = process::run_concurrently(rest, own);
+    let max_threads =
+        if repository.client().is_remote() { IN_FLIGHT_FILES_MAX } else { process::cpu_count() as u64 };
+    let threads = (IN_FLIGHT_MAX_BYTES / size).clamp(1, max_threads) as usize;
+    let push_rest = || {
+        process::run_concurrently(|| checked().is_some(), || parallel::map(threads, &queued, push_queued)).1
+    };
+    let (rest_stats, first_result) = process::run_concurrently(push_rest, push_first);
     if let Some(Err(error)) = prepared.into_inner() {
         return Err(error);
     }
-    Ok(rest.into_iter().flatten().fold(own?, PushStats::plus))
+    Ok(rest_stats.into_iter().flatten().fold(first_result?, PushStats::plus))
 }
 
 /// Fails if the key was removed: no recovery would trust what it stores.
 pub fn ensure_key_enrolled(repository: &Repository) -> Result<(), WalError> {
-    let own = repository.keyring();
-    let is_member = EnrolledKeys::load(repository)?.has(&own.signing_key().public(), own.role(), own.label());
-    if is_member { Ok(()) } else { Err(WalError::Removed) }
+    let keyring = repository.keyring();
+    let is_enrolled = EnrolledKeys::load(repository)?.is_enrolled(
+        &keyring.signing_key().public(),
+        keyring.role(),
+        keyring.label(),
+    );
+    if is_enrolled { Ok(()) } else { Err(WalError::KeyRemoved) }
 }
 
 fn prepare_uploader(
     repository: &Repository,
     config: ConfigOrigin,
-    folders: &BTreeSet<String>,
+    prefixes: &BTreeSet<String>,
 ) -> Result<WalUploader, WalError> {
-    let (client, own) = (repository.client(), repository.keyring());
-    let renew = || -> Result<Keyring, WalError> {
+    let (client, own_keyring) = (repository.client(), repository.keyring());
+    let newest_keyring = || -> Result<Keyring, WalError> {
         Ok(match config {
-            ConfigOrigin::Store => own.clone(),
-            ConfigOrigin::KeySlot => {
-                Keyring::from_contents(own.contents().clone(), &Config::load(client)?, own.origin())?
-            }
+            ConfigOrigin::Store => own_keyring.clone(),
+            ConfigOrigin::KeySlot => Keyring::from_contents(
+                own_keyring.contents().clone(),
+                &Config::load(client)?,
+                own_keyring.origin(),
+            )?,
         })
     };
-    let folders: Vec<&String> = folders.iter().collect();
+    let prefixes: Vec<&String> = prefixes.iter().collect();
     let list =
-        || parallel::try_map(client.concurrency(folders.len()), &folders, |folder| client.list(folder));
-    let (keyring, (is_member, listed)) =
-        client.join(renew, || client.join(|| ensure_key_enrolled(repository), list));
+        || parallel::try_map(client.concurrency(prefixes.len()), &prefixes, |folder| client.list(folder));
+    let (keyring, (is_enrolled, listed)) =
+        client.join(newest_keyring, || client.join(|| ensure_key_enrolled(repository), list));
     let (keyring, listed) = (keyring?, listed?);
-    is_member?;
+    is_enrolled?;
     let files = listed.into_iter().flatten().filter_map(|meta| Some((WalObject::parse(&meta.key)?, meta)));
     Ok(WalUploader { files: files.collect(), keyring })
 }

@@ -6,27 +6,27 @@
 
 use crate::base::time::Timestamp;
 use crate::repo::wal::control::{ServerLimits, field};
-use crate::repo::wal::name::{Lsn, SIZE_BITS, SegmentSummary, from_micros};
+use crate::repo::wal::name::{Lsn, SIZE_BITS_RANGE, SegmentSummary, from_micros};
 
 const PAGE_HEADER_BYTES: usize = 24;
 const LONG_HEADER_BYTES: usize = 40;
 const RECORD_HEADER_BYTES: usize = 24;
 /// Flags of a page: it begins with the rest of a record; it has the long header.
-const CONTINUES: u16 = 1;
-const IS_LONG: u16 = 2;
+const CONTINUATION_FLAG: u16 = 1;
+const LONG_HEADER_FLAG: u16 = 2;
 /// The length of the record of a restore point: header, length of the data, time and name.
-const POINT_BYTES: usize = RECORD_HEADER_BYTES + 2 + 8 + 64;
+const RESTORE_POINT_BYTES: usize = RECORD_HEADER_BYTES + 2 + 8 + 64;
 /// Maximum bytes of a record that are inspected: enough for the longest path of a tablespace.
-const HEAD_BYTES: usize = 1152;
+const INSPECTED_MAX_BYTES: usize = 1152;
 /// Resource managers from this number on belong to extensions.
-const CUSTOM_MANAGERS: u8 = 128;
+const FIRST_CUSTOM_MANAGER: u8 = 128;
 /// Microseconds from 1970 to 2000, where PostgreSQL's times begin.
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
 
 /// The header of a segment's first page, which identifies its cluster and position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WalSegmentHeader {
-    pub system: u64,
+    pub system_id: u64,
     pub start: Lsn,
     pub size_bits: u32,
     page_bytes: usize,
@@ -37,16 +37,16 @@ impl WalSegmentHeader {
     pub fn of(segment: &[u8]) -> Option<Self> {
         let size = u32::from_le_bytes(field(segment, 32)?);
         let page_bytes = u32::from_le_bytes(field(segment, 36)?) as usize;
-        let is_sound = u16::from_le_bytes(field(segment, 2)?) & IS_LONG != 0
+        let is_valid = u16::from_le_bytes(field(segment, 2)?) & LONG_HEADER_FLAG != 0
             && size as usize == segment.len()
             && size.is_power_of_two()
-            && SIZE_BITS.contains(&size.trailing_zeros())
+            && SIZE_BITS_RANGE.contains(&size.trailing_zeros())
             && page_bytes.is_power_of_two()
             && (1 << 10..=1 << 16).contains(&page_bytes);
         let start = Lsn(u64::from_le_bytes(field(segment, 8)?));
-        let system = u64::from_le_bytes(field(segment, 24)?);
+        let system_id = u64::from_le_bytes(field(segment, 24)?);
         start.0.checked_add(size.into())?;
-        is_sound.then(|| Self { system, start, size_bits: size.trailing_zeros(), page_bytes })
+        is_valid.then(|| Self { system_id, start, size_bits: size.trailing_zeros(), page_bytes })
     }
 
     /// The position of the byte `offset` of the record that begins at `start`; at most a page further on.
@@ -98,8 +98,8 @@ pub struct WalRecord {
 /// A record that continues on the next page.
 struct PartialRecord {
     start: Lsn,
-    total: usize,
-    missing: usize,
+    total_bytes: usize,
+    remaining_bytes: usize,
     head: Vec<u8>,
 }
 
@@ -107,24 +107,24 @@ struct PartialRecord {
 /// seen.
 #[derive(Default)]
 pub struct WalScanner {
-    open: Option<PartialRecord>,
+    partial: Option<PartialRecord>,
 }
 
 impl WalScanner {
-    /// Calls `each` for the records that end in `segment`, in order.
-    pub fn scan(&mut self, segment: &[u8], mut each: impl FnMut(WalRecord)) {
+    /// Calls `on_record` for the records that end in `segment`, in order.
+    pub fn scan(&mut self, segment: &[u8], mut on_record: impl FnMut(WalRecord)) {
         let Some(header) = WalSegmentHeader::of(segment) else { return };
-        let last = Lsn(header.start.0 + segment.len() as u64);
-        let mut found = |start: Lsn, end: u64, head: &[u8]| {
+        let segment_end = Lsn(header.start.0 + segment.len() as u64);
+        let mut emit = |start: Lsn, end: u64, head: &[u8]| {
             let kind = kind_of(head).unwrap_or(WalRecordKind::Other);
-            let goes_on = kind != WalRecordKind::Switch;
-            each(WalRecord { start, end: if goes_on { Lsn(end) } else { last }, kind });
-            goes_on
+            let should_continue = kind != WalRecordKind::Switch;
+            on_record(WalRecord { start, end: if should_continue { Lsn(end) } else { segment_end }, kind });
+            should_continue
         };
         for (number, page) in segment.chunks(header.page_bytes).enumerate() {
             let address = header.start.0 + (number * header.page_bytes) as u64;
-            if self.page(page, address, &mut found).is_none() {
-                self.open = None;
+            if self.page(page, address, &mut emit).is_none() {
+                self.partial = None;
                 return;
             }
         }
@@ -133,7 +133,7 @@ impl WalScanner {
     /// The start of the incomplete record at the end of the last segment, if it creates a tablespace.
     pub(crate) fn unfinished_tablespace(&self) -> Option<Lsn> {
         let is_creation = |head: &[u8]| matches!(head.get(16..18), Some([info, 5]) if info & 0xF0 == 0);
-        self.open.as_ref().filter(|open| is_creation(&open.head)).map(|open| open.start)
+        self.partial.as_ref().filter(|open| is_creation(&open.head)).map(|open| open.start)
     }
 
     /// Returns `None` where the segment's records end.
@@ -141,38 +141,45 @@ impl WalScanner {
         &mut self,
         page: &[u8],
         address: u64,
-        found: &mut impl FnMut(Lsn, u64, &[u8]) -> bool,
+        emit: &mut impl FnMut(Lsn, u64, &[u8]) -> bool,
     ) -> Option<()> {
         (u64::from_le_bytes(field(page, 8)?) == address).then_some(())?;
         let flags = u16::from_le_bytes(field(page, 2)?);
-        let mut at = if flags & IS_LONG == 0 { PAGE_HEADER_BYTES } else { LONG_HEADER_BYTES };
+        let mut offset = if flags & LONG_HEADER_FLAG == 0 { PAGE_HEADER_BYTES } else { LONG_HEADER_BYTES };
         // After a crash, the server writes over a record that it had not finished.
-        let open = self.open.take();
-        if flags & CONTINUES != 0 {
-            let missing = u32::from_le_bytes(field(page, 16)?) as usize;
-            let here = missing.min(page.len() - at);
-            let next = (at + here).next_multiple_of(8);
-            if let Some(mut open) = open.filter(|open| open.missing == missing) {
-                open.head.extend_from_slice(&page[at..at + here.min(HEAD_BYTES - open.head.len())]);
-                open.missing -= here;
-                if open.missing > 0 {
-                    self.open = Some(open);
+        let partial = self.partial.take();
+        if flags & CONTINUATION_FLAG != 0 {
+            let remaining_bytes = u32::from_le_bytes(field(page, 16)?) as usize;
+            let bytes_in_page = remaining_bytes.min(page.len() - offset);
+            let next = (offset + bytes_in_page).next_multiple_of(8);
+            if let Some(mut partial) = partial.filter(|open| open.remaining_bytes == remaining_bytes) {
+                partial.head.extend_from_slice(
+                    &page[offset..offset + bytes_in_page.min(INSPECTED_MAX_BYTES - partial.head.len())],
+                );
+                partial.remaining_bytes -= bytes_in_page;
+                if partial.remaining_bytes > 0 {
+                    self.partial = Some(partial);
                 } else {
-                    found(open.start, address + next as u64, &open.head).then_some(())?;
+                    emit(partial.start, address + next as u64, &partial.head).then_some(())?;
                 }
             }
-            at = next;
+            offset = next;
         }
-        while at < page.len() {
-            let total = u32::from_le_bytes(field(page, at)?) as usize;
-            (total >= RECORD_HEADER_BYTES).then_some(())?;
-            let (start, here) = (Lsn(address + at as u64), total.min(page.len() - at));
-            let head = &page[at..at + here.min(HEAD_BYTES)];
-            at = (at + here).next_multiple_of(8);
-            if here < total {
-                self.open = Some(PartialRecord { start, total, missing: total - here, head: head.to_vec() });
+        while offset < page.len() {
+            let total_bytes = u32::from_le_bytes(field(page, offset)?) as usize;
+            (total_bytes >= RECORD_HEADER_BYTES).then_some(())?;
+            let (start, bytes_in_page) = (Lsn(address + offset as u64), total_bytes.min(page.len() - offset));
+            let head = &page[offset..offset + bytes_in_page.min(INSPECTED_MAX_BYTES)];
+            offset = (offset + bytes_in_page).next_multiple_of(8);
+            if bytes_in_page < total_bytes {
+                self.partial = Some(PartialRecord {
+                    start,
+                    total_bytes,
+                    remaining_bytes: total_bytes - bytes_in_page,
+                    head: head.to_vec(),
+                });
             } else {
-                found(start, address + at as u64, head).then_some(())?;
+                emit(start, address + offset as u64, head).then_some(())?;
             }
         }
         Some(())
@@ -205,7 +212,7 @@ fn kind_of(head: &[u8]) -> Option<WalRecordKind> {
             let location = rest.split(|byte| *byte == 0).next()?.to_vec();
             Some(WalRecordKind::Tablespace { oid: u32::from_le_bytes(*oid), location })
         }
-        (CUSTOM_MANAGERS.., _) => Some(WalRecordKind::Custom),
+        (FIRST_CUSTOM_MANAGER.., _) => Some(WalRecordKind::Custom),
         _ => None,
     }
 }
@@ -235,6 +242,6 @@ pub fn summarise(segment: &[u8], header: &WalSegmentHeader) -> SegmentSummary {
         WalRecordKind::Limits(limits) => summary.is_minimal |= limits.is_minimal(),
         _ => {}
     });
-    summary.has_restore_point |= scanner.open.is_some_and(|open| open.total == POINT_BYTES);
+    summary.has_restore_point |= scanner.partial.is_some_and(|open| open.total_bytes == RESTORE_POINT_BYTES);
     summary
 }

@@ -20,10 +20,10 @@ use crate::repo::wal::name::{Lsn, WalFile, WalObject};
 use crate::repo::wal::records::{WalRecordKind, WalScanner};
 
 /// Maximum number of files and bytes to prefetch.
-const AHEAD_MAX: usize = 16;
-const AHEAD_MAX_BYTES: usize = 256 << 20;
+const READ_AHEAD_FILES_MAX: usize = 16;
+const READ_AHEAD_MAX_BYTES: usize = 256 << 20;
 /// A local directory has low latency, so more read-ahead would only cost memory.
-const AHEAD_LOCAL: usize = 2;
+const READ_AHEAD_LOCAL_FILES: usize = 2;
 /// Every segment is a multiple of this.
 const BLOCK_BYTES: usize = 1 << 20;
 
@@ -57,7 +57,7 @@ mod as_text {
 
 impl ReplayRange {
     /// The segments that the base backup does not contain completely; none if nothing is to be replayed.
-    pub(crate) fn numbers(&self, size_bits: u32) -> RangeInclusive<u64> {
+    pub(crate) fn segment_numbers(&self, size_bits: u32) -> RangeInclusive<u64> {
         let last = self.to.segment_before(size_bits);
         (if self.to > self.from { self.from.segment_before(size_bits) } else { last + 1 })..=last
     }
@@ -65,14 +65,14 @@ impl ReplayRange {
     /// The histories and the segments; fails unless the chain is complete.
     pub fn files<'a>(
         &self,
-        log: &'a WalArchive,
+        archive: &'a WalArchive,
     ) -> Result<(Vec<&'a WalObject>, Vec<&'a WalObject>), WalError> {
-        let is_history = |one: &&WalObject| matches!(one.file, WalFile::History(_)) && log.is_intact(one);
-        let histories = log.files.iter().map(|(stored, _)| stored).filter(is_history).collect();
-        let numbers = self.numbers(log.size_bits);
-        match log.timelines.iter().find(|line| line.timeline == self.timeline) {
+        let is_history = |one: &&WalObject| matches!(one.file, WalFile::History(_)) && archive.is_intact(one);
+        let histories = archive.files.iter().map(|(stored, _)| stored).filter(is_history).collect();
+        let numbers = self.segment_numbers(archive.size_bits);
+        match archive.timelines.iter().find(|line| line.timeline == self.timeline) {
             _ if numbers.is_empty() => Ok((histories, Vec::new())),
-            Some(line) => Ok((histories, log.contiguous_segments(line, numbers)?)),
+            Some(line) => Ok((histories, archive.contiguous_segments(line, numbers)?)),
             None => {
                 Err(WalError::TargetBeyondEnd(format!("the WAL has no timeline {} any more", self.timeline)))
             }
@@ -80,32 +80,33 @@ impl ReplayRange {
     }
 }
 
-/// How many files like `one` to fetch at a time.
-pub(crate) fn read_ahead_count(reader: &WalReader<'_>, one: &WalObject) -> usize {
-    let most = if reader.repository.client().is_remote() { AHEAD_MAX } else { AHEAD_LOCAL };
-    (AHEAD_MAX_BYTES >> one.summary.map_or(0, |summary| summary.size_bits)).clamp(1, most)
+/// How many files like `sample` to fetch at a time.
+pub(crate) fn read_ahead_count(reader: &WalReader<'_>, sample: &WalObject) -> usize {
+    let max_files =
+        if reader.repository.client().is_remote() { READ_AHEAD_FILES_MAX } else { READ_AHEAD_LOCAL_FILES };
+    (READ_AHEAD_MAX_BYTES >> sample.summary.map_or(0, |summary| summary.size_bits)).clamp(1, max_files)
 }
 
-/// Calls `each` with the contents of `files` in order, until it returns false. The next ones are fetched
+/// Calls `on_file` with the contents of `files` in order, until it returns false. The next ones are fetched
 /// meanwhile.
 pub fn read_in_order(
     reader: &WalReader<'_>,
     files: &[&WalObject],
     interrupt: &Interrupt,
-    mut each: impl FnMut(&WalObject, Vec<u8>) -> Result<bool, WalError>,
+    mut on_file: impl FnMut(&WalObject, Vec<u8>) -> Result<bool, WalError>,
 ) -> Result<(), WalError> {
     let count = files.first().map_or(0, |first| read_ahead_count(reader, first));
     thread::scope(|scope| {
-        let (mut waiting, mut begun) = (files.iter(), VecDeque::new());
+        let (mut waiting, mut in_flight) = (files.iter(), VecDeque::new());
         for stored in files {
-            let more = waiting.by_ref().take(count - begun.len());
-            begun.extend(more.map(|next| scope.spawn(move || reader.read(next))));
-            let Some(first) = begun.pop_front() else { break };
+            let next_files = waiting.by_ref().take(count - in_flight.len());
+            in_flight.extend(next_files.map(|next| scope.spawn(move || reader.read(next))));
+            let Some(first) = in_flight.pop_front() else { break };
             let contents = first.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
             if interrupt.is_set() {
                 return Err(WalError::Interrupted);
             }
-            if !each(stored, contents)? {
+            if !on_file(stored, contents)? {
                 break;
             }
         }
@@ -121,11 +122,11 @@ pub fn with_stream<T>(
     interrupt: &Interrupt,
     body: impl FnOnce(&mut WalStream) -> T,
 ) -> Result<T, WalError> {
-    let log = WalArchive::load(reader.repository, range.system)?.validated(reader.repository)?;
-    let (histories, segments) = range.files(&log)?;
+    let archive = WalArchive::load(reader.repository, range.system)?.validated(reader.repository)?;
+    let (histories, segments) = range.files(&archive)?;
     let (sender, receiver) = bounded(2);
     thread::scope(|scope| {
-        let feeding = scope.spawn(move || {
+        let feeder = scope.spawn(move || {
             let mut scanner = WalScanner::default();
             for files in [histories, segments] {
                 read_in_order(reader, &files, interrupt, |stored, contents| {
@@ -141,8 +142,8 @@ pub fn with_stream<T>(
             }
             Ok(())
         });
-        let answer = body(&mut WalStream { receiver, piece: Cursor::default() });
-        feeding.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).map(|()| answer)
+        let result = body(&mut WalStream { receiver, piece: Cursor::default() });
+        feeder.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).map(|()| result)
     })
 }
 
@@ -156,7 +157,7 @@ fn refuse_tablespaces(scanner: &mut WalScanner, segment: &[u8], range: &ReplayRa
             first.get_or_insert(record.start);
         }
     });
-    first.map_or(Ok(()), |at| Err(WalError::Tablespace { at: at.to_string() }))
+    first.map_or(Ok(()), |at| Err(WalError::Tablespace { position: at.to_string() }))
 }
 
 pub struct WalStream {
@@ -165,11 +166,11 @@ pub struct WalStream {
 }
 
 impl Read for WalStream {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.piece.position() == self.piece.get_ref().len() as u64 {
             let Ok(piece) = self.receiver.recv() else { return Ok(0) };
             self.piece = Cursor::new(piece);
         }
-        self.piece.read(into)
+        self.piece.read(buffer)
     }
 }

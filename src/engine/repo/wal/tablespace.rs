@@ -14,9 +14,9 @@ use crate::repo::wal::name::Lsn;
 use crate::repo::wal::records::WalSegmentHeader;
 
 /// Offset of the kind in a record: its flags, then its resource manager.
-const KIND_AT: u64 = 16;
-const CREATION: [u8; 2] = [0x00, 5];
-const NOOP: [u8; 2] = [0x20, 0];
+const KIND_OFFSET: u64 = 16;
+const CREATE_KIND: [u8; 2] = [0x00, 5];
+const NOOP_KIND: [u8; 2] = [0x20, 0];
 
 /// The records that are hidden from one replay, by the position of their kind.
 #[derive(Clone, Debug, Default)]
@@ -25,7 +25,7 @@ pub struct MaskedRecords(BTreeSet<u64>);
 impl MaskedRecords {
     /// Adds the record that begins at `start`, in a log whose segments are like that of `header`.
     pub fn add(&mut self, start: Lsn, header: &WalSegmentHeader) {
-        self.0.insert(header.position_in(start, KIND_AT));
+        self.0.insert(header.position_in(start, KIND_OFFSET));
     }
 
     pub fn is_empty(&self) -> bool {
@@ -34,17 +34,17 @@ impl MaskedRecords {
 
     /// Masks the records in `segment`; returns whether there were any.
     pub fn mask(&self, segment: &mut [u8]) -> bool {
-        self.change(segment, CREATION)
+        self.toggle_kind(segment, CREATE_KIND)
     }
 
     /// The reverse of `mask`, for a segment that may be archived or sent to a standby.
     pub fn unmask(&self, segment: &mut [u8]) -> bool {
-        self.change(segment, NOOP)
+        self.toggle_kind(segment, NOOP_KIND)
     }
 
-    fn change(&self, segment: &mut [u8], from: [u8; 2]) -> bool {
+    fn toggle_kind(&self, segment: &mut [u8], from: [u8; 2]) -> bool {
         let Some(WalSegmentHeader { start, .. }) = WalSegmentHeader::of(segment) else { return false };
-        let kind = [CREATION[0] ^ NOOP[0], CREATION[1] ^ NOOP[1], 0, 0];
+        let kind = [CREATE_KIND[0] ^ NOOP_KIND[0], CREATE_KIND[1] ^ NOOP_KIND[1], 0, 0];
         let difference = [kind, (crc32c(&kind) ^ crc32c(&[0; 4])).to_le_bytes()].concat();
         let mut has_changed = false;
         for position in self.0.range(start.0..start.0 + segment.len() as u64) {

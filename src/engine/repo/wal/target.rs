@@ -7,7 +7,7 @@ use crate::base::time::Timestamp;
 use crate::repo::wal::name::Lsn;
 
 /// The longest name of a restore point.
-const POINT_MAX_BYTES: usize = 63;
+const POINT_NAME_MAX_BYTES: usize = 63;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecoveryTarget {
@@ -28,8 +28,8 @@ impl RecoveryTarget {
     pub fn parse(text: &str, now: Timestamp) -> Result<Self, String> {
         let text = text.trim();
         let point = |name: &str| match name.len() {
-            1..=POINT_MAX_BYTES => Ok(RecoveryTarget::RestorePoint(name.to_owned())),
-            _ => Err(format!("the name of a restore point must be 1 to {POINT_MAX_BYTES} bytes long")),
+            1..=POINT_NAME_MAX_BYTES => Ok(RecoveryTarget::RestorePoint(name.to_owned())),
+            _ => Err(format!("the name of a restore point must be 1 to {POINT_NAME_MAX_BYTES} bytes long")),
         };
         if let Some(name) = text.strip_prefix("point:") {
             return point(name);

@@ -20,13 +20,16 @@ const MARK_SAMPLES: usize = 4;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PushStats {
     /// The files that were new to the repository.
-    pub files: u64,
+    pub file_count: u64,
     pub stored_bytes: u64,
 }
 
 impl PushStats {
     pub(crate) fn plus(self, other: Self) -> Self {
-        Self { files: self.files + other.files, stored_bytes: self.stored_bytes + other.stored_bytes }
+        Self {
+            file_count: self.file_count + other.file_count,
+            stored_bytes: self.stored_bytes + other.stored_bytes,
+        }
     }
 }
 
@@ -45,35 +48,41 @@ pub(crate) struct WalUploader {
 }
 
 impl WalUploader {
-    /// Where `new` is, or is to be stored; an error if an enrolled key has stored other contents under its name.
+    /// Where `object` is, or is to be stored; an error if an enrolled key has stored other contents under its name.
     pub(crate) fn destination(
         &self,
         repository: &Repository,
-        new: &WalObject,
+        object: &WalObject,
     ) -> Result<WalDestination, WalError> {
-        let named: Vec<_> = self.files.iter().filter(|(stored, _)| stored.name == new.name).collect();
-        let known = if named.is_empty() { Default::default() } else { damage::load(repository) };
-        let mut taken = None;
-        for (stored, meta) in &named {
-            if object::find_damage(repository, stored, &known)?.is_some() {
+        let same_name: Vec<_> = self.files.iter().filter(|(stored, _)| stored.name == object.name).collect();
+        let known_damage = if same_name.is_empty() { Default::default() } else { damage::load(repository) };
+        let mut existing_key = None;
+        for (stored, meta) in &same_name {
+            if object::find_damage(repository, stored, &known_damage)?.is_some() {
                 continue;
             }
-            if stored.digest == new.digest {
-                taken.get_or_insert(stored.key.clone());
+            if stored.digest == object.digest {
+                existing_key.get_or_insert(stored.key.clone());
             } else if !self.is_forged(repository, stored, meta.size)? {
-                return Err(WalError::Conflict { system: new.system, name: new.name.clone() });
+                return Err(WalError::Conflict { system: object.system_id, name: object.name.clone() });
             }
         }
-        if let Some(key) = taken {
+        if let Some(key) = existing_key {
             return Ok(WalDestination::Existing(key));
         }
-        let mut copy = 1;
+        let mut copy_number = 1;
         loop {
-            let key = WalObject::key_for(new.system, &new.name, &new.digest, new.summary, copy)?;
-            if named.iter().all(|(stored, _)| stored.key != key) || copy == u16::MAX {
+            let key = WalObject::key_for(
+                object.system_id,
+                &object.name,
+                &object.digest,
+                object.summary,
+                copy_number,
+            )?;
+            if same_name.iter().all(|(stored, _)| stored.key != key) || copy_number == u16::MAX {
                 return Ok(WalDestination::Free(key));
             }
-            copy += 1;
+            copy_number += 1;
         }
     }
 
@@ -105,30 +114,31 @@ impl WalUploader {
         let key = match destination {
             WalDestination::Existing(key) => key,
             WalDestination::Free(key) => {
-                let packed = packed.filter(|_| *key == plain.stored.key);
+                let packed = packed.filter(|_| *key == plain.object.key);
                 let packed = packed.map_or_else(|| plain.pack(&self.keyring, key, 1), Ok)?;
                 let body = plain.seal(&self.keyring, key, packed)?;
                 let stored_bytes = body.len() as u64;
                 match client.create(key, body) {
                     // The key holds the hash of the contents, so they are the same.
                     Err(StoreError::AlreadyExists { .. }) => key,
-                    created => return Ok(created.map(|()| PushStats { files: 1, stored_bytes })?),
+                    created => return Ok(created.map(|()| PushStats { file_count: 1, stored_bytes })?),
                 }
             }
         };
         // An attempt that was killed may have reached too few replicas, or not have synced the directory.
-        let is_unsure = client.store().replicas().is_some() || !client.is_remote();
-        let sides = client.sidecar_keys(std::slice::from_ref(key));
-        let lacks_sidecar =
-            sides.iter().any(|side| client.stat(side).is_err_and(|error| error.is_not_found()));
-        if (is_unsure || lacks_sidecar) && !client.repair_tracker().repaired().contains(key) {
+        let may_be_incomplete = client.store().replicas().is_some() || !client.is_remote();
+        let sidecar_keys = client.sidecar_keys(std::slice::from_ref(key));
+        let is_sidecar_missing =
+            sidecar_keys.iter().any(|side| client.stat(side).is_err_and(|error| error.is_not_found()));
+        if (may_be_incomplete || is_sidecar_missing) && !client.repair_tracker().repaired_keys().contains(key)
+        {
             let body = client.get_bounded(key, OBJECT_MAX_BYTES)?;
             let written = match client.store().replicas() {
                 Some(_) => client.create_without_sidecar(key, body.clone()),
-                None if is_unsure => client.put(key, body.clone()),
+                None if may_be_incomplete => client.put(key, body.clone()),
                 None => Ok(()),
             };
-            if lacks_sidecar {
+            if is_sidecar_missing {
                 client.add_sidecar(key, &body);
             }
             match written {
@@ -146,6 +156,6 @@ impl WalUploader {
         plain: &PlainWalFile,
         packed: Option<Vec<u8>>,
     ) -> Result<PushStats, WalError> {
-        self.store(repository, plain, &self.destination(repository, &plain.stored)?, packed)
+        self.store(repository, plain, &self.destination(repository, &plain.object)?, packed)
     }
 }

@@ -18,16 +18,16 @@ use crate::store::ObjectMeta;
 const SETTLING_SECONDS: i64 = 600;
 
 /// When the window of `bases`, given oldest first, begins; `None` if they specify no window, so everything is kept.
-fn begin(bases: &[BackupSpan], now: Timestamp) -> Option<Timestamp> {
+fn window_start(bases: &[BackupSpan], now: Timestamp) -> Option<Timestamp> {
     let newest = bases.last()?;
     Some(newest.finished.min(now).minus(newest.window?))
 }
 
 /// Those of `bases` that a recovery within their window may start from, oldest first. Backups from before the job asked
 /// for a window have no WAL after them.
-fn in_use(bases: impl Iterator<Item = BackupSpan>, begin: Option<Timestamp>) -> Vec<BackupSpan> {
-    let mut bases: Vec<BackupSpan> = bases.filter(|base| begin.is_none() || base.window.is_some()).collect();
-    let anchor = bases.iter().rposition(|base| Some(base.finished) <= begin);
+fn bases_in_window(bases: impl Iterator<Item = BackupSpan>, start: Option<Timestamp>) -> Vec<BackupSpan> {
+    let mut bases: Vec<BackupSpan> = bases.filter(|base| start.is_none() || base.window.is_some()).collect();
+    let anchor = bases.iter().rposition(|base| Some(base.finished) <= start);
     bases.split_off(anchor.unwrap_or(0))
 }
 
@@ -40,8 +40,8 @@ pub(crate) fn anchors(snapshots: &[Snapshot], now: Timestamp) -> BTreeSet<Snapsh
     }
     let mut kept = BTreeSet::new();
     for all in dumps.into_values() {
-        let Some(begin) = begin(&spans(&all), now) else { continue };
-        let mut bases = in_use(all.iter().map(|base| base.span), Some(begin));
+        let Some(start) = window_start(&spans(&all), now) else { continue };
+        let mut bases = bases_in_window(all.iter().map(|base| base.span), Some(start));
         bases.dedup_by_key(|base| (base.system, base.timeline, base.finished.seconds.div_euclid(86_400)));
         kept.extend(all.iter().filter(|base| bases.contains(&base.span)).map(|base| base.snapshot.id));
     }
@@ -50,7 +50,7 @@ pub(crate) fn anchors(snapshots: &[Snapshot], now: Timestamp) -> BTreeSet<Snapsh
 
 /// A timeline on which recoveries have to be possible.
 pub struct NeededTimeline<'a> {
-    pub line: &'a TimelinePath,
+    pub timeline: &'a TimelinePath,
     /// The base backups on it, oldest first; without any, nothing of it can be recovered.
     pub bases: Vec<BackupSpan>,
 }
@@ -64,20 +64,20 @@ fn windows(bases: &[BackupSpan], system: u64) -> Vec<Vec<BackupSpan>> {
     for base in bases.iter().filter(|base| base.system == system) {
         jobs.entry((base.circle, base.job)).or_default().push(*base);
     }
-    let takes_over = |other: &[BackupSpan], own: &[BackupSpan]| {
-        let (Some(first), Some(newest), Some(last)) = (other.first(), other.last(), own.last()) else {
+    let supersedes = |other: &[BackupSpan], job: &[BackupSpan]| {
+        let (Some(first), Some(newest), Some(last)) = (other.first(), other.last(), job.last()) else {
             return false;
         };
         match (newest.window.filter(|_| newest.circle == last.circle), last.window) {
             (Some(theirs), Some(window)) => {
-                let begin = newest.finished.minus(window);
-                theirs >= window && last.finished < begin && first.finished <= begin
+                let start = newest.finished.minus(window);
+                theirs >= window && last.finished < start && first.finished <= start
             }
             // A job that asks for no window needs none of the WAL.
             (theirs, _) => theirs.is_some(),
         }
     };
-    jobs.values().filter(|own| !jobs.values().any(|other| takes_over(other, own))).cloned().collect()
+    jobs.values().filter(|own| !jobs.values().any(|other| supersedes(other, own))).cloned().collect()
 }
 
 /// The snapshots among `snapshots` with a base backup from which a recovery within a window may start.
@@ -88,58 +88,72 @@ pub(crate) fn starting_snapshots<'a>(
     let all = BaseBackup::all(snapshots);
     let (spans, systems) = (spans(&all), all.iter().map(|base| base.system).collect::<BTreeSet<u64>>());
     let jobs = systems.into_iter().flat_map(|system| windows(&spans, system));
-    let used = jobs.filter_map(|job| Some(in_use(job.iter().copied(), Some(begin(&job, now)?))));
+    let used =
+        jobs.filter_map(|job| Some(bases_in_window(job.iter().copied(), Some(window_start(&job, now)?))));
     let used: Vec<BackupSpan> = used.flatten().collect();
     all.iter().filter(|base| used.contains(&base.span)).map(|base| base.snapshot.id).collect()
 }
 
-/// The timelines of `log` that the windows of `bases` need.
-pub fn needed<'a>(log: &'a WalArchive, bases: &[BackupSpan], now: Timestamp) -> Vec<NeededTimeline<'a>> {
+/// The timelines of `archive` that the windows of `bases` need.
+pub fn needed_timelines<'a>(
+    archive: &'a WalArchive,
+    bases: &[BackupSpan],
+    now: Timestamp,
+) -> Vec<NeededTimeline<'a>> {
     let mut needed = Vec::new();
-    for bases in &windows(bases, log.system) {
-        let begin = begin(bases, now);
-        let is_alive = |line: &&TimelinePath| {
-            let is_own = |stored: &WalObject| stored.file.timeline() == line.timeline;
-            Some(*line) == log.timelines.last()
-                || bases.last().is_some_and(|base| base.timeline == line.timeline)
-                || log.files.iter().any(|(stored, _)| is_own(stored) && stored.last_commit() >= begin)
+    for bases in &windows(bases, archive.system_id) {
+        let start = window_start(bases, now);
+        let is_alive = |timeline: &&TimelinePath| {
+            let is_on_timeline = |stored: &WalObject| stored.file.timeline() == timeline.timeline;
+            Some(*timeline) == archive.timelines.last()
+                || bases.last().is_some_and(|base| base.timeline == timeline.timeline)
+                || archive
+                    .files
+                    .iter()
+                    .any(|(stored, _)| is_on_timeline(stored) && stored.last_commit() >= start)
         };
-        for line in log.timelines.iter().filter(is_alive) {
+        for timeline in archive.timelines.iter().filter(is_alive) {
             needed.push(NeededTimeline {
-                line,
-                bases: in_use(bases.iter().copied().filter(|base| line.can_start_from(base)), begin),
+                timeline,
+                bases: bases_in_window(
+                    bases.iter().copied().filter(|base| timeline.can_start_from(base)),
+                    start,
+                ),
             });
         }
     }
     needed
 }
 
-/// The files of `log` that no window needs. Empty if there is no base backup, or if the timelines are uncertain.
+/// The files of `archive` that no window needs. Empty if there is no base backup, or if the timelines are uncertain.
 /// Never includes a history file.
-pub(crate) fn expired<'a>(
-    log: &'a WalArchive,
+pub(crate) fn expired_files<'a>(
+    archive: &'a WalArchive,
     bases: &[BackupSpan],
     now: Timestamp,
 ) -> Vec<&'a (WalObject, ObjectMeta)> {
-    let needed = needed(log, bases, now);
+    let needed = needed_timelines(archive, bases, now);
     if needed.is_empty()
-        || !log.damaged.is_empty()
-        || log.conflicts.iter().any(|name| name.ends_with(".history"))
+        || !archive.damaged_histories.is_empty()
+        || archive.conflicts.iter().any(|name| name.ends_with(".history"))
     {
         return Vec::new();
     }
-    let first_of = |one: &NeededTimeline<'_>| one.bases.first().map(|base| base.start.0 >> log.size_bits);
+    let first_segment =
+        |one: &NeededTimeline<'_>| one.bases.first().map(|base| base.start.0 >> archive.size_bits);
     let is_needed = |stored: &WalObject| match stored.file {
         WalFile::History(_) => true,
-        WalFile::Segment(place) | WalFile::Other(place) => needed.iter().any(|one| {
-            let number = place.number(log.size_bits);
-            match first_of(one) {
-                Some(first) => number >= first && stored.name.starts_with(&log.name(one.line, number)),
-                None => place.timeline == one.line.timeline,
+        WalFile::Segment(segment_id) | WalFile::Other(segment_id) => needed.iter().any(|one| {
+            let number = segment_id.number(archive.size_bits);
+            match first_segment(one) {
+                Some(first) => {
+                    number >= first && stored.name.starts_with(&archive.segment_name(one.timeline, number))
+                }
+                None => segment_id.timeline == one.timeline.timeline,
             }
         }),
     };
-    log.files.iter().filter(|(stored, _)| !is_needed(stored)).collect()
+    archive.files.iter().filter(|(stored, _)| !is_needed(stored)).collect()
 }
 
 /// How far recoveries of one cluster reach.
@@ -157,62 +171,63 @@ pub struct RecoveryCoverage {
     pub rival: Option<u32>,
 }
 
-pub fn coverage(log: &WalArchive, bases: &[BackupSpan], now: Timestamp) -> RecoveryCoverage {
-    let own: Vec<BackupSpan> = bases.iter().copied().filter(|base| base.system == log.system).collect();
-    let newest = latest::newest(log, &own);
-    let mut reach =
+pub fn coverage(archive: &WalArchive, bases: &[BackupSpan], now: Timestamp) -> RecoveryCoverage {
+    let cluster_bases: Vec<BackupSpan> =
+        bases.iter().copied().filter(|base| base.system == archive.system_id).collect();
+    let newest = latest::newest(archive, &cluster_bases);
+    let mut result =
         RecoveryCoverage { timeline: newest.map_or(0, |line| line.timeline), ..RecoveryCoverage::default() };
-    reach.until = newest.and_then(|line| log.last_commit(line));
-    let rivals = newest.map(|line| latest::rivals(log, line, &own)).unwrap_or_default();
-    reach.rival = rivals.iter().find(|rival| rival.is_candidate).map(|rival| rival.line.timeline);
-    let first_of = |base: &BackupSpan| base.end.segment_before(log.size_bits);
+    result.until = newest.and_then(|line| archive.last_commit(line));
+    let rivals = newest.map(|line| latest::rivals(archive, line, &cluster_bases)).unwrap_or_default();
+    result.rival = rivals.iter().find(|rival| rival.is_candidate).map(|rival| rival.timeline.timeline);
+    let first_segment = |base: &BackupSpan| base.end.segment_before(archive.size_bits);
     let mut newest_base = None;
-    for NeededTimeline { line, bases } in needed(log, &own, now) {
+    for NeededTimeline { timeline, bases } in needed_timelines(archive, &cluster_bases, now) {
         let (Some(oldest), Some(last)) = (bases.first(), bases.last()) else { continue };
-        if Some(line) == newest {
-            reach.from = reach.from.into_iter().chain([oldest.finished]).min();
-            newest_base = newest_base.max(Some((last.finished, first_of(last), last.is_apart)));
+        if Some(timeline) == newest {
+            result.from = result.from.into_iter().chain([oldest.finished]).min();
+            newest_base = newest_base.max(Some((last.finished, first_segment(last), last.is_apart)));
         }
-        let mut gaps = log.gaps(line, first_of(oldest));
+        let mut gaps = archive.gaps(timeline, first_segment(oldest));
         // A base backup forces a segment switch, so if the WAL has not reached that segment, archiving has stopped.
-        let next = log
-            .segments_on(line, first_of(oldest))
+        let next = archive
+            .segments_on(timeline, first_segment(oldest))
             .last()
-            .map_or(first_of(oldest), |(number, ..)| number + 1);
-        if last.window.is_some() && next <= first_of(last) {
-            let (name, numbers) = (log.name(line, next), next..=first_of(last));
-            gaps.push(WalGap { name, numbers, followed: Some(last.finished), kind: WalGapKind::Missing });
+            .map_or(first_segment(oldest), |(number, ..)| number + 1);
+        if last.window.is_some() && next <= first_segment(last) {
+            let (name, numbers) = (archive.segment_name(timeline, next), next..=first_segment(last));
+            gaps.push(WalGap { name, numbers, followed_at: Some(last.finished), kind: WalGapKind::Missing });
         }
         if last.is_apart {
-            let number = first_of(last);
+            let number = first_segment(last);
             gaps.insert(
                 0,
                 WalGap {
-                    name: log.name(line, number),
+                    name: archive.segment_name(timeline, number),
                     numbers: number..=number,
-                    followed: None,
+                    followed_at: None,
                     kind: WalGapKind::Foreign,
                 },
             );
         }
         for gap in gaps {
-            let is_passed = Some(line) != newest || first_of(last) > *gap.numbers.end();
-            match reach.gaps.iter_mut().find(|(known, _)| known.name == gap.name) {
-                Some((_, known)) => *known &= is_passed,
-                None => reach.gaps.push((gap, is_passed)),
+            let is_superseded = Some(timeline) != newest || first_segment(last) > *gap.numbers.end();
+            match result.gaps.iter_mut().find(|(known, _)| known.name == gap.name) {
+                Some((_, known)) => *known &= is_superseded,
+                None => result.gaps.push((gap, is_superseded)),
             }
         }
     }
-    if let Some((line, (finished, first, is_apart))) = newest.zip(newest_base) {
-        let end = log.gaps(line, first).first().map_or(u64::MAX, |gap| *gap.numbers.start());
-        reach.until = log.last_commit_before(line, end).filter(|_| !is_apart).max(Some(finished));
+    if let Some((timeline, (finished, first, is_apart))) = newest.zip(newest_base) {
+        let end = archive.gaps(timeline, first).first().map_or(u64::MAX, |gap| *gap.numbers.start());
+        result.until = archive.last_commit_before(timeline, end).filter(|_| !is_apart).max(Some(finished));
     }
-    reach
+    result
 }
 
 impl WalGap {
     /// False while the missing segments may still be in flight.
     pub fn is_settled(&self, now: Timestamp) -> bool {
-        self.followed.is_none_or(|time| (now.seconds - time.seconds).abs() >= SETTLING_SECONDS)
+        self.followed_at.is_none_or(|time| (now.seconds - time.seconds).abs() >= SETTLING_SECONDS)
     }
 }

@@ -19,9 +19,9 @@ use crate::store::archive::WarmUpRequest;
 /// Longest sleep before checking for an interrupt.
 const SLEEP_STEP: Duration = Duration::from_millis(200);
 /// Shortest interval between two queries to the store.
-const POLL_MIN: Duration = Duration::from_secs(15);
+const POLL_INTERVAL_MIN: Duration = Duration::from_secs(15);
 /// Longest interval between two queries to the store.
-const POLL_MAX: Duration = Duration::from_secs(300);
+const POLL_INTERVAL_MAX: Duration = Duration::from_secs(300);
 /// Maximum rounds of requests. Each costs money, and short-lived copies may never all be readable at once.
 const ROUNDS_MAX: usize = 3;
 
@@ -31,13 +31,13 @@ pub type WarmUpCommand<'a> = dyn Fn(&[PackName]) -> Result<(), SourceError> + 'a
 /// Options for warming up cold packs.
 pub struct WarmUpOptions<'a> {
     /// The speed, and how long the copies are kept.
-    pub how: WarmUpRequest,
+    pub request: WarmUpRequest,
     /// The command to run instead of asking the store.
     pub command: Option<&'a WarmUpCommand<'a>>,
     /// Wait until the packs can be read; otherwise return once everything has been requested.
     pub waits: bool,
     /// Interval between two checks; by default it grows with the time waited so far.
-    pub poll: Option<Duration>,
+    pub poll_interval: Option<Duration>,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
 }
@@ -46,26 +46,26 @@ pub struct WarmUpOptions<'a> {
 pub fn warm_up(
     source: &dyn RestoreSource,
     plan: &mut RestorePlan,
-    warming: &WarmUpOptions<'_>,
+    options: &WarmUpOptions<'_>,
 ) -> Result<(), RestoreError> {
-    let read = plan.packs_read();
-    warm(source, &read, &mut plan.cold, warming)
+    let needed_packs = plan.packs_read();
+    warm(source, &needed_packs, &mut plan.cold_packs, options)
 }
 
-/// Warms up the packs in `cold`, a subset of `read`. Each is removed from `cold` once it is readable.
+/// Warms up the packs in `cold`, a subset of `needed_packs`. Each is removed from `cold` once it is readable.
 pub fn warm(
     source: &dyn RestoreSource,
-    read: &[PackRef],
+    needed_packs: &[PackRef],
     cold: &mut Vec<ColdPack>,
-    warming: &WarmUpOptions<'_>,
+    options: &WarmUpOptions<'_>,
 ) -> Result<(), RestoreError> {
-    if cold.is_empty() || !warming.waits {
-        return warm_once(source, read, cold, warming);
+    if cold.is_empty() || !options.waits {
+        return warm_once(source, needed_packs, cold, options);
     }
     for _ in 0..ROUNDS_MAX {
-        warm_once(source, read, cold, warming)?;
+        warm_once(source, needed_packs, cold, options)?;
         // Copies that were readable earlier may have expired during the wait.
-        *cold = find(source, read)?;
+        *cold = find(source, needed_packs)?;
         if cold.is_empty() {
             return Ok(());
         }
@@ -75,59 +75,60 @@ pub fn warm(
 
 fn warm_once(
     source: &dyn RestoreSource,
-    read: &[PackRef],
+    needed_packs: &[PackRef],
     cold: &mut Vec<ColdPack>,
-    warming: &WarmUpOptions<'_>,
+    options: &WarmUpOptions<'_>,
 ) -> Result<(), RestoreError> {
     let names = |packs: &[ColdPack]| packs.iter().map(|pack| pack.pack).collect::<Vec<_>>();
-    warming.monitor.event(MonitorEvent::Stage("warming up"));
-    match warming.command {
+    options.monitor.event(MonitorEvent::Stage("warming up"));
+    match options.command {
         // If the store gives no information, any pack may be cold.
-        Some(command) if !source.reports_warmth() && !read.is_empty() => {
-            return Ok(command(&read.iter().map(|pack| pack.name).collect::<Vec<_>>())?);
+        Some(command) if !source.reports_archive_status() && !needed_packs.is_empty() => {
+            return Ok(command(&needed_packs.iter().map(|pack| pack.name).collect::<Vec<_>>())?);
         }
         Some(command) if cold.iter().any(|pack| !pack.is_warming) => command(&names(cold))?,
         _ => {}
     }
-    let began = Instant::now();
-    let all = ColdCounts::of(cold);
-    warming.monitor.event(MonitorEvent::Total { files: all.packs, bytes: all.bytes });
+    let started = Instant::now();
+    let total = ColdCounts::of(cold);
+    options.monitor.event(MonitorEvent::Total { files: total.packs, bytes: total.bytes });
     loop {
-        if warming.command.is_none() {
+        if options.command.is_none() {
             // Request every pending pack that is not warming, in case an earlier request has lapsed.
-            let asked: Vec<PackRef> = pack_refs(read, cold.iter().filter(|pack| !pack.is_warming));
-            source.warm_up(&asked, warming.how)?;
+            let to_request: Vec<PackRef> =
+                pack_refs(needed_packs, cold.iter().filter(|pack| !pack.is_warming));
+            source.warm_up(&to_request, options.request)?;
         }
         let before = ColdCounts::of(cold);
-        *cold = find(source, &pack_refs(read, cold.iter()))?;
-        let now = ColdCounts::of(cold);
-        let (files, bytes) = (before.packs - now.packs, before.bytes - now.bytes);
-        warming.monitor.event(MonitorEvent::Advance { files, bytes });
-        if cold.is_empty() || !warming.waits {
+        *cold = find(source, &pack_refs(needed_packs, cold.iter()))?;
+        let after = ColdCounts::of(cold);
+        let (files, bytes) = (before.packs - after.packs, before.bytes - after.bytes);
+        options.monitor.event(MonitorEvent::Advance { files, bytes });
+        if cold.is_empty() || !options.waits {
             return Ok(());
         }
-        let by_age = (began.elapsed() / 20).clamp(POLL_MIN, POLL_MAX);
-        sleep_interruptibly(warming.poll.unwrap_or(by_age), warming.interrupt)?;
+        let backoff = (started.elapsed() / 20).clamp(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX);
+        sleep_interruptibly(options.poll_interval.unwrap_or(backoff), options.interrupt)?;
     }
 }
 
-fn pack_refs<'a>(read: &[PackRef], cold: impl Iterator<Item = &'a ColdPack>) -> Vec<PackRef> {
+fn pack_refs<'a>(needed_packs: &[PackRef], cold: impl Iterator<Item = &'a ColdPack>) -> Vec<PackRef> {
     let names: HashSet<PackName> = cold.map(|pack| pack.pack).collect();
-    read.iter().filter(|pack| names.contains(&pack.name)).copied().collect()
+    needed_packs.iter().filter(|pack| names.contains(&pack.name)).copied().collect()
 }
 
-fn sleep_interruptibly(time: Duration, interrupt: &Interrupt) -> Result<(), RestoreError> {
+fn sleep_interruptibly(duration: Duration, interrupt: &Interrupt) -> Result<(), RestoreError> {
     // Compare elapsed time instead of computing a deadline, which could overflow for a very long wait.
     let began = Instant::now();
     loop {
         if interrupt.is_set() {
             return Err(RestoreError::Interrupted);
         }
-        let left = time.saturating_sub(began.elapsed());
-        if left.is_zero() {
+        let remaining = duration.saturating_sub(began.elapsed());
+        if remaining.is_zero() {
             return Ok(());
         }
-        thread::sleep(left.min(SLEEP_STEP));
+        thread::sleep(remaining.min(SLEEP_STEP));
     }
 }
 

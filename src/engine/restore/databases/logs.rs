@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use crate::base::ids::ChunkId;
-use crate::repo::tree::sqlite::{LOGS, database_of_log, is_log};
+use crate::repo::tree::sqlite::{LOG_FORMATS, database_of_log, is_log};
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::execute::run::RestoreRun;
 use crate::restore::plan::items::{EntryAction, ROOT};
@@ -23,38 +23,42 @@ impl RestorePlanner<'_> {
         frame: &PlanFrame,
         entry: &TreeEntry,
     ) -> Option<(DirScope, SelectionMatch)> {
-        let own = self.choose_by_path(frame, entry.kind);
-        let main = database_of_log(&self.path).filter(|_| entry.kind == EntryKind::File);
-        let Some(main) = main.map(<[u8]>::to_vec) else { return own };
-        let is_excluded = self.patterns.excludes(&main, false);
-        if own.is_some() && !is_excluded || self.patterns.excludes(&self.path, false) {
-            return own;
+        let own_choice = self.choose_by_path(frame, entry.kind);
+        let database = database_of_log(&self.current_path).filter(|_| entry.kind == EntryKind::File);
+        let Some(database) = database.map(<[u8]>::to_vec) else { return own_choice };
+        let is_excluded = self.patterns.excludes(&database, false);
+        if own_choice.is_some() && !is_excluded || self.patterns.excludes(&self.current_path, false) {
+            return own_choice;
         }
-        let log = std::mem::replace(&mut self.path, main);
-        let with_main = self.choose_by_path(frame, entry.kind);
-        self.path = log;
-        if own.is_some() == with_main.is_some() || !self.is_log(entry) { own } else { with_main }
+        let log = std::mem::replace(&mut self.current_path, database);
+        let database_choice = self.choose_by_path(frame, entry.kind);
+        self.current_path = log;
+        if own_choice.is_some() == database_choice.is_some() || !self.is_log(entry) {
+            own_choice
+        } else {
+            database_choice
+        }
     }
 
     fn choose_by_path(&self, frame: &PlanFrame, kind: EntryKind) -> Option<(DirScope, SelectionMatch)> {
         let scope = self.scope_of(frame.scope, kind)?;
         let is_selected = frame.selected && frame.item != ROOT;
-        let verdict = self.patterns.verdict(&self.path, kind == EntryKind::Dir, is_selected);
+        let verdict = self.patterns.verdict(&self.current_path, kind == EntryKind::Dir, is_selected);
         (verdict != SelectionMatch::Skipped).then_some((scope, verdict))
     }
 
     /// The snapshot's SQLite logs for the database at `path`.
     pub(in crate::restore) fn logs_of(&self, path: &[u8]) -> Vec<TreeEntry> {
         let find = |(end, _): &(&str, _)| self.find(&[path, end.as_bytes()].concat()).ok()?.entry;
-        LOGS.iter().filter_map(find).filter(|entry| self.is_log(entry)).collect()
+        LOG_FORMATS.iter().filter_map(find).filter(|entry| self.is_log(entry)).collect()
     }
 
     fn is_log(&self, entry: &TreeEntry) -> bool {
         let first = self.source.resolve(&entry.chunks).ok().and_then(|ids| ids.first().copied());
-        entry.kind == EntryKind::File && first.is_some_and(|first| self.begins_log(&entry.name, &first))
+        entry.kind == EntryKind::File && first.is_some_and(|first| self.has_log_header(&entry.name, &first))
     }
 
-    fn begins_log(&self, name: &[u8], first: &ChunkId) -> bool {
+    fn has_log_header(&self, name: &[u8], first: &ChunkId) -> bool {
         self.source.chunk(first).is_some_and(|chunk| is_log(name, &chunk))
     }
 
@@ -74,25 +78,25 @@ impl RestorePlanner<'_> {
         if logs.is_empty() {
             return;
         }
-        let (mut left, mut updated) = (Vec::new(), Vec::new());
+        let (mut skipped_logs, mut updated) = (Vec::new(), Vec::new());
         for number in 0..items.len() {
             let action = items.get(number).action;
-            let stays = matches!(action, EntryAction::Kept | EntryAction::Refuse | EntryAction::Lost);
-            if (stays || action == EntryAction::Update)
+            let is_untouched = matches!(action, EntryAction::Kept | EntryAction::Refuse | EntryAction::Lost);
+            if (is_untouched || action == EntryAction::Update)
                 && let Some(log) = logs.get(&(items.get(number).parent, items.name(number)))
                 && let Some(first) = items.placements_of(*log).1.first()
-                && self.begins_log(items.name(*log), &first.id)
+                && self.has_log_header(items.name(*log), &first.id)
             {
-                if stays { left.push((*log, action)) } else { updated.push((*log, number)) }
+                if is_untouched { skipped_logs.push((*log, action)) } else { updated.push((*log, number)) }
             }
         }
-        for (log, action) in left {
+        for (log, action) in skipped_logs {
             match action {
                 EntryAction::Kept => self.draft.items.get_mut(log).action = EntryAction::Kept,
                 _ => self.refuse(log, ORPHANED_LOG_REASON),
             }
         }
-        self.draft.logs = updated;
+        self.draft.database_logs = updated;
     }
 }
 
@@ -100,13 +104,13 @@ impl RestoreRun<'_> {
     /// Removes the restored logs of databases that could not be updated.
     pub(in crate::restore) fn remove_orphaned_logs(&self) {
         let (items, mut dirs) = (&self.plan.items, self.dirs());
-        for (log, file) in &self.plan.logs {
+        for (log, file) in &self.plan.database_logs {
             if !self.has_failed(*file) || self.has_failed(*log) {
                 continue;
             }
             let removed = dirs.get(items.get(*log).parent).and_then(|dir| dir.unlink(items.name(*log)));
             match removed {
-                Ok(()) => self.fail_text(*log, ORPHANED_LOG_REASON.into(), self.is_damage(*file)),
+                Ok(()) => self.fail_with_reason(*log, ORPHANED_LOG_REASON.into(), self.is_damage(*file)),
                 Err(error) => self.fail(*log, &error),
             }
         }

@@ -8,7 +8,7 @@ use crate::sys::block::BlockDevice;
 pub(super) const HEAD_BYTES: usize = 8192;
 const SECTOR_SIZES: [u64; 2] = [512, 4096];
 /// For each format: the offset of its magic number, the magic number, and its name.
-const IMAGES: [(usize, &[u8], &str); 9] = [
+const IMAGE_FORMATS: [(usize, &[u8], &str); 9] = [
     (0, b"QED\0", "QED"),
     (0, b"WithoutFreeSpace", "Parallels"),
     (0, b"WithouFreSpacExt", "Parallels"),
@@ -27,19 +27,19 @@ const COMPRESSORS: [(&[u8], &str); 5] = [
     (b"BZh91AY&SY", "bzip2"),
 ];
 /// File formats that are not disk images.
-const OTHERS: [(&[u8], &str); 4] = [
+const NON_IMAGE_FORMATS: [(&[u8], &str); 4] = [
     (b"PK\x03\x04", "a zip archive"),
     (b"7z\xbc\xaf\x27\x1c", "a 7z archive"),
     (b"SQLite format 3\0", "a SQLite database"),
     (b"PGDMP", "a PostgreSQL dump"),
 ];
 /// A file up to this size contains only a partition table and boot loader; the partitions are not expected in it.
-const TABLE_ALONE_BYTES: u64 = 2 << 20;
+const TABLE_ONLY_MAX_BYTES: u64 = 2 << 20;
 
 type ImageHead = [u8; HEAD_BYTES];
 
-fn has_magic(head: &ImageHead, at: usize, magic: &[u8]) -> bool {
-    head.get(at..at + magic.len()) == Some(magic)
+fn has_magic(head: &ImageHead, offset: usize, magic: &[u8]) -> bool {
+    head.get(offset..offset + magic.len()) == Some(magic)
 }
 
 fn little_endian(bytes: &[u8]) -> u64 {
@@ -48,24 +48,24 @@ fn little_endian(bytes: &[u8]) -> u64 {
 
 /// Why the file `entry`, which begins with `head`, is of no use on `device`.
 pub(super) fn incompatibility(entry: &TreeEntry, head: &ImageHead, device: &BlockDevice) -> Option<String> {
-    let sector = u64::from(device.disk.sector_bytes);
+    let sector_bytes = u64::from(device.disk.sector_bytes);
     // Earlier releases have recorded no sector size.
-    let is_origin = entry.device == Some(device.stat.rdev) && entry.size == device.disk.size_bytes;
-    let recorded = entry.sector_bytes.map(u64::from).or(is_origin.then_some(sector));
-    if recorded == Some(sector) {
+    let is_source_device = entry.device == Some(device.stat.rdev) && entry.size == device.disk.size_bytes;
+    let recorded = entry.sector_bytes.map(u64::from).or(is_source_device.then_some(sector_bytes));
+    if recorded == Some(sector_bytes) {
         return None;
     }
     // A volume may hold an image for a virtual machine, so a saved disk is restored whatever it contains.
-    let why = container_format(head)
-        .or_else(|| non_image(head, entry.size))
-        .or_else(|| truncation(head, entry.size));
-    if let Some(why) = why.filter(|_| !entry.is_disk()) {
-        return Some(why);
+    let reason = container_format(head)
+        .or_else(|| non_image_reason(head, entry.size))
+        .or_else(|| truncation_reason(head, entry.size));
+    if let Some(reason) = reason.filter(|_| !entry.is_disk()) {
+        return Some(reason);
     }
-    let (what, own) = sector_mismatch(head, entry.size, recorded, sector)?;
+    let (structure, image_sector_bytes) = sector_mismatch(head, entry.size, recorded, sector_bytes)?;
     Some(format!(
-        "the {what} in the snapshot requires {own}-byte sectors, but this device has {sector}-byte sectors; use \
-         a device with {own}-byte sectors, or copy the files (`lifeboat man disks`)"
+        "the {structure} in the snapshot requires {image_sector_bytes}-byte sectors, but this device has {sector_bytes}-byte sectors; use \
+         a device with {image_sector_bytes}-byte sectors, or copy the files (`lifeboat man disks`)"
     ))
 }
 
@@ -76,7 +76,7 @@ fn container_format(head: &ImageHead) -> Option<String> {
             "the file is an OVA archive; restore it with --target, and convert the disks in it".into(),
         );
     }
-    if let Some((.., name)) = IMAGES.iter().find(|(at, magic, _)| has_magic(head, *at, magic)) {
+    if let Some((.., name)) = IMAGE_FORMATS.iter().find(|(at, magic, _)| has_magic(head, *at, magic)) {
         return Some(format!(
             "the file is a {name} image, not a raw one; restore it with --target, and write it with `qemu-img convert -O raw`"
         ));
@@ -85,26 +85,26 @@ fn container_format(head: &ImageHead) -> Option<String> {
     Some(format!("the file is compressed; pipe `lifeboat cat` through `{name} -d` to the device"))
 }
 
-fn non_image(head: &ImageHead, size: u64) -> Option<String> {
-    let begin = &head[..size.min(HEAD_BYTES as u64) as usize];
-    let is_text = begin.iter().all(|byte| !byte.is_ascii_control() || byte.is_ascii_whitespace());
-    let what = match OTHERS.iter().find(|(magic, _)| has_magic(head, 0, magic)) {
+fn non_image_reason(head: &ImageHead, size: u64) -> Option<String> {
+    let prefix = &head[..size.min(HEAD_BYTES as u64) as usize];
+    let is_text = prefix.iter().all(|byte| !byte.is_ascii_control() || byte.is_ascii_whitespace());
+    let what = match NON_IMAGE_FORMATS.iter().find(|(magic, _)| has_magic(head, 0, magic)) {
         Some((_, what)) => what,
         None if size == 0 => "empty",
-        None if is_text && begin.contains(&b'\n') && !size.is_multiple_of(512) => "text",
+        None if is_text && prefix.contains(&b'\n') && !size.is_multiple_of(512) => "text",
         None => return None,
     };
     Some(format!("the file is {what}, not a disk image; restore it with --target"))
 }
 
-fn truncation(head: &ImageHead, size: u64) -> Option<String> {
+fn truncation_reason(head: &ImageHead, size: u64) -> Option<String> {
     let field = |at: usize, length: usize| little_endian(&head[at..at + length]);
     let end = if has_magic(head, 512, b"EFI PART") {
         let entries = head[1024..].as_chunks::<128>().0.iter().take(field(592, 4) as usize);
-        let is_usual = field(584, 8) == 2 && field(596, 4) == 128;
-        let used = entries.filter(|entry| is_usual && entry[..16] != [0; 16]);
+        let is_standard_layout = field(584, 8) == 2 && field(596, 4) == 128;
+        let used = entries.filter(|entry| is_standard_layout && entry[..16] != [0; 16]);
         used.map(|entry| little_endian(&entry[40..48]).saturating_add(1).saturating_mul(512)).max()?
-    } else if let Some(end) = dos_end(head).filter(|_| head[450] != 0xee) {
+    } else if let Some(end) = dos_table_end(head).filter(|_| head[450] != 0xee) {
         end * 512
     } else if has_magic(head, 1080, b"\x53\xef") && field(1048, 4) <= 6 {
         field(1028, 4) * file_system_unit(head)?
@@ -114,7 +114,7 @@ fn truncation(head: &ImageHead, size: u64) -> Option<String> {
     } else {
         return None;
     };
-    (size > TABLE_ALONE_BYTES && end > size)
+    (size > TABLE_ONLY_MAX_BYTES && end > size)
         .then(|| format!("the image is truncated: it has {size} bytes, but its contents end at {end}"))
 }
 
@@ -123,24 +123,25 @@ fn truncation(head: &ImageHead, size: u64) -> Option<String> {
 fn sector_mismatch(
     head: &ImageHead,
     size: u64,
-    recorded: Option<u64>,
-    sector: u64,
+    recorded_sector_bytes: Option<u64>,
+    sector_bytes: u64,
 ) -> Option<(&'static str, u64)> {
     const TABLE: &str = "partition table";
     let is_gpt = |sector: &u64| has_magic(head, *sector as usize, b"EFI PART");
-    if let Some(own) = SECTOR_SIZES.into_iter().find(is_gpt) {
-        return (!is_gpt(&sector)).then_some((TABLE, own));
+    if let Some(image_sector_bytes) = SECTOR_SIZES.into_iter().find(is_gpt) {
+        return (!is_gpt(&sector_bytes)).then_some((TABLE, image_sector_bytes));
     }
-    if let Some(end) = dos_end(head) {
+    if let Some(end) = dos_table_end(head) {
         // A DOS table does not record its sector size, but must fit into its disk.
-        let own = recorded.or((end * sector > size && end * 512 <= size).then_some(512))?;
-        return (own != sector).then_some((TABLE, own));
+        let image_sector_bytes =
+            recorded_sector_bytes.or((end * sector_bytes > size && end * 512 <= size).then_some(512))?;
+        return (image_sector_bytes != sector_bytes).then_some((TABLE, image_sector_bytes));
     }
-    file_system_unit(head).filter(|unit| *unit < sector).map(|unit| ("file system", unit.max(512)))
+    file_system_unit(head).filter(|unit| *unit < sector_bytes).map(|unit| ("file system", unit.max(512)))
 }
 
 /// The sector after the last partition of a DOS table.
-fn dos_end(head: &ImageHead) -> Option<u64> {
+fn dos_table_end(head: &ImageHead) -> Option<u64> {
     let entries = head[446..510].as_chunks::<16>().0;
     let is_table = has_magic(head, 510, b"\x55\xaa") && entries.iter().all(|entry| entry[0] & 0x7f == 0);
     let used = entries.iter().filter(|entry| is_table && entry[4] != 0 && little_endian(&entry[8..12]) > 0);

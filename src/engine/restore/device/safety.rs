@@ -11,7 +11,7 @@ use crate::restore::device::DeviceError;
 use crate::restore::guard::RestoreGuards;
 use crate::sys::block::{BlockDevice, is_block_device};
 use crate::sys::disk::{self, DiskInfo, DiskUse};
-use crate::sys::mounts::{MountTable, OWN_SOURCE};
+use crate::sys::mounts::{LIFEBOAT_MOUNT_SOURCE, MountTable};
 use crate::text::format;
 
 const IN_USE_HINT: &str = "if this is the right disk, unmount or stop it first";
@@ -21,41 +21,43 @@ pub(super) fn open(
     size_bytes: u64,
     guards: RestoreGuards<'_>,
 ) -> Result<BlockDevice, DeviceError> {
-    let refuse = |why: String| Err(DeviceError::Refused { device: path.to_owned(), why });
+    let refuse = |reason: String| Err(DeviceError::Refused { device: path.to_owned(), reason });
     if !is_block_device(path) {
         return Err(DeviceError::NoDevice(path.to_owned()));
     }
-    if guards.trust.withheld().privileges.is_any() {
+    if guards.trust.withheld().privileges.is_withheld() {
         return Err(DeviceError::Untrusted);
     }
-    let seen = BlockDevice::open_direct(path)?.disk;
-    if let Some(file) = &seen.backing_file {
+    let disk_info = BlockDevice::open_direct(path)?.disk;
+    if let Some(file) = &disk_info.backing_file {
         guards.protected.check_file(file)?;
-        if MountTable::read()?.containing(file).is_some_and(|mount| mount.source == OWN_SOURCE) {
+        if MountTable::read()?.containing(file).is_some_and(|mount| mount.source == LIFEBOAT_MOUNT_SOURCE) {
             return refuse("it is backed by a file in a mounted snapshot".into());
         }
     }
-    if seen.is_read_only {
+    if disk_info.is_read_only {
         return refuse("it is read-only".into());
     }
     let device = match BlockDevice::open_exclusive(path) {
         Err(error) if error.io_kind() == io::ErrorKind::ResourceBusy => {
-            let users = seen.uses();
+            let users = disk_info.uses();
             let users = if users.is_empty() { "it is in use".to_owned() } else { DiskUse::list(&users) };
             return refuse(format!("{users}; {IN_USE_HINT}"));
         }
         opened => opened?,
     };
     if device.disk.size_bytes < size_bytes {
-        let (has, needs) = (format::count(device.disk.size_bytes), format::count(size_bytes));
-        return refuse(format!("it is too small: it has {has} bytes, and {needs} are needed"));
+        let (device_size, required_size) = (format::count(device.disk.size_bytes), format::count(size_bytes));
+        return refuse(format!(
+            "it is too small: it has {device_size} bytes, and {required_size} are needed"
+        ));
     }
-    let mut others = device.writers();
-    others.extend(
+    let mut other_users = device.writers();
+    other_users.extend(
         disk::disks()?.into_iter().filter(|other| is_loop_on(other, &device.disk)).map(|other| other.path),
     );
-    if !others.is_empty() {
-        return refuse(format!("it is in use by {}; {IN_USE_HINT}", others.join(", ")));
+    if !other_users.is_empty() {
+        return refuse(format!("it is in use by {}; {IN_USE_HINT}", other_users.join(", ")));
     }
     Ok(device)
 }

@@ -61,7 +61,8 @@ impl DeviceTarget<'_> {
         progress.begin("comparing", self.entry.size);
         self.device.sync()?;
         let all: Vec<usize> = (0..self.extents.ids().len()).collect();
-        let start_of = |batch: &[usize]| self.extents.file_ranges_of(self.extents.chunk(batch[0])).next();
+        let start_of =
+            |batch: &[usize]| self.extents.file_ranges_of(self.extents.chunk_range(batch[0])).next();
         let mut parts: Vec<(u64, DevicePart<'_>)> = Vec::new();
         for batch in self.batches(&all) {
             parts.push((start_of(batch).unwrap_or_default().start, DevicePart::Chunks(batch)));
@@ -71,30 +72,32 @@ impl DeviceTarget<'_> {
             parts.extend(starts.map(|at| (at, DevicePart::Hole(at..(start + len).min(at + BATCH_BYTES)))));
         }
         parts.sort_by_key(|(start, _)| *start);
-        let found =
-            parallel::try_map(process::cpus().clamp(2, THREADS_MAX), &parts, |(_, part)| match part {
-                DevicePart::Chunks(numbers) => Ok((self.wrong_chunks(numbers, progress)?, Vec::new())),
-                DevicePart::Hole(range) => self.wrong_zeros(range, progress).map(|zeros| (Vec::new(), zeros)),
+        let results =
+            parallel::try_map(process::cpu_count().clamp(2, THREADS_MAX), &parts, |(_, part)| match part {
+                DevicePart::Chunks(numbers) => Ok((self.differing_chunks(numbers, progress)?, Vec::new())),
+                DevicePart::Hole(range) => {
+                    self.nonzero_ranges(range, progress).map(|zeros| (Vec::new(), zeros))
+                }
             })?;
         let mut differences = DeviceDiff::default();
-        for (chunks, zeros) in found {
-            differences.data_bytes += chunks.iter().map(|number| self.len(*number)).sum::<u64>();
+        for (chunks, zeros) in results {
+            differences.data_bytes += chunks.iter().map(|number| self.chunk_len(*number)).sum::<u64>();
             differences.zero_bytes += zeros.iter().map(len_of).sum::<u64>();
-            differences.chunks.extend(chunks);
-            differences.zeros.extend(zeros);
+            differences.chunk_indices.extend(chunks);
+            differences.zero_ranges.extend(zeros);
         }
         Ok(differences)
     }
 
-    fn len(&self, number: usize) -> u64 {
-        len_of(&self.extents.chunk(number))
+    fn chunk_len(&self, number: usize) -> u64 {
+        len_of(&self.extents.chunk_range(number))
     }
 
     /// Cuts `numbers` into batches, none of them empty.
     fn batches<'n>(&self, numbers: &'n [usize]) -> Vec<&'n [usize]> {
         let (mut batches, mut first, mut bytes) = (Vec::new(), 0, 0);
         for (at, number) in numbers.iter().enumerate() {
-            bytes += self.len(*number);
+            bytes += self.chunk_len(*number);
             if bytes >= BATCH_BYTES || at + 1 == numbers.len() {
                 batches.push(&numbers[first..=at]);
                 (first, bytes) = (at + 1, 0);
@@ -103,45 +106,45 @@ impl DeviceTarget<'_> {
         batches
     }
 
-    fn wrong_chunks(
+    fn differing_chunks(
         &self,
         numbers: &[usize],
         progress: DeviceProgress<'_>,
     ) -> Result<Vec<usize>, DeviceError> {
-        let (mut wrong, mut there) = (Vec::new(), Vec::new());
+        let (mut differing, mut on_device) = (Vec::new(), Vec::new());
         for number in numbers.iter().copied() {
-            there.clear();
+            on_device.clear();
             // A longer range stands for several lost chunks, and cannot match.
-            if self.len(number) <= limits::CHUNK_MAX_BYTES as u64 {
-                for place in self.extents.file_ranges_of(self.extents.chunk(number)) {
-                    let filled = there.len();
-                    there.resize(filled + len_of(&place) as usize, 0);
-                    self.device.read(place.start, &mut there[filled..])?;
+            if self.chunk_len(number) <= limits::CHUNK_MAX_BYTES as u64 {
+                for file_range in self.extents.file_ranges_of(self.extents.chunk_range(number)) {
+                    let filled = on_device.len();
+                    on_device.resize(filled + len_of(&file_range) as usize, 0);
+                    self.device.read(file_range.start, &mut on_device[filled..])?;
                 }
             }
-            if !self.repository.verify(ChunkKind::Data, &self.extents.ids()[number], &there) {
-                wrong.push(number);
+            if !self.repository.verify(ChunkKind::Data, &self.extents.ids()[number], &on_device) {
+                differing.push(number);
             }
-            progress.advance(self.len(number))?;
+            progress.advance(self.chunk_len(number))?;
         }
-        Ok(wrong)
+        Ok(differing)
     }
 
-    fn wrong_zeros(
+    fn nonzero_ranges(
         &self,
         hole: &Range<u64>,
         progress: DeviceProgress<'_>,
     ) -> Result<Vec<Range<u64>>, DeviceError> {
-        let (mut wrong, mut block) = (Vec::new(), vec![0; BLOCK_BYTES]);
+        let (mut nonzero, mut block) = (Vec::new(), vec![0; BLOCK_BYTES]);
         for at in hole.clone().step_by(BLOCK_BYTES) {
-            let there = &mut block[..(hole.end - at).min(BLOCK_BYTES as u64) as usize];
-            self.device.read(at, there)?;
-            if *there != ZEROS[..there.len()] {
-                append(&mut wrong, at..at + there.len() as u64);
+            let on_device = &mut block[..(hole.end - at).min(BLOCK_BYTES as u64) as usize];
+            self.device.read(at, on_device)?;
+            if *on_device != ZEROS[..on_device.len()] {
+                append(&mut nonzero, at..at + on_device.len() as u64);
             }
         }
         progress.advance(len_of(hole))?;
-        Ok(wrong)
+        Ok(nonzero)
     }
 
     fn locate(&self, number: usize) -> Result<ChunkLocation, ReadError> {
@@ -151,8 +154,8 @@ impl DeviceTarget<'_> {
     /// The packs that [`Self::write`] will read.
     pub fn packs(&self, differences: &DeviceDiff) -> Vec<PackRef> {
         let mut seen = HashSet::new();
-        let places = differences.chunks.iter().filter_map(|number| self.locate(*number).ok());
-        let packs = places.map(|place| PackRef { name: place.pack, sealed_len: place.pack_len });
+        let locations = differences.chunk_indices.iter().filter_map(|number| self.locate(*number).ok());
+        let packs = locations.map(|location| PackRef { name: location.pack, sealed_len: location.pack_len });
         packs.filter(|pack| seen.insert(*pack)).collect()
     }
 
@@ -165,22 +168,22 @@ impl DeviceTarget<'_> {
     ) -> Result<LostRanges, DeviceError> {
         self.check_compatible()?;
         progress.begin("restoring", differences.bytes());
-        for range in &differences.zeros {
+        for range in &differences.zero_ranges {
             self.device.write_zeros(range.clone())?;
             progress.advance(len_of(range))?;
         }
         let threads =
-            if self.repository.is_remote() { THREADS_MAX } else { process::cpus().min(THREADS_MAX) };
-        let batches = self.batches(&differences.chunks);
-        let missed = parallel::try_map(threads, &batches, |batch| self.write_batch(batch, progress))?;
+            if self.repository.is_remote() { THREADS_MAX } else { process::cpu_count().min(THREADS_MAX) };
+        let batches = self.batches(&differences.chunk_indices);
+        let lost_chunks = parallel::try_map(threads, &batches, |batch| self.write_batch(batch, progress))?;
         progress.monitor.event(MonitorEvent::Stage("waiting for the disk"));
         self.device.sync()?;
         let mut lost = LostRanges::default();
-        for (number, why) in missed.into_iter().flatten() {
+        for (number, reason) in lost_chunks.into_iter().flatten() {
             self.extents
-                .file_ranges_of(self.extents.chunk(number))
+                .file_ranges_of(self.extents.chunk_range(number))
                 .for_each(|place| append(&mut lost.ranges, place));
-            lost.why.get_or_insert(why);
+            lost.reason.get_or_insert(reason);
         }
         Ok(lost)
     }
@@ -197,11 +200,11 @@ impl DeviceTarget<'_> {
             let id = &self.extents.ids()[number];
             // Another replica or another pack may have what was not in its block.
             let chunk = fetched.map_or_else(|| self.repository.read_chunk(ChunkKind::Data, id), Ok);
-            let fits = |chunk: Bytes| {
-                if chunk.len() as u64 == self.len(number) { Ok(chunk) } else { Err(LENGTH_MISMATCH) }
+            let check_len = |chunk: Bytes| {
+                if chunk.len() as u64 == self.chunk_len(number) { Ok(chunk) } else { Err(LENGTH_MISMATCH) }
             };
-            let contents = self.extents.chunk(number);
-            match chunk.and_then(fits) {
+            let contents = self.extents.chunk_range(number);
+            match chunk.and_then(check_len) {
                 Ok(chunk) => {
                     if contents.start != end {
                         self.write_run(end, &mut run)?;
@@ -222,10 +225,10 @@ impl DeviceTarget<'_> {
     /// Writes and empties `run`, the contents that end at `end`.
     fn write_run(&self, end: u64, run: &mut Vec<u8>) -> Result<(), DeviceError> {
         let mut rest = &run[..];
-        for place in self.extents.file_ranges_of(end - run.len() as u64..end) {
-            let (now, later) = rest.split_at(len_of(&place) as usize);
-            self.device.write(place.start, now)?;
-            rest = later;
+        for file_range in self.extents.file_ranges_of(end - run.len() as u64..end) {
+            let (piece, remainder) = rest.split_at(len_of(&file_range) as usize);
+            self.device.write(file_range.start, piece)?;
+            rest = remainder;
         }
         run.clear();
         Ok(())
@@ -234,20 +237,20 @@ impl DeviceTarget<'_> {
     /// Each of the chunks `numbers` that is intact at its first location.
     fn fetch(&self, numbers: &[usize]) -> Result<Vec<Option<Bytes>>, DeviceError> {
         let mut chunks = vec![None; numbers.len()];
-        let wanted =
+        let locations =
             numbers.iter().enumerate().filter_map(|(at, number)| Some((self.locate(*number).ok()?, at)));
-        for span in self.repository.spans(wanted.collect()) {
+        for span in self.repository.spans(locations.collect()) {
             let blocks = match self.repository.read_span(&span) {
                 Err(error) if error.kind() == ErrorKind::Damage => continue,
                 blocks => blocks?,
             };
-            for ((place, at), block) in span.iter().zip(blocks) {
+            for ((location, at), block) in span.iter().zip(blocks) {
                 // `ChunkLocation::join` has checked that the chunk lies within the block.
-                let chunk = &block[place.offset as usize..][..place.len as usize];
-                let is_right =
+                let chunk = &block[location.offset as usize..][..location.len as usize];
+                let is_valid =
                     self.repository.verify(ChunkKind::Data, &self.extents.ids()[numbers[*at]], chunk);
                 // A copy, so that a scattered batch does not hold all its blocks in memory.
-                chunks[*at] = is_right.then(|| Bytes::copy_from_slice(chunk));
+                chunks[*at] = is_valid.then(|| Bytes::copy_from_slice(chunk));
             }
         }
         Ok(chunks)

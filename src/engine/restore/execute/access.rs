@@ -18,38 +18,41 @@ impl RestoreRun<'_> {
     /// Makes directories writable if their contents will change.
     pub(crate) fn make_writable(&self) {
         let items = &self.plan.items;
-        let root_refuses = self.target.root().handle().stat().is_ok_and(|stat| stat.needs_unlocking());
-        if !root_refuses && items.list().iter().all(|item| !item.needs_chmod) {
+        let is_root_locked = self.target.root().handle().stat().is_ok_and(|stat| stat.needs_unlocking());
+        if !is_root_locked && items.list().iter().all(|item| !item.needs_chmod) {
             return;
         }
         let changes = |action| matches!(action, EntryAction::Create | EntryAction::Update);
         let changed = items.list().iter().filter(|item| changes(item.action)).map(|item| item.parent);
-        let changed = changed.chain(self.plan.respellings.iter().map(|one| one.parent));
-        let busy: HashSet<u32> = changed.chain(self.plan.deletions.iter().map(|one| one.parent)).collect();
-        if root_refuses && busy.contains(&ROOT) {
+        let changed = changed.chain(self.plan.case_renames.iter().map(|one| one.parent));
+        let changed_dirs: HashSet<u32> =
+            changed.chain(self.plan.deletions.iter().map(|one| one.parent)).collect();
+        if is_root_locked && changed_dirs.contains(&ROOT) {
             match self.target.root().make_self_writable(None) {
-                Ok(opened) => self.opened.lock().unwrap_or_else(PoisonError::into_inner).push(opened),
+                Ok(opened) => self.unlocked_dirs.lock().unwrap_or_else(PoisonError::into_inner).push(opened),
                 Err(error) => self.warn(&error),
             }
         }
         let mut dirs = self.dirs();
         for number in (0..items.len()).filter(|number| items.get(*number).needs_chmod) {
             let item = items.get(number);
-            if item.is_ancestor && process::is_root() && !busy.contains(&number) {
+            if item.is_ancestor && process::is_root() && !changed_dirs.contains(&number) {
                 continue;
             }
-            let wanted = (!item.is_ancestor).then_some(u32::from(item.mode));
+            let final_mode = (!item.is_ancestor).then_some(u32::from(item.mode));
             let opened = match self.linked_dirs.get(&number) {
-                Some(dir) => dir.make_self_writable(wanted),
-                None => dirs.get(item.parent).and_then(|dir| dir.make_writable(items.name(number), wanted)),
+                Some(dir) => dir.make_self_writable(final_mode),
+                None => {
+                    dirs.get(item.parent).and_then(|dir| dir.make_writable(items.name(number), final_mode))
+                }
             };
             match opened {
                 // Only ancestors need resetting: requested directories get the snapshot's permissions at the
                 // end.
                 Ok(opened) if item.is_ancestor => {
-                    self.opened.lock().unwrap_or_else(PoisonError::into_inner).push(opened);
+                    self.unlocked_dirs.lock().unwrap_or_else(PoisonError::into_inner).push(opened);
                 }
-                Err(error) if busy.contains(&number) => self.fail(number, &error),
+                Err(error) if changed_dirs.contains(&number) => self.fail(number, &error),
                 _ => {}
             }
         }
@@ -57,8 +60,9 @@ impl RestoreRun<'_> {
 
     /// Restores the original permissions of directories that are only ancestors of the requested paths.
     pub(crate) fn restore_ancestor_modes(&self) {
-        let mut opened = std::mem::take(&mut *self.opened.lock().unwrap_or_else(PoisonError::into_inner));
-        while let Some(dir) = opened.pop() {
+        let mut unlocked =
+            std::mem::take(&mut *self.unlocked_dirs.lock().unwrap_or_else(PoisonError::into_inner));
+        while let Some(dir) = unlocked.pop() {
             if let Err(error) = dir.restore_permissions() {
                 self.warn(&error);
             }

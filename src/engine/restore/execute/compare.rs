@@ -31,7 +31,7 @@ use crate::sys::target::{TargetDir, content};
 const IN_PLACE_MIN_BYTES: u64 = 16 << 20;
 
 /// Chunks of a large file that one thread compares at a time.
-const RUN_CHUNKS: usize = 64;
+const CHUNKS_PER_TASK: usize = 64;
 
 /// Marks the placements that must still be fetched; `None` means all.
 pub(crate) type FetchMask = Option<Vec<AtomicBool>>;
@@ -42,7 +42,7 @@ impl RestoreRun<'_> {
         let items = &self.plan.items;
         let is_update = |number: &u32| {
             let item = items.get(*number);
-            let is_link = items.extra(*number).is_some_and(|extra| extra.link_to.is_some());
+            let is_link = items.extra(*number).is_some_and(|extra| extra.hard_link_target.is_some());
             item.kind == EntryKind::File && item.action == EntryAction::Update && !is_link
         };
         let updates: Vec<u32> = (0..items.len()).filter(is_update).collect();
@@ -50,14 +50,15 @@ impl RestoreRun<'_> {
             return None;
         }
         let changes = |placement: &Placement| items.get(placement.item).changes_contents();
-        let wanted: Vec<AtomicBool> =
+        let fetch_mask: Vec<AtomicBool> =
             items.placements().iter().map(|placement| AtomicBool::new(changes(placement))).collect();
-        self.find_unmoved(&updates, &wanted);
-        let start = || self.dirs();
-        parallel::for_each(self.workers, updates.len(), 1, start, |dirs, at| {
+        self.find_unmoved(&updates, &fetch_mask);
+        let init_worker = || self.dirs();
+        parallel::for_each(self.workers, updates.len(), 1, init_worker, |dirs, at| {
             let number = updates[at];
-            let compared =
-                dirs.get(items.get(number).parent).and_then(|dir| self.compare_file(&dir, number, &wanted));
+            let compared = dirs
+                .get(items.get(number).parent)
+                .and_then(|dir| self.compare_file(&dir, number, &fetch_mask));
             if let Err(error) = compared {
                 self.fail(number, &error);
                 if let Ok(dir) = dirs.get(items.get(number).parent) {
@@ -66,26 +67,26 @@ impl RestoreRun<'_> {
             }
             if self.has_failed(number) {
                 let (first, list) = items.placements_of(number);
-                wanted[first..first + list.len()]
+                fetch_mask[first..first + list.len()]
                     .iter()
                     .for_each(|placement| placement.store(false, Ordering::Relaxed));
             }
-            !self.stopped()
+            !self.is_stopped()
         });
-        Some(wanted)
+        Some(fetch_mask)
     }
 
-    /// Clears from `wanted` the chunks that the large files among `updates` already have at the right offsets.
-    fn find_unmoved(&self, updates: &[u32], wanted: &[AtomicBool]) {
+    /// Clears from `fetch_mask` the chunks that the large files among `updates` already have at the right offsets.
+    fn find_unmoved(&self, updates: &[u32], fetch_mask: &[AtomicBool]) {
         let items = &self.plan.items;
         let runs = |number: &u32| {
             let (number, count) = (*number, items.placements_of(*number).1.len());
-            (0..count).step_by(RUN_CHUNKS).map(move |at| (number, at..count.min(at + RUN_CHUNKS)))
+            (0..count).step_by(CHUNKS_PER_TASK).map(move |at| (number, at..count.min(at + CHUNKS_PER_TASK)))
         };
         let runs: Vec<_> =
             updates.iter().filter(|number| is_large(items.get(**number))).flat_map(runs).collect();
-        let start = || (self.dirs(), Vec::new());
-        parallel::for_each(self.workers, runs.len(), 1, start, |(dirs, buffer), at| {
+        let init_worker = || (self.dirs(), Vec::new());
+        parallel::for_each(self.workers, runs.len(), 1, init_worker, |(dirs, buffer), at| {
             let (number, run) = runs[at].clone();
             let ((first, placements), holes) = (items.placements_of(number), items.holes(number));
             let dir = dirs.get(items.get(number).parent);
@@ -93,24 +94,24 @@ impl RestoreRun<'_> {
             for at in run {
                 let is_unmoved =
                     |(old, _): &(File, Stat)| has_chunk(self.source, old, &placements[at], holes, buffer);
-                wanted[first + at].store(!old.as_ref().is_some_and(is_unmoved), Ordering::Relaxed);
+                fetch_mask[first + at].store(!old.as_ref().is_some_and(is_unmoved), Ordering::Relaxed);
             }
-            !self.stopped()
+            !self.is_stopped()
         });
     }
 
-    fn compare_file(&self, dir: &TargetDir, number: u32, wanted: &[AtomicBool]) -> SysResult<()> {
+    fn compare_file(&self, dir: &TargetDir, item_number: u32, fetch_mask: &[AtomicBool]) -> SysResult<()> {
         let items = &self.plan.items;
-        let (item, name) = (items.get(number), items.name(number));
-        let (first, placements) = items.placements_of(number);
-        let holes = items.holes(number);
+        let (item, name) = (items.get(item_number), items.name(item_number));
+        let (first, placements) = items.placements_of(item_number);
+        let holes = items.holes(item_number);
         let Ok((old, stat)) = dir.handle().open_regular_child(name) else {
             // An unreadable file can still be replaced.
-            wanted[first..first + placements.len()]
+            fetch_mask[first..first + placements.len()]
                 .iter()
                 .for_each(|placement| placement.store(true, Ordering::Relaxed));
-            self.set_write_mode(number, WriteMode::Replace);
-            return self.finish_if_complete(dir, number, &[]);
+            self.set_write_mode(item_number, WriteMode::Replace);
+            return self.finish_if_complete(dir, item_number, &[]);
         };
         let mut reader = OldFileReader { run: self, file: &old, size: stat.size, buffer: Vec::new() };
         let is_unmoved = |(placement, is_wanted): (&Placement, &AtomicBool)| {
@@ -120,19 +121,19 @@ impl RestoreRun<'_> {
                 reader.is_in_place(placement, holes)
             }
         };
-        let mut found: Vec<Option<ChunkMatch>> = placements
+        let mut matches: Vec<Option<ChunkMatch>> = placements
             .iter()
-            .zip(&wanted[first..])
+            .zip(&fetch_mask[first..])
             .map(is_unmoved)
             .map(|is| is.then_some(ChunkMatch::SameOffset))
             .collect();
-        let all_match = found.iter().all(Option::is_some);
+        let all_match = matches.iter().all(Option::is_some);
         if all_match && stat.size == item.size && has_holes(&old, &stat, holes) {
-            wanted[first..first + placements.len()]
+            fetch_mask[first..first + placements.len()]
                 .iter()
                 .for_each(|placement| placement.store(false, Ordering::Relaxed));
-            let wanted = self.metadata_for(number, false);
-            let mut attributes = wanted.attributes();
+            let metadata = self.metadata_for(item_number, false);
+            let mut attributes = metadata.attributes();
             if attributes.matches(&stat) {
                 // Skip matching attributes: setting them would only bump the ctime, which backups use to
                 // detect changes.
@@ -142,44 +143,45 @@ impl RestoreRun<'_> {
                     ..FileAttributes::default()
                 };
             }
-            self.record_metadata_errors(number, &dir.set_child_attributes(name, &attributes));
-            self.count_matching(number);
+            self.record_metadata_errors(item_number, &dir.set_child_attributes(name, &attributes));
+            self.count_matching(item_number);
             return Ok(());
         }
         // An update in place has no use for moved chunks, so skip the search if no result could change the write mode.
-        let at_best: Vec<Option<ChunkMatch>> =
-            found.iter().map(|place| place.or(Some(ChunkMatch::Moved(0)))).collect();
-        let may_gain = choose_write_mode(&stat, item, all_match, placements, &at_best) != WriteMode::InPlace;
+        let best_case: Vec<Option<ChunkMatch>> =
+            matches.iter().map(|place| place.or(Some(ChunkMatch::Moved(0)))).collect();
+        let may_gain =
+            choose_write_mode(&stat, item, all_match, placements, &best_case) != WriteMode::InPlace;
         if !all_match && holes.is_empty() && (may_gain || is_running(dir, name)) {
-            reader.find_moved(placements, &mut found);
+            reader.find_moved(placements, &mut matches);
         }
-        let mut mode = choose_write_mode(&stat, item, all_match, placements, &found);
+        let mut mode = choose_write_mode(&stat, item, all_match, placements, &matches);
         if mode == WriteMode::InPlace && is_running(dir, name) {
             mode = WriteMode::Replace;
         } else if stat.is_mount_root() && !dir.is_writable() {
             mode = WriteMode::InPlace;
         }
-        self.set_write_mode(number, mode);
+        self.set_write_mode(item_number, mode);
         if mode == WriteMode::InPlace {
-            found
+            matches
                 .iter_mut()
                 .filter(|place| **place != Some(ChunkMatch::SameOffset))
                 .for_each(|place| *place = None);
         }
-        self.reuse_chunks(dir, number, &mut reader, &mut found)?;
-        for (at, place) in found.iter().enumerate() {
-            if place.is_some() {
-                wanted[first + at].store(false, Ordering::Relaxed);
-                self.counters.reused.fetch_add(u64::from(placements[at].len), Ordering::Relaxed);
+        self.reuse_chunks(dir, item_number, &mut reader, &mut matches)?;
+        for (at, chunk_match) in matches.iter().enumerate() {
+            if chunk_match.is_some() {
+                fetch_mask[first + at].store(false, Ordering::Relaxed);
+                self.counters.reused_bytes.fetch_add(u64::from(placements[at].len), Ordering::Relaxed);
             }
         }
-        self.finish_if_complete(dir, number, &found)
+        self.finish_if_complete(dir, item_number, &matches)
     }
 
-    fn set_write_mode(&self, number: u32, mode: WriteMode) {
+    fn set_write_mode(&self, item_number: u32, mode: WriteMode) {
         let slot = PartialFile { mode, ..PartialFile::default() };
         let mut slots = self.partial_files.lock().unwrap_or_else(PoisonError::into_inner);
-        slots.insert(number, Arc::new(Mutex::new(slot)));
+        slots.insert(item_number, Arc::new(Mutex::new(slot)));
     }
 
     /// Copies chunks found in the old file to their new offsets. A chunk that has changed in the meantime is
@@ -187,45 +189,45 @@ impl RestoreRun<'_> {
     fn reuse_chunks(
         &self,
         dir: &TargetDir,
-        number: u32,
+        item_number: u32,
         reader: &mut OldFileReader<'_>,
-        found: &mut [Option<ChunkMatch>],
+        matches: &mut [Option<ChunkMatch>],
     ) -> SysResult<()> {
         let items = &self.plan.items;
-        let (_, placements) = items.placements_of(number);
-        let holes = items.holes(number);
-        let named = |error| SysError::new("write", self.path(number), error);
-        if self.write_mode(number) == WriteMode::InPlace {
-            if reader.size != items.get(number).size || !holes.is_empty() {
-                let file = self.open_partial(dir, number)?;
-                file.set_len(items.get(number).size).map_err(named)?;
+        let (_, placements) = items.placements_of(item_number);
+        let holes = items.holes(item_number);
+        let write_error = |error| SysError::new("write", self.path(item_number), error);
+        if self.write_mode(item_number) == WriteMode::InPlace {
+            if reader.size != items.get(item_number).size || !holes.is_empty() {
+                let file = self.open_partial(dir, item_number)?;
+                file.set_len(items.get(item_number).size).map_err(write_error)?;
                 for hole in holes {
-                    content::punch_hole(&file, hole.offset, hole.len).map_err(named)?;
+                    content::punch_hole(&file, hole.offset, hole.len).map_err(write_error)?;
                 }
             }
             return Ok(());
         }
-        if found.iter().all(Option::is_none) {
+        if matches.iter().all(Option::is_none) {
             return Ok(());
         }
-        let file = self.open_partial(dir, number)?;
-        for (placement, place) in placements.iter().zip(found) {
-            let is_here = match place {
+        let file = self.open_partial(dir, item_number)?;
+        for (placement, chunk_match) in placements.iter().zip(matches) {
+            let still_matches = match chunk_match {
                 None => continue,
                 Some(ChunkMatch::SameOffset) => reader.is_in_place(placement, holes),
                 Some(ChunkMatch::Moved(offset)) => reader.is_at(placement, *offset),
             };
-            if !is_here {
-                *place = None;
+            if !still_matches {
+                *chunk_match = None;
                 continue;
             }
-            let mut left = reader.buffer.as_slice();
-            for (offset, len) in segments(holes, placement.content_at, u64::from(placement.len)) {
-                let (now, after) = left.split_at(len as usize);
-                file.write_all_at(now, offset).map_err(named)?;
-                left = after;
+            let mut remaining = reader.buffer.as_slice();
+            for (offset, len) in segments(holes, placement.content_offset, u64::from(placement.len)) {
+                let (piece, after) = remaining.split_at(len as usize);
+                file.write_all_at(piece, offset).map_err(write_error)?;
+                remaining = after;
             }
-            if self.stopped() {
+            if self.is_stopped() {
                 return Ok(());
             }
         }
@@ -236,13 +238,13 @@ impl RestoreRun<'_> {
     fn finish_if_complete(
         &self,
         dir: &TargetDir,
-        number: u32,
-        found: &[Option<ChunkMatch>],
+        item_number: u32,
+        matches: &[Option<ChunkMatch>],
     ) -> SysResult<()> {
-        let count = self.plan.items.get(number).chunk_count as usize;
-        if found.iter().flatten().count() == count && !self.stopped() {
-            self.finish_file(dir, number)?;
-            self.finished_file(number);
+        let count = self.plan.items.get(item_number).chunk_count as usize;
+        if matches.iter().flatten().count() == count && !self.is_stopped() {
+            self.finish_file(dir, item_number)?;
+            self.record_finished_file(item_number);
         }
         Ok(())
     }
@@ -256,13 +258,13 @@ enum ChunkMatch {
     Moved(u64),
 }
 
-/// Whether `wanted` is empty or matches the holes in `file`, which proves that those ranges are zeros.
-pub(crate) fn has_holes(file: &File, stat: &Stat, wanted: &[Hole]) -> bool {
-    if wanted.is_empty() {
+/// Whether `expected` is empty or matches the holes in `file`, which proves that those ranges are zeros.
+pub(crate) fn has_holes(file: &File, stat: &Stat, expected: &[Hole]) -> bool {
+    if expected.is_empty() {
         return true;
     }
-    let found = sparse::holes(file, stat.size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX);
-    found.is_ok_and(|found| found.into_iter().eq(wanted.iter().map(|hole| (hole.offset, hole.len))))
+    let actual = sparse::holes(file, stat.size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX);
+    actual.is_ok_and(|found| found.into_iter().eq(expected.iter().map(|hole| (hole.offset, hole.len))))
 }
 
 /// True if the file is a running executable, which cannot be written to but can be replaced.
@@ -280,19 +282,19 @@ fn choose_write_mode(
     item: &PlanItem,
     all_match: bool,
     placements: &[Placement],
-    found: &[Option<ChunkMatch>],
+    matches: &[Option<ChunkMatch>],
 ) -> WriteMode {
-    let bytes = |wanted: fn(&ChunkMatch) -> bool| -> u64 {
-        let pairs = placements.iter().zip(found);
+    let bytes = |predicate: fn(&ChunkMatch) -> bool| -> u64 {
+        let pairs = placements.iter().zip(matches);
         pairs
-            .filter(|(_, place)| place.as_ref().is_some_and(wanted))
+            .filter(|(_, place)| place.as_ref().is_some_and(predicate))
             .map(|(placement, _)| u64::from(placement.len))
             .sum()
     };
     let moved = bytes(|place| matches!(place, ChunkMatch::Moved(_)));
     let unmoved = bytes(|place| *place == ChunkMatch::SameOffset);
-    let has_others = stat.nlink > 1 && !item.keeps_links;
-    if has_others || (stat.mode12 & 0o600 != 0o600 && !process::is_root()) {
+    let has_other_links = stat.nlink > 1 && !item.keeps_links;
+    if has_other_links || (stat.mode12 & 0o600 != 0o600 && !process::is_root()) {
         // Replace the file: either it is not writable, or it has hard links that may be separate files in the
         // snapshot.
         WriteMode::Replace
@@ -322,26 +324,26 @@ impl OldFileReader<'_> {
     }
 
     /// Searches the whole old file for chunks that are not at their expected offsets.
-    fn find_moved(&mut self, placements: &[Placement], found: &mut [Option<ChunkMatch>]) {
-        let pairs = placements.iter().zip(found.iter());
+    fn find_moved(&mut self, placements: &[Placement], matches: &mut [Option<ChunkMatch>]) {
+        let pairs = placements.iter().zip(matches.iter());
         let missing: HashSet<ChunkId> =
             pairs.filter(|(_, place)| place.is_none()).map(|(placement, _)| placement.id).collect();
         // Without a chunker, or if reading fails, everything is simply fetched.
         let Ok(chunker) = self.run.source.chunker() else { return };
-        let moved = self.chunks(&chunker, &missing);
-        for (placement, place) in placements.iter().zip(found).filter(|(_, place)| place.is_none()) {
-            *place = moved.get(&placement.id).map(|offset| ChunkMatch::Moved(*offset));
+        let moved = self.scan_chunks(&chunker, &missing);
+        for (placement, chunk_match) in placements.iter().zip(matches).filter(|(_, place)| place.is_none()) {
+            *chunk_match = moved.get(&placement.id).map(|offset| ChunkMatch::Moved(*offset));
         }
     }
 
-    fn chunks(&mut self, chunker: &Chunker, missing: &HashSet<ChunkId>) -> HashMap<ChunkId, u64> {
+    fn scan_chunks(&mut self, chunker: &Chunker, missing: &HashSet<ChunkId>) -> HashMap<ChunkId, u64> {
         let mut moved = HashMap::new();
         let window = chunker.max_bytes().max(1 << 20) * 2;
         let (mut data, mut start, mut offset, mut read) = (Vec::new(), 0, 0u64, 0u64);
         loop {
-            let ended = read >= self.size;
-            let Some(len) = chunker.first_len(&data[start..], ended) else {
-                if ended || self.run.stopped() {
+            let is_eof = read >= self.size;
+            let Some(len) = chunker.first_chunk_len(&data[start..], is_eof) else {
+                if is_eof || self.run.is_stopped() {
                     return moved;
                 }
                 data.drain(..start);

@@ -10,7 +10,7 @@ use crate::sys::error::{SysError, SysResult};
 use crate::sys::target::{TargetDir, TargetRoot};
 
 /// Maximum directories that one worker keeps open.
-const OPEN_MAX: usize = 24;
+const OPEN_DIRS_MAX: usize = 24;
 
 /// One worker's open directories.
 #[derive(Debug)]
@@ -20,7 +20,7 @@ pub(crate) struct DirCache<'a> {
     linked: &'a LinkedDirs,
     open_max: usize,
     /// The most recently used is last.
-    open: Vec<(u32, TargetDir)>,
+    open_dirs: Vec<(u32, TargetDir)>,
 }
 
 impl<'a> DirCache<'a> {
@@ -31,8 +31,8 @@ impl<'a> DirCache<'a> {
         linked: &'a LinkedDirs,
         open_max: usize,
     ) -> Self {
-        let open_max = open_max.clamp(2, OPEN_MAX);
-        Self { target, items, linked, open_max, open: Vec::with_capacity(open_max) }
+        let open_max = open_max.clamp(2, OPEN_DIRS_MAX);
+        Self { target, items, linked, open_max, open_dirs: Vec::with_capacity(open_max) }
     }
 
     /// Opens the directory of item `dir`, which must exist.
@@ -43,21 +43,21 @@ impl<'a> DirCache<'a> {
         if let Some(dir) = self.linked.get(&dir) {
             return Ok(dir.clone());
         }
-        if let Some(at) = self.open.iter().rposition(|(known, _)| *known == dir) {
-            if at + 1 == self.open.len() {
-                return Ok(self.open[at].1.clone());
+        if let Some(at) = self.open_dirs.iter().rposition(|(cached, _)| *cached == dir) {
+            if at + 1 == self.open_dirs.len() {
+                return Ok(self.open_dirs[at].1.clone());
             }
-            let entry = self.open.remove(at);
+            let entry = self.open_dirs.remove(at);
             let handle = entry.1.clone();
-            self.open.push(entry);
+            self.open_dirs.push(entry);
             return Ok(handle);
         }
         let parent = self.items.get(dir).parent;
-        let above = match parent {
+        let parent_dir = match parent {
             ROOT => Some(self.target.root()),
-            _ => self.open.iter().find(|(known, _)| *known == parent).map(|(_, handle)| handle),
+            _ => self.open_dirs.iter().find(|(known, _)| *known == parent).map(|(_, handle)| handle),
         };
-        let handle = match above {
+        let handle = match parent_dir {
             Some(above) => above.open_dir(self.items.name(dir))?,
             None => self.open_from_ancestor(dir)?,
         };
@@ -81,10 +81,10 @@ impl<'a> DirCache<'a> {
 
     /// Adds the directory `dir`, which the caller has just created.
     pub(crate) fn put(&mut self, dir: u32, handle: TargetDir) {
-        if self.open.len() >= self.open_max {
-            self.open.remove(0);
+        if self.open_dirs.len() >= self.open_max {
+            self.open_dirs.remove(0);
         }
-        self.open.push((dir, handle));
+        self.open_dirs.push((dir, handle));
     }
 }
 

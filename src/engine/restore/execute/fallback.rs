@@ -10,14 +10,14 @@ impl RestoreRun<'_> {
     /// True if every needed chunk of a block matches its id.
     pub(crate) fn is_block_valid(&self, schedule: &FetchSchedule, job: &BlockJob, block: &[u8]) -> bool {
         let placements = self.plan.items.placements();
-        let mut known = HashMap::new();
-        schedule.order[job.order.clone()].iter().all(|number| {
-            let wanted = &placements[*number as usize];
-            let start = wanted.offset as usize;
-            let id = known.entry((wanted.offset, wanted.len)).or_insert_with(|| {
-                block.get(start..start + wanted.len as usize).map(|chunk| self.source.chunk_id(chunk))
+        let mut computed_ids = HashMap::new();
+        schedule.order[job.order_range.clone()].iter().all(|number| {
+            let placement = &placements[*number as usize];
+            let start = placement.offset as usize;
+            let id = computed_ids.entry((placement.offset, placement.len)).or_insert_with(|| {
+                block.get(start..start + placement.len as usize).map(|chunk| self.source.chunk_id(chunk))
             });
-            *id == Some(wanted.id)
+            *id == Some(placement.id)
         })
     }
 
@@ -32,8 +32,8 @@ impl RestoreRun<'_> {
         };
         let plain = u64::from(block.offset)..block.end();
         let pack = &self.plan.packs[block.pack as usize];
-        let copied = self.source.read_other_copy(pack, plain, &|frame| decode(frame).is_some());
-        copied
+        let other_copy = self.source.read_other_copy(pack, plain, &|frame| decode(frame).is_some());
+        other_copy
             .and_then(|frame| decode(&frame))
             .or_else(|| self.assemble_block(schedule, job, block.raw_len as usize))
     }
@@ -42,15 +42,15 @@ impl RestoreRun<'_> {
         let placements = self.plan.items.placements();
         let mut block = vec![0; raw_len];
         let mut filled = HashSet::new();
-        for number in &schedule.order[job.order.clone()] {
-            let wanted = &placements[*number as usize];
-            if filled.contains(&wanted.offset) {
+        for number in &schedule.order[job.order_range.clone()] {
+            let placement = &placements[*number as usize];
+            if filled.contains(&placement.offset) {
                 continue;
             }
             // A chunk that cannot be found stays zeroed, and is reported when its file is written.
-            let Some(chunk) = self.source.chunk(&wanted.id) else { continue };
-            block.get_mut(wanted.offset as usize..)?.get_mut(..chunk.len())?.copy_from_slice(&chunk);
-            filled.insert(wanted.offset);
+            let Some(chunk) = self.source.chunk(&placement.id) else { continue };
+            block.get_mut(placement.offset as usize..)?.get_mut(..chunk.len())?.copy_from_slice(&chunk);
+            filled.insert(placement.offset);
         }
         (!filled.is_empty()).then_some(block)
     }

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 
 use crate::repo::tree::EntryKind;
 use crate::restore::execute::run::RestoreRun;
-use crate::restore::execute::times::wrong_date;
-use crate::restore::guard::trust::CAPABILITY;
+use crate::restore::execute::times::wrong_date_message;
+use crate::restore::guard::trust::CAPABILITY_XATTR;
 use crate::restore::plan::items::{EntryAction, EntryOwner, ROOT};
 use crate::sys::capabilities::times::GRANULARITY_MAX_SECONDS;
 use crate::sys::error::show_path;
@@ -21,84 +21,86 @@ type CowXattrs<'a> = Cow<'a, [(Vec<u8>, Vec<u8>)]>;
 
 /// The metadata of one entry, ready to be set.
 pub(crate) struct EntryMetadata<'a> {
-    pairs: Option<CowXattrs<'a>>,
-    plain: FileAttributes<'static>,
+    xattrs: Option<CowXattrs<'a>>,
+    base_attributes: FileAttributes<'static>,
 }
 
 impl EntryMetadata<'_> {
     pub(crate) fn attributes(&self) -> FileAttributes<'_> {
-        FileAttributes { xattrs: self.pairs.as_deref(), ..self.plain }
+        FileAttributes { xattrs: self.xattrs.as_deref(), ..self.base_attributes }
     }
 }
 
 impl<'a> RestoreRun<'a> {
-    /// The metadata to set on entry `number`. For a new entry, only what differs from the defaults.
-    pub(crate) fn metadata_for(&self, number: u32, is_new: bool) -> EntryMetadata<'a> {
+    /// The metadata to set on entry `item_number`. For a new entry, only what differs from the defaults.
+    pub(crate) fn metadata_for(&self, item_number: u32, is_new: bool) -> EntryMetadata<'a> {
         let plan = self.plan;
-        let item = plan.items.get(number);
-        let extra = plan.items.extra(number);
-        let (uid, gid) = self.ids[plan.items.owner_number(number) as usize];
-        let is_own = is_new && self.default_owner.is_some_and(|own| (uid, gid) == (Some(own.0), Some(own.1)));
+        let item = plan.items.get(item_number);
+        let extra = plan.items.extra(item_number);
+        let (uid, gid) = self.resolved_owners[plan.items.owner_number(item_number) as usize];
+        let has_default_owner =
+            is_new && self.default_owner.is_some_and(|own| (uid, gid) == (Some(own.0), Some(own.1)));
         let mut mode = u32::from(item.mode);
         if !self.options.xattrs {
-            let pairs = extra.and_then(|extra| extra.xattrs.as_deref());
-            mode = mode_without_acl(mode, pairs.unwrap_or_default());
+            let xattrs = extra.and_then(|extra| extra.xattrs.as_deref());
+            mode = mode_without_acl(mode, xattrs.unwrap_or_default());
         }
         let keeps_mode = is_new && item.kind == EntryKind::File && mode == 0o600;
         // Leave these flags to `set_immutable_flags`: an immutable file could not be renamed to its final name.
-        let late = if item.kind == EntryKind::File { LOCKING } else { 0 };
-        let flags = extra.map_or(0, |extra| extra.flags & !late);
+        let deferred_flags = if item.kind == EntryKind::File { LOCKING } else { 0 };
+        let flags = extra.map_or(0, |extra| extra.flags & !deferred_flags);
         let has_flags = matches!(item.kind, EntryKind::File | EntryKind::Dir) && (!is_new || flags != 0);
-        let plain = FileAttributes {
-            uid: if is_own { None } else { uid },
-            gid: if is_own { None } else { gid },
+        let base_attributes = FileAttributes {
+            uid: if has_default_owner { None } else { uid },
+            gid: if has_default_owner { None } else { gid },
             mode12: (!keeps_mode && item.kind != EntryKind::Symlink).then_some(mode),
-            keep_setid: self.keeps_privileges(number),
+            keep_setid: self.keeps_privileges(item_number),
             mtime: Some(item.mtime),
             atime: extra.and_then(|extra| extra.atime),
             xattrs: None,
             flags: has_flags.then_some(flags),
         };
-        EntryMetadata { pairs: self.wanted_xattrs(number, is_new), plain }
+        EntryMetadata { xattrs: self.wanted_xattrs(item_number, is_new), base_attributes }
     }
 
-    fn keeps_privileges(&self, number: u32) -> bool {
+    fn keeps_privileges(&self, item_number: u32) -> bool {
         let items = &self.plan.items;
-        let mode = u32::from(items.get(number).mode);
-        !self.plan.withheld.privileges.is_any() && self.resolver.keeps_setid(items.owner(number), mode)
+        let mode = u32::from(items.get(item_number).mode);
+        !self.plan.withheld.privileges.is_withheld()
+            && self.resolver.keeps_setid(items.owner(item_number), mode)
     }
 
-    fn wanted_xattrs(&self, number: u32, is_new: bool) -> Option<CowXattrs<'a>> {
+    fn wanted_xattrs(&self, item_number: u32, is_new: bool) -> Option<CowXattrs<'a>> {
         let plan = self.plan;
-        let item = plan.items.get(number);
+        let item = plan.items.get(item_number);
         // New files may inherit an ACL from an existing directory.
         let inherits = item.parent == ROOT || plan.items.get(item.parent).action != EntryAction::Create;
-        let nothing = Some(Cow::Borrowed(&[][..])).filter(|_| item.kind != EntryKind::Symlink);
+        let no_xattrs = Some(Cow::Borrowed(&[][..])).filter(|_| item.kind != EntryKind::Symlink);
         if !self.options.xattrs {
-            return nothing.filter(|_| is_new && inherits);
+            return no_xattrs.filter(|_| is_new && inherits);
         }
-        let Some(pairs) = plan.items.extra(number).and_then(|extra| extra.xattrs.as_deref()) else {
-            return nothing.filter(|_| !is_new || inherits);
+        let Some(xattrs) = plan.items.extra(item_number).and_then(|extra| extra.xattrs.as_deref()) else {
+            return no_xattrs.filter(|_| !is_new || inherits);
         };
-        let has_capabilities = pairs.iter().any(|(name, _)| name == CAPABILITY);
-        if !has_capabilities || !self.plan.withheld.privileges.is_any() {
-            return Some(Cow::Borrowed(pairs));
+        let has_capabilities = xattrs.iter().any(|(name, _)| name == CAPABILITY_XATTR);
+        if !has_capabilities || !self.plan.withheld.privileges.is_withheld() {
+            return Some(Cow::Borrowed(xattrs));
         }
-        Some(Cow::Owned(pairs.iter().filter(|(name, _)| name != CAPABILITY).cloned().collect()))
+        Some(Cow::Owned(xattrs.iter().filter(|(name, _)| name != CAPABILITY_XATTR).cloned().collect()))
     }
 
     /// Warns, once, if the file system of the new `file` has dropped its permissions without an error.
-    pub(crate) fn check_mode(&self, dir: &TargetDir, number: u32, file: &File) {
+    pub(crate) fn check_mode(&self, dir: &TargetDir, item_number: u32, file: &File) {
         if dir.handle().capabilities().keeps_metadata() || self.warned_about_modes.load(Ordering::Relaxed) {
             return;
         }
-        let wanted = u32::from(self.plan.items.get(number).mode) & 0o777;
-        let Ok(found) = Stat::of_fd(file).map(|stat| stat.mode12 & 0o777) else { return };
-        let is_wider = found & !wanted != 0 && !self.is_incomplete(number);
+        let expected_mode = u32::from(self.plan.items.get(item_number).mode) & 0o777;
+        let Ok(actual_mode) = Stat::of_fd(file).map(|stat| stat.mode12 & 0o777) else { return };
+        let is_wider = actual_mode & !expected_mode != 0 && !self.is_incomplete(item_number);
         if is_wider && !self.warned_about_modes.swap(true, Ordering::Relaxed) {
-            let path = show_path(&self.path(number));
+            let path = show_path(&self.path(item_number));
             self.warn_text(format!(
-                "the file system of {path} does not preserve permissions: its mode is {found:o}, not {wanted:o}"
+                "the file system of {path} does not preserve permissions: its mode is {actual_mode:o}, not {expected_mode:o}"
             ));
         }
     }
@@ -114,12 +116,12 @@ impl<'a> RestoreRun<'a> {
             {
                 continue;
             }
-            if self.stopped() || self.has_failed(number) {
+            if self.is_stopped() || self.has_failed(number) {
                 continue;
             }
-            let wanted = self.metadata_for(number, item.action == EntryAction::Create);
+            let metadata = self.metadata_for(number, item.action == EntryAction::Create);
             match dirs.get(number) {
-                Ok(dir) => self.record_metadata_errors(number, &dir.set_attributes(&wanted.attributes())),
+                Ok(dir) => self.record_metadata_errors(number, &dir.set_attributes(&metadata.attributes())),
                 Err(error) => self.fail(number, &error),
             }
         }
@@ -128,7 +130,7 @@ impl<'a> RestoreRun<'a> {
 
     /// Denies others access to a target that we created, until it has its final metadata.
     pub(crate) fn restrict_new_target(&self) {
-        if self.plan.root.is_some() && self.plan.makes_target {
+        if self.plan.root.is_some() && self.plan.creates_target {
             let root = self.target.root();
             self.warn_all(
                 root.set_attributes(&FileAttributes { mode12: Some(0o700), ..FileAttributes::default() }),
@@ -161,7 +163,7 @@ impl<'a> RestoreRun<'a> {
         if let Ok(stat) = root.handle().stat()
             && stat.mtime.seconds.abs_diff(entry.mtime.seconds) > GRANULARITY_MAX_SECONDS
         {
-            self.record_incomplete(ROOT, wrong_date(entry.mtime, stat.mtime));
+            self.record_incomplete(ROOT, wrong_date_message(entry.mtime, stat.mtime));
         }
     }
 }

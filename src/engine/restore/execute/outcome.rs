@@ -24,11 +24,11 @@ impl RestoreRun<'_> {
         self.target.root().sync_file_system()?;
         self.linked_dirs.values().try_for_each(|dir| dir.sync_file_system())?;
         let target = fs::canonicalize(&self.plan.target).unwrap_or_else(|_| self.plan.target.clone());
-        let here = MountTable::read()?;
+        let mount_table = MountTable::read()?;
         let mut mounts: HashMap<Vec<u8>, &MountEntry> = HashMap::new();
-        for mount in here.at_or_below(&target) {
-            if let Ok(below) = mount.point.strip_prefix(&target) {
-                mounts.insert([b"/", below.as_os_str().as_bytes()].concat(), mount);
+        for mount in mount_table.mounts_at_or_below(&target) {
+            if let Ok(relative) = mount.mount_point.strip_prefix(&target) {
+                mounts.insert([b"/", relative.as_os_str().as_bytes()].concat(), mount);
             }
         }
         let items = &self.plan.items;
@@ -48,18 +48,18 @@ impl RestoreRun<'_> {
 
     /// Records which files are as in the snapshot; the last change was made before `ended`.
     pub(crate) fn write_receipt(&self, ended: KernelTime) {
-        let (items, fingerprints) = (&self.plan.items, &self.plan.for_receipt);
+        let (items, fingerprints) = (&self.plan.items, &self.plan.receipt_files);
         if fingerprints.is_empty() || !self.target.root().handle().capabilities().tracks_changes() {
             return;
         }
-        let is_right = |number: u32| {
-            let is_left = matches!(
+        let is_restored = |number: u32| {
+            let is_untouched = matches!(
                 items.get(number).action,
                 EntryAction::Kept | EntryAction::Refuse | EntryAction::Lost
             );
-            !is_left && !self.has_failed(number)
+            !is_untouched && !self.has_failed(number)
         };
-        let files = fingerprints.iter().filter(|(number, _)| is_right(*number));
+        let files = fingerprints.iter().filter(|(number, _)| is_restored(*number));
         let files = files.map(|(number, fingerprint)| (items.get(*number).parent, *fingerprint));
         let mut dirs = self.dirs();
         let stat_dir = |number| dirs.get(number).and_then(|dir| dir.handle().stat()).ok();
@@ -70,19 +70,19 @@ impl RestoreRun<'_> {
     pub(crate) fn finish(self, verified: Option<u64>, started: Instant) -> RestoreSummary {
         let plan = self.plan;
         let items = &plan.items;
-        let shown = |number: u32| show_path(&items.path(number));
+        let display_path = |number: u32| show_path(&items.path(number));
         let refused = (0..items.len()).filter(|number| items.get(*number).action == EntryAction::Refuse);
         let refusals: Vec<EntryFailure> = refused
             .map(|number| {
                 let why = items.extra(number).and_then(|extra| extra.reason.clone()).unwrap_or_default();
-                EntryFailure { path: shown(number), why, damage: false }
+                EntryFailure { path: display_path(number), why, damage: false }
             })
             .collect();
         let failures = std::mem::take(&mut *self.failures.lock().unwrap_or_else(PoisonError::into_inner));
         let failed = failures
             .into_iter()
-            .map(|(number, (why, damage))| EntryFailure { path: shown(number), why, damage })
-            .chain(std::mem::take(&mut *self.undeleted.lock().unwrap_or_else(PoisonError::into_inner)))
+            .map(|(number, (why, damage))| EntryFailure { path: display_path(number), why, damage })
+            .chain(std::mem::take(&mut *self.delete_failures.lock().unwrap_or_else(PoisonError::into_inner)))
             .collect();
         let incomplete = self.all_incomplete();
         let (mut warnings, mut warning_count) =
@@ -92,37 +92,39 @@ impl RestoreRun<'_> {
             warning_count += 1;
         }
         let counts = plan.counts();
-        let counted = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        let dirs_there = items.list().iter().filter(|item| item.kind == EntryKind::Dir);
-        let dirs_there = dirs_there.filter(|item| item.action == EntryAction::Metadata).count() as u64;
-        let links = |number: &u32| items.extra(*number).is_some_and(|extra| extra.link_to.is_some());
-        let links_there = (0..items.len())
-            .filter(links)
+        let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
+        let existing_dirs = items.list().iter().filter(|item| item.kind == EntryKind::Dir);
+        let existing_dir_count =
+            existing_dirs.filter(|item| item.action == EntryAction::Metadata).count() as u64;
+        let is_hard_link =
+            |number: &u32| items.extra(*number).is_some_and(|extra| extra.hard_link_target.is_some());
+        let existing_link_count = (0..items.len())
+            .filter(is_hard_link)
             .filter(|number| items.get(*number).action == EntryAction::Metadata)
             .count() as u64;
         RestoreSummary {
             schema: SCHEMA,
             snapshot: plan.snapshot,
             target: plan.target.to_string_lossy().into_owned(),
-            files: counted(&self.counters.files),
-            dirs: counted(&self.counters.dirs) + dirs_there,
-            others: counted(&self.counters.others),
-            unchanged: counts.unchanged + counts.metadata - dirs_there - links_there
-                + counted(&self.counters.unchanged),
+            files: load(&self.counters.files),
+            dirs: load(&self.counters.dirs) + existing_dir_count,
+            others: load(&self.counters.special_files),
+            unchanged: counts.unchanged + counts.metadata - existing_dir_count - existing_link_count
+                + load(&self.counters.unchanged),
             kept: counts.kept,
-            deleted: counted(&self.counters.deleted),
+            deleted: load(&self.counters.deleted),
             refused: counts.refuse,
             refusals,
             failed,
             incomplete: incomplete.named,
             incomplete_count: incomplete.count,
-            unmatched: plan.unmatched.clone(),
+            unmatched: plan.unmatched_includes.clone(),
             warnings,
             warning_count,
-            written_bytes: counted(&self.counters.written),
-            fetched_bytes: counted(&self.counters.fetched),
-            requests: counted(&self.counters.requests),
-            reused_bytes: counted(&self.counters.reused),
+            written_bytes: load(&self.counters.written_bytes),
+            fetched_bytes: load(&self.counters.fetched_bytes),
+            requests: load(&self.counters.requests),
+            reused_bytes: load(&self.counters.reused_bytes),
             verified,
             duration_seconds: started.elapsed().as_secs_f64(),
             resumed: plan.resumes,

@@ -42,7 +42,7 @@ pub(crate) struct PartialFile {
     /// The open file, unless too many are open.
     pub file: Option<Arc<File>>,
     /// True once the file was created or written to.
-    pub begun: bool,
+    pub is_started: bool,
     /// True if the file must be synced to detect write errors.
     pub needs_sync: bool,
     /// The error of a file that had to be closed in between.
@@ -59,20 +59,20 @@ pub(crate) struct RestoreCounters {
     pub(in crate::restore) files: AtomicU64,
     pub dirs: AtomicU64,
     /// Links and special files created.
-    pub others: AtomicU64,
+    pub special_files: AtomicU64,
     /// Entries that already matched the snapshot.
     pub unchanged: AtomicU64,
     pub deleted: AtomicU64,
-    pub(in crate::restore) written: AtomicU64,
-    pub(in crate::restore) fetched: AtomicU64,
+    pub(in crate::restore) written_bytes: AtomicU64,
+    pub(in crate::restore) fetched_bytes: AtomicU64,
     pub(in crate::restore) requests: AtomicU64,
     /// Bytes reused from existing files.
-    pub reused: AtomicU64,
+    pub reused_bytes: AtomicU64,
 }
 
 impl RestoreCounters {
-    pub(crate) fn fetched(&self, bytes: u64) {
-        self.fetched.fetch_add(bytes, Ordering::Relaxed);
+    pub(crate) fn record_fetch(&self, bytes: u64) {
+        self.fetched_bytes.fetch_add(bytes, Ordering::Relaxed);
         self.requests.fetch_add(1, Ordering::Relaxed);
     }
 }
@@ -84,7 +84,7 @@ pub(crate) struct RestoreRun<'a> {
     /// The options that the plan was made with.
     pub options: &'a RestoreOptions,
     /// User and group on this machine, by owner number.
-    pub ids: Arc<[ResolvedOwner]>,
+    pub resolved_owners: Arc<[ResolvedOwner]>,
     /// Resolves owners that are not in the plan.
     pub resolver: OwnerResolver,
     /// The default user and group of new files; `None` if files may inherit a directory's group.
@@ -95,7 +95,7 @@ pub(crate) struct RestoreRun<'a> {
     /// Files being written in several steps.
     pub partial_files: PartialFiles,
     /// Number of placements still to be written, by item.
-    pub remaining: Vec<AtomicU32>,
+    pub remaining_placements: Vec<AtomicU32>,
     pub counters: RestoreCounters,
     pub target: TargetRoot,
     /// Directories reached through symbolic links.
@@ -103,19 +103,19 @@ pub(crate) struct RestoreRun<'a> {
     /// This process's limit on open files.
     pub open_files_max: usize,
     /// Ancestor directories that were temporarily made writable.
-    pub opened: Mutex<Vec<UnlockedEntry>>,
+    pub unlocked_dirs: Mutex<Vec<UnlockedEntry>>,
     /// Marks existing files that were compared and already match, so they need no verification.
-    pub matching: Vec<AtomicBool>,
+    pub already_matching: Vec<AtomicBool>,
     /// Entries that lack some of their metadata.
     pub incomplete: Mutex<IncompleteReasons>,
     /// True once the user knows that the target drops permissions.
     pub warned_about_modes: AtomicBool,
     /// Extraneous files that could not be deleted.
-    pub undeleted: Mutex<Vec<EntryFailure>>,
+    pub delete_failures: Mutex<Vec<EntryFailure>>,
     pub(in crate::restore) monitor: &'a dyn Monitor,
     interrupt: &'a Interrupt,
-    halted: AtomicBool,
-    why_halted: Mutex<Option<RestoreError>>,
+    is_halted: AtomicBool,
+    halt_error: Mutex<Option<RestoreError>>,
     failed: Vec<AtomicBool>,
     pub(in crate::restore) failures: Mutex<BTreeMap<u32, (String, bool)>>,
     pub(in crate::restore) warnings: Mutex<(Vec<String>, u64)>,
@@ -132,47 +132,47 @@ impl<'a> RestoreRun<'a> {
         let open_files_max = process::raise_open_files_limit();
         let target = TargetRoot::create(&options.target).map_err(RestoreError::Target)?;
         // A newly created target may inherit its group from a parent that the plan has not seen.
-        let top = target.root().handle().stat().map_err(RestoreError::Target)?;
-        let has_own_group = top.mode12 & 0o2000 == 0 && top.gid == process::own_ids().1;
-        let own = (has_own_group && !plan.inherits_group).then(process::own_ids);
+        let root_stat = target.root().handle().stat().map_err(RestoreError::Target)?;
+        let has_own_group = root_stat.mode12 & 0o2000 == 0 && root_stat.gid == process::uid_and_gid().1;
+        let default_owner = (has_own_group && !plan.inherits_group).then(process::uid_and_gid);
         let items = &plan.items;
         let kept = (0..items.len())
             .filter(|number| items.get(*number).action == EntryAction::Kept)
             .map(|number| path_hash(&items.path(number)));
-        let journal = RestoreJournal::open(&plan.journal, plan.resumes, plan.makes_target, kept);
+        let journal = RestoreJournal::open(&plan.journal_path, plan.resumes, plan.creates_target, kept);
         let resolver = OwnerResolver::new(&options.owners);
         let (linked_dirs, unreachable) = open_linked_dirs(&target, items);
         let run = Self {
             source,
             plan,
             options,
-            ids: resolver.resolve_all(items.owners()),
+            resolved_owners: resolver.resolve_all(items.owners()),
             resolver,
-            default_owner: own,
-            workers: parallel::workers(options.workers),
+            default_owner,
+            workers: parallel::worker_count(options.workers),
             journal,
             partial_files: PartialFiles::default(),
-            remaining: items.list().iter().map(|item| AtomicU32::new(item.chunk_count)).collect(),
+            remaining_placements: items.list().iter().map(|item| AtomicU32::new(item.chunk_count)).collect(),
             counters: RestoreCounters::default(),
             target,
             linked_dirs,
             open_files_max: usize::try_from(open_files_max).unwrap_or(usize::MAX),
-            opened: Mutex::default(),
-            matching: items.list().iter().map(|_| AtomicBool::new(false)).collect(),
+            unlocked_dirs: Mutex::default(),
+            already_matching: items.list().iter().map(|_| AtomicBool::new(false)).collect(),
             incomplete: Mutex::default(),
             warned_about_modes: AtomicBool::new(false),
-            undeleted: Mutex::default(),
+            delete_failures: Mutex::default(),
             monitor,
             interrupt,
-            halted: AtomicBool::new(false),
-            why_halted: Mutex::default(),
+            is_halted: AtomicBool::new(false),
+            halt_error: Mutex::default(),
             failed: items.list().iter().map(|_| AtomicBool::new(false)).collect(),
             failures: Mutex::default(),
             warnings: Mutex::new((plan.warnings().to_vec(), plan.warnings().len() as u64)),
         };
         for number in (0..items.len()).filter(|number| items.get(*number).action == EntryAction::Lost) {
-            let why = items.extra(number).and_then(|extra| extra.reason.clone()).unwrap_or_default();
-            run.fail_text(number, why, true);
+            let reason = items.extra(number).and_then(|extra| extra.reason.clone()).unwrap_or_default();
+            run.fail_with_reason(number, reason, true);
         }
         unreachable.iter().for_each(|(number, error)| run.fail(*number, error));
         plan.warnings().iter().for_each(|warning| monitor.event(MonitorEvent::Warning(warning)));
@@ -190,8 +190,8 @@ impl<'a> RestoreRun<'a> {
     }
 
     /// True if all work must stop.
-    pub(crate) fn stopped(&self) -> bool {
-        if self.halted.load(Ordering::Relaxed) {
+    pub(crate) fn is_stopped(&self) -> bool {
+        if self.is_halted.load(Ordering::Relaxed) {
             return true;
         }
         if self.interrupt.is_set() {
@@ -203,44 +203,44 @@ impl<'a> RestoreRun<'a> {
 
     /// Stops all work. Only the first error is reported.
     pub(crate) fn stop(&self, error: RestoreError) {
-        let mut why = self.why_halted.lock().unwrap_or_else(PoisonError::into_inner);
-        why.get_or_insert(error);
-        self.halted.store(true, Ordering::Relaxed);
+        let mut halt_error = self.halt_error.lock().unwrap_or_else(PoisonError::into_inner);
+        halt_error.get_or_insert(error);
+        self.is_halted.store(true, Ordering::Relaxed);
     }
 
     /// Returns the error that stopped the restore, if any.
     pub(crate) fn check_stopped(&self) -> Result<(), RestoreError> {
-        if !self.stopped() {
+        if !self.is_stopped() {
             return Ok(());
         }
-        let mut why = self.why_halted.lock().unwrap_or_else(PoisonError::into_inner);
-        Err(why.take().unwrap_or(RestoreError::Interrupted))
+        let mut halt_error = self.halt_error.lock().unwrap_or_else(PoisonError::into_inner);
+        Err(halt_error.take().unwrap_or(RestoreError::Interrupted))
     }
 
     /// Marks an entry as failed after a system error; a full disk aborts the whole restore.
-    pub(crate) fn fail(&self, number: u32, error: &SysError) {
+    pub(crate) fn fail(&self, item_number: u32, error: &SysError) {
         if matches!(error.io_kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
             let source = io::Error::from(error.io_kind());
-            self.stop(RestoreError::Full(SysError::new(error.op, error.path.clone(), source)));
+            self.stop(RestoreError::TargetFull(SysError::new(error.op, error.path.clone(), source)));
         }
-        self.fail_text(number, chain(error), false);
+        self.fail_with_reason(item_number, chain(error), false);
     }
 
-    /// Marks an entry as failed, keeping the first reason. `damage` is true if the repository is at fault.
-    pub(crate) fn fail_text(&self, number: u32, why: String, damage: bool) {
-        self.failed[number as usize].store(true, Ordering::Release);
+    /// Marks an entry as failed, keeping the first reason. `is_damage` is true if the repository is at fault.
+    pub(crate) fn fail_with_reason(&self, item_number: u32, reason: String, is_damage: bool) {
+        self.failed[item_number as usize].store(true, Ordering::Release);
         let mut failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
-        failures.entry(number).or_insert((why, damage));
+        failures.entry(item_number).or_insert((reason, is_damage));
     }
 
-    pub(crate) fn has_failed(&self, number: u32) -> bool {
-        self.failed[number as usize].load(Ordering::Acquire)
+    pub(crate) fn has_failed(&self, item_number: u32) -> bool {
+        self.failed[item_number as usize].load(Ordering::Acquire)
     }
 
     /// True if the entry failed because the repository is damaged.
-    pub(crate) fn is_damage(&self, number: u32) -> bool {
+    pub(crate) fn is_damage(&self, item_number: u32) -> bool {
         let failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
-        failures.get(&number).is_some_and(|(_, damage)| *damage)
+        failures.get(&item_number).is_some_and(|(_, damage)| *damage)
     }
 
     /// Adds a warning about an error that does not affect file contents.
@@ -263,37 +263,38 @@ impl<'a> RestoreRun<'a> {
     }
 
     /// The whole path of an entry, for messages.
-    pub(crate) fn path(&self, number: u32) -> Vec<u8> {
-        at_target(&self.plan.target, &self.plan.items.path(number))
+    pub(crate) fn path(&self, item_number: u32) -> Vec<u8> {
+        at_target(&self.plan.target, &self.plan.items.path(item_number))
     }
 
     /// True if the plan updates an existing entry.
-    pub(crate) fn updates(&self, number: u32) -> bool {
-        self.plan.items.get(number).action == EntryAction::Update
+    pub(crate) fn is_update(&self, item_number: u32) -> bool {
+        self.plan.items.get(item_number).action == EntryAction::Update
     }
 
     /// Counts and reports written files and bytes.
     pub(crate) fn advance(&self, files: u64, bytes: u64) {
-        self.counters.written.fetch_add(bytes, Ordering::Relaxed);
+        self.counters.written_bytes.fetch_add(bytes, Ordering::Relaxed);
         self.monitor.event(MonitorEvent::Advance { files, bytes });
     }
 
     /// Counts a finished file and adds it to the journal.
-    pub(crate) fn finished_file(&self, number: u32) {
+    pub(crate) fn record_finished_file(&self, item_number: u32) {
         self.counters.files.fetch_add(1, Ordering::Relaxed);
-        self.record_done(number);
+        self.record_done(item_number);
     }
 
     /// Counts a file that was planned for update but already matched.
-    pub(crate) fn count_matching(&self, number: u32) {
-        self.matching[number as usize].store(true, Ordering::Relaxed);
+    pub(crate) fn count_matching(&self, item_number: u32) {
+        self.already_matching[item_number as usize].store(true, Ordering::Relaxed);
         self.counters.unchanged.fetch_add(1, Ordering::Relaxed);
-        self.monitor.event(MonitorEvent::Advance { files: 1, bytes: self.plan.items.content_bytes(number) });
-        self.record_done(number);
+        self.monitor
+            .event(MonitorEvent::Advance { files: 1, bytes: self.plan.items.content_bytes(item_number) });
+        self.record_done(item_number);
     }
 
-    fn record_done(&self, number: u32) {
-        let item = self.plan.items.get(number);
-        self.journal.done(&self.plan.items.path(number), item.size, item.mtime);
+    fn record_done(&self, item_number: u32) {
+        let item = self.plan.items.get(item_number);
+        self.journal.record_done(&self.plan.items.path(item_number), item.size, item.mtime);
     }
 }

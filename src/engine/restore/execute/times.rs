@@ -22,7 +22,7 @@ const PORTABLE_RANGE: RangeInclusive<i64> = 315_619_200..=2_147_385_600;
 /// The limits of one file system.
 struct TimeLimits {
     seconds: RangeInclusive<i64>,
-    fractions: bool,
+    is_fraction_checked: bool,
 }
 
 impl RestoreRun<'_> {
@@ -30,59 +30,59 @@ impl RestoreRun<'_> {
     /// incomplete; lost fractions of a second are reported once for each file system.
     pub(crate) fn check_times(&self) {
         let items = &self.plan.items;
-        let systems = 1 + items.list().iter().filter(|item| item.begins_file_system).count();
-        let mut known: HashMap<u32, TimeLimits> = HashMap::new();
+        let file_system_count = 1 + items.list().iter().filter(|item| item.begins_file_system).count();
+        let mut limits_by_fs: HashMap<u32, TimeLimits> = HashMap::new();
         let mut dirs = self.dirs();
         let mut known_fractions = 0;
         for number in 0..items.len() {
             let item = items.get(number);
             let is_unportable = !PORTABLE_RANGE.contains(&item.mtime.seconds);
-            let has_fraction = item.mtime.nanos != 0 && known_fractions < systems;
+            let has_fraction = item.mtime.nanos != 0 && known_fractions < file_system_count;
             let is_set =
                 matches!(item.action, EntryAction::Create | EntryAction::Update | EntryAction::Metadata)
                     && !(item.is_ancestor || item.via_symlink)
-                    && items.extra(number).is_none_or(|extra| extra.link_to.is_none());
+                    && items.extra(number).is_none_or(|extra| extra.hard_link_target.is_none());
             if !is_set || !(is_unportable || has_fraction) {
                 continue;
             }
-            let first = || TimeLimits { seconds: PORTABLE_RANGE, fractions: false };
-            let system = known.entry(self.file_system_of(number)).or_insert_with(first);
-            let is_storable = system.seconds.contains(&item.mtime.seconds);
-            if is_storable && (item.mtime.nanos == 0 || system.fractions) {
+            let default_limits = || TimeLimits { seconds: PORTABLE_RANGE, is_fraction_checked: false };
+            let fs_limits = limits_by_fs.entry(self.file_system_of(number)).or_insert_with(default_limits);
+            let is_storable = fs_limits.seconds.contains(&item.mtime.seconds);
+            if is_storable && (item.mtime.nanos == 0 || fs_limits.is_fraction_checked) {
                 continue;
             }
             if self.has_failed(number) || self.is_incomplete(number) {
                 continue;
             }
-            let looked = dirs.get(item.parent).and_then(|dir| dir.stat_if_exists(items.name(number)));
-            let Ok(Some(stat)) = looked else { continue };
-            let (wanted, found) = (item.mtime, stat.mtime);
-            if wanted.seconds.abs_diff(found.seconds) > GRANULARITY_MAX_SECONDS {
+            let stat_result = dirs.get(item.parent).and_then(|dir| dir.stat_if_exists(items.name(number)));
+            let Ok(Some(stat)) = stat_result else { continue };
+            let (expected, actual) = (item.mtime, stat.mtime);
+            if expected.seconds.abs_diff(actual.seconds) > GRANULARITY_MAX_SECONDS {
                 // Too far off for rounding. If the date is known to be storable, another program changed it.
                 if !is_storable {
-                    self.record_incomplete(number, wrong_date(wanted, found));
+                    self.record_incomplete(number, wrong_date_message(expected, actual));
                 }
                 continue;
             }
-            let (start, end) = (*system.seconds.start(), *system.seconds.end());
-            system.seconds = start.min(wanted.seconds)..=end.max(wanted.seconds);
-            if wanted.nanos != 0 && !std::mem::replace(&mut system.fractions, true) {
+            let (start, end) = (*fs_limits.seconds.start(), *fs_limits.seconds.end());
+            fs_limits.seconds = start.min(expected.seconds)..=end.max(expected.seconds);
+            if expected.nanos != 0 && !std::mem::replace(&mut fs_limits.is_fraction_checked, true) {
                 known_fractions += 1;
-                if wanted != found {
+                if expected != actual {
                     let path = show_path(&self.path(number));
-                    let (wanted, found) = (rfc3339(wanted), rfc3339(found));
+                    let (expected, actual) = (rfc3339(expected), rfc3339(actual));
                     self.warn_text(format!(
-                        "the file system of {path} drops fractions of a second: its time is {found}, \
-                         not {wanted}"
+                        "the file system of {path} drops fractions of a second: its time is {actual}, \
+                         not {expected}"
                     ));
                 }
             }
         }
     }
 
-    /// The nearest directory at or above `number` at which a file system may begin.
-    fn file_system_of(&self, number: u32) -> u32 {
-        let mut at = number;
+    /// The nearest directory at or above `item_number` at which a file system may begin.
+    fn file_system_of(&self, item_number: u32) -> u32 {
+        let mut at = item_number;
         while at != ROOT && !self.plan.items.get(at).begins_file_system {
             at = self.plan.items.get(at).parent;
         }
@@ -90,8 +90,8 @@ impl RestoreRun<'_> {
     }
 }
 
-/// The message for a date that the target stored as `found` instead of `wanted`.
-pub(crate) fn wrong_date(wanted: Timestamp, found: Timestamp) -> String {
-    let (wanted, found) = (rfc3339(wanted), rfc3339(found));
-    format!("its date is {found}, not {wanted}: its file system cannot store that date")
+/// The message for a date that the target stored as `actual` instead of `expected`.
+pub(crate) fn wrong_date_message(expected: Timestamp, actual: Timestamp) -> String {
+    let (expected, actual) = (rfc3339(expected), rfc3339(actual));
+    format!("its date is {actual}, not {expected}: its file system cannot store that date")
 }

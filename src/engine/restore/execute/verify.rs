@@ -15,11 +15,11 @@ use crate::sys::error::SysResult;
 use crate::sys::parallel;
 
 /// Chunks that a worker takes at once.
-const STEP: usize = 32;
+const WORKER_BATCH_SIZE: usize = 32;
 
 struct ReadBackState<'a> {
     dirs: DirCache<'a>,
-    open: Option<(u32, File)>,
+    open_file: Option<(u32, File)>,
     buffer: Vec<u8>,
 }
 
@@ -27,65 +27,74 @@ impl RestoreRun<'_> {
     /// Reads back all written files; returns how many are correct, including existing ones.
     pub(crate) fn verify(&self) -> u64 {
         let items = &self.plan.items;
-        let is_right = |number: u32| self.matching[number as usize].load(Ordering::Relaxed);
+        let is_matching = |number: u32| self.already_matching[number as usize].load(Ordering::Relaxed);
         let is_written = |number: u32| {
             let item = items.get(number);
-            let is_link = items.extra(number).is_some_and(|extra| extra.link_to.is_some());
+            let is_link = items.extra(number).is_some_and(|extra| extra.hard_link_target.is_some());
             item.kind == EntryKind::File
                 && matches!(item.action, EntryAction::Create | EntryAction::Update)
                 && !is_link
-                && !is_right(number)
+                && !is_matching(number)
                 && !self.has_failed(number)
         };
-        let wrong: Vec<AtomicBool> = (0..items.len()).map(|_| AtomicBool::new(false)).collect();
-        let start = || ReadBackState { dirs: self.dirs(), open: None, buffer: Vec::new() };
+        let mismatched: Vec<AtomicBool> = (0..items.len()).map(|_| AtomicBool::new(false)).collect();
+        let init_worker = || ReadBackState { dirs: self.dirs(), open_file: None, buffer: Vec::new() };
         let placements = items.placements();
-        parallel::for_each(self.workers, placements.len(), STEP, start, |checker, at| {
+        parallel::for_each(self.workers, placements.len(), WORKER_BATCH_SIZE, init_worker, |checker, at| {
             let placement = &placements[at];
-            match is_written(placement.item).then(|| self.reads_back(checker, placement)) {
-                Some(Ok(false)) => wrong[placement.item as usize].store(true, Ordering::Relaxed),
-                Some(Err(error)) => {
-                    self.fail_text(placement.item, format!("it cannot be read back: {}", error.source), false)
-                }
+            match is_written(placement.item).then(|| self.verify_placement(checker, placement)) {
+                Some(Ok(false)) => mismatched[placement.item as usize].store(true, Ordering::Relaxed),
+                Some(Err(error)) => self.fail_with_reason(
+                    placement.item,
+                    format!("it cannot be read back: {}", error.source),
+                    false,
+                ),
                 _ => {}
             }
-            !self.stopped()
+            !self.is_stopped()
         });
-        let start = || self.dirs();
-        parallel::for_each(self.workers, items.len() as usize, STEP, start, |dirs, number| {
-            let number = number as u32;
-            if is_written(number) {
-                let stat =
-                    dirs.get(items.get(number).parent).and_then(|dir| dir.stat_if_exists(items.name(number)));
-                if !matches!(stat, Ok(Some(stat)) if stat.size == items.get(number).size) {
-                    wrong[number as usize].store(true, Ordering::Relaxed);
+        let init_worker = || self.dirs();
+        parallel::for_each(
+            self.workers,
+            items.len() as usize,
+            WORKER_BATCH_SIZE,
+            init_worker,
+            |dirs, number| {
+                let number = number as u32;
+                if is_written(number) {
+                    let stat = dirs
+                        .get(items.get(number).parent)
+                        .and_then(|dir| dir.stat_if_exists(items.name(number)));
+                    if !matches!(stat, Ok(Some(stat)) if stat.size == items.get(number).size) {
+                        mismatched[number as usize].store(true, Ordering::Relaxed);
+                    }
                 }
-            }
-            !self.stopped()
-        });
-        let mut right = (0..items.len()).filter(|number| is_right(*number)).count() as u64;
+                !self.is_stopped()
+            },
+        );
+        let mut verified_count = (0..items.len()).filter(|number| is_matching(*number)).count() as u64;
         for number in (0..items.len()).filter(|number| is_written(*number)) {
-            if wrong[number as usize].load(Ordering::Relaxed) {
-                let why = "the data read back differs from what was written: the target disk is faulty, \
+            if mismatched[number as usize].load(Ordering::Relaxed) {
+                let reason = "the data read back differs from what was written: the target disk is faulty, \
                            or another program is changing the file";
-                self.fail_text(number, why.to_owned(), false);
+                self.fail_with_reason(number, reason.to_owned(), false);
             } else {
-                right += 1;
+                verified_count += 1;
             }
         }
-        right
+        verified_count
     }
 
-    fn reads_back(&self, checker: &mut ReadBackState<'_>, placement: &Placement) -> SysResult<bool> {
+    fn verify_placement(&self, state: &mut ReadBackState<'_>, placement: &Placement) -> SysResult<bool> {
         let items = &self.plan.items;
-        if checker.open.as_ref().is_none_or(|(number, _)| *number != placement.item) {
-            let dir = checker.dirs.get(items.get(placement.item).parent)?;
+        if state.open_file.as_ref().is_none_or(|(number, _)| *number != placement.item) {
+            let dir = state.dirs.get(items.get(placement.item).parent)?;
             let file = dir.open_own_file(items.name(placement.item))?;
-            checker.open = Some((placement.item, file));
+            state.open_file = Some((placement.item, file));
         }
-        let Some((_, file)) = &checker.open else { return Ok(false) };
+        let Some((_, file)) = &state.open_file else { return Ok(false) };
         let holes = items.holes(placement.item);
-        Ok(has_chunk(self.source, file, placement, holes, &mut checker.buffer))
+        Ok(has_chunk(self.source, file, placement, holes, &mut state.buffer))
     }
 }
 
@@ -99,7 +108,7 @@ pub(crate) fn has_chunk(
 ) -> bool {
     buffer.resize(placement.len as usize, 0);
     let mut start = 0;
-    for (offset, len) in segments(holes, placement.content_at, u64::from(placement.len)) {
+    for (offset, len) in segments(holes, placement.content_offset, u64::from(placement.len)) {
         if file.read_exact_at(&mut buffer[start..start + len as usize], offset).is_err() {
             return false;
         }

@@ -18,7 +18,7 @@ pub(crate) enum ProtectedKind {
 }
 
 impl ProtectedKind {
-    pub(crate) fn why(self) -> &'static str {
+    pub(crate) fn skip_reason(self) -> &'static str {
         match self {
             ProtectedKind::Store => "it is a repository, or a part of one",
             ProtectedKind::Local => "it is Lifeboat's state or cache directory",
@@ -37,7 +37,7 @@ pub(crate) struct ProtectedInodes<'a> {
 
 impl<'a> ProtectedInodes<'a> {
     pub(crate) fn of(protected: &'a ProtectedPaths) -> Self {
-        let ProtectedPaths { local, keys, settings, .. } = protected;
+        let ProtectedPaths { local_dirs: local, key_files: keys, config_files: settings, .. } = protected;
         let (stores, local) = (protected.all_stores(), with_bind_mounts(local));
         let lists = [
             (&stores, ProtectedKind::Store),
@@ -48,8 +48,8 @@ impl<'a> ProtectedInodes<'a> {
         let stat = |path: &Path| Stat::of_path(path.as_os_str().as_bytes()).ok();
         let mut entries = Vec::new();
         for (path, kind) in lists.into_iter().flat_map(|(list, kind)| list.iter().map(move |it| (it, kind))) {
-            let real = fs::canonicalize(path).ok().and_then(|real| stat(&real));
-            entries.extend(real.map(|real| (real, kind)));
+            let resolved = fs::canonicalize(path).ok().and_then(|real| stat(&real));
+            entries.extend(resolved.map(|real| (real, kind)));
             let links = path.ancestors().filter_map(stat).filter(|stat| stat.kind == FileKind::Symlink);
             entries.extend(links.map(|link| (link, ProtectedKind::Link)));
         }

@@ -13,19 +13,19 @@ use crate::sys::dir::DirHandle;
 use crate::sys::stat::Stat;
 
 impl RestorePlanner<'_> {
-    /// Plans nothing for `entry` if `there`, the entry of its name at the target, must stay as it is. Returns
+    /// Plans nothing for `entry` if `existing`, the entry of its name at the target, must stay as it is. Returns
     /// true in that case.
     pub(in crate::restore) fn skip_if_protected(
         &mut self,
         frame: &PlanFrame,
         entry: &TreeEntry,
-        there: &Stat,
+        existing: &Stat,
         scope: DirScope,
     ) -> Result<bool, RestoreError> {
-        let Some(kind) = self.protected_inodes.find(there) else { return Ok(false) };
+        let Some(kind) = self.protected_inodes.find(existing) else { return Ok(false) };
         let is_dir = entry.kind == EntryKind::Dir;
-        // `loses` is true if the snapshot has something that is not restored.
-        let (loses, is_refused) = match kind {
+        // `skips_data` is true if the snapshot has something that is not restored.
+        let (skips_data, is_refused) = match kind {
             ProtectedKind::Settings | ProtectedKind::Link => return Ok(false),
             ProtectedKind::Local if is_dir && (scope.is_ancestor || scope.is_named) => return Ok(false),
             ProtectedKind::Local => (true, false),
@@ -34,21 +34,21 @@ impl RestorePlanner<'_> {
                 (!is_empty, true)
             }
             ProtectedKind::Key => {
-                let is_same = self.has_contents(frame, entry).unwrap_or(false);
+                let is_same = self.has_same_contents(frame, entry).unwrap_or(false);
                 (!is_same, self.options.overwrite != OverwriteMode::Never)
             }
         };
         let item = self.draft.items.push(frame.item, entry, EntryAction::Kept)?;
-        if loses && is_refused {
-            self.refuse(item, format!("{}; restore this to another location", kind.why()));
-        } else if loses {
+        if skips_data && is_refused {
+            self.refuse(item, format!("{}; restore this to another location", kind.skip_reason()));
+        } else if skips_data {
             self.warn_skipped(kind);
         }
         Ok(true)
     }
 
     /// Whether the existing file at the target has the same contents as `entry`; `None` if that is unknown.
-    fn has_contents(&self, frame: &PlanFrame, entry: &TreeEntry) -> Option<bool> {
+    fn has_same_contents(&self, frame: &PlanFrame, entry: &TreeEntry) -> Option<bool> {
         let dir = self.open(frame.existing.as_ref()).ok()??;
         let (file, stat) = dir.open_regular_child(&entry.name).ok()?;
         if entry.kind != EntryKind::File || entry.size != stat.size || entry.content_bytes() != stat.size {
@@ -92,7 +92,7 @@ impl RestorePlanner<'_> {
     }
 
     fn warn_skipped(&mut self, kind: ProtectedKind) {
-        let path = self.display_path(&self.path);
-        self.draft.warnings.push(format!("{path} is left unchanged: {}", kind.why()));
+        let path = self.display_path(&self.current_path);
+        self.draft.warnings.push(format!("{path} is left unchanged: {}", kind.skip_reason()));
     }
 }

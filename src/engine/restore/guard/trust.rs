@@ -10,12 +10,12 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{EntryKind, TreeEntry};
 
 /// The xattr for file capabilities.
-pub(crate) const CAPABILITY: &[u8] = b"security.capability";
+pub(crate) const CAPABILITY_XATTR: &[u8] = b"security.capability";
 /// The warning of a restore that withholds something because of the snapshot's key.
-pub const REMOVED_KEY: &str = "the repository no longer has the key that signed this snapshot: devices, \
+pub const REMOVED_KEY_WARNING: &str = "the repository no longer has the key that signed this snapshot: devices, \
     setuid and setgid bits and file capabilities are omitted; pass --trusted to restore them";
 /// Why such a restore reports a file as incomplete.
-pub const STRIPPED: &str = "restored without setuid and setgid bits and capabilities: the key that signed \
+pub const STRIPPED_REASON: &str = "restored without setuid and setgid bits and capabilities: the key that signed \
     the snapshot was removed from the repository; pass --trusted to restore them";
 
 /// The user's explicit choices. `None` leaves the decision to the snapshot's key.
@@ -28,17 +28,17 @@ pub struct TrustOverrides {
 
 impl TrustOverrides {
     /// The same answer for everything.
-    pub fn to_all(answer: Option<bool>) -> Self {
-        Self { privileges: answer, devices: answer }
+    pub fn uniform(choice: Option<bool>) -> Self {
+        Self { privileges: choice, devices: choice }
     }
 
-    fn withheld(self, unanswered: WithholdReason) -> WithheldFeatures {
-        let of = |answer| match answer {
-            Some(true) => WithholdReason::No,
+    fn withheld(self, default_reason: WithholdReason) -> WithheldFeatures {
+        let reason_for = |choice| match choice {
+            Some(true) => WithholdReason::NotWithheld,
             Some(false) => WithholdReason::Requested,
-            None => unanswered,
+            None => default_reason,
         };
-        WithheldFeatures { privileges: of(self.privileges), devices: of(self.devices) }
+        WithheldFeatures { privileges: reason_for(self.privileges), devices: reason_for(self.devices) }
     }
 }
 
@@ -47,18 +47,18 @@ impl TrustOverrides {
 pub struct AuthorTrust<'a> {
     /// `None` only in tests that have no repository.
     author: Option<(&'a Repository, &'a Snapshot)>,
-    consent: TrustOverrides,
+    overrides: TrustOverrides,
 }
 
 impl<'a> AuthorTrust<'a> {
-    pub fn of(repository: &'a Repository, snapshot: &'a Snapshot, consent: TrustOverrides) -> Self {
-        Self { author: Some((repository, snapshot)), consent }
+    pub fn of(repository: &'a Repository, snapshot: &'a Snapshot, overrides: TrustOverrides) -> Self {
+        Self { author: Some((repository, snapshot)), overrides }
     }
 
     /// The trust in a snapshot whose key is unknown.
     #[cfg(test)]
-    pub(crate) fn of_unknown_author(consent: TrustOverrides) -> Self {
-        Self { author: None, consent }
+    pub(crate) fn of_unknown_author(overrides: TrustOverrides) -> Self {
+        Self { author: None, overrides }
     }
 
     /// What is withheld. Lists the repository's keys, unless the user has decided everything.
@@ -66,21 +66,25 @@ impl<'a> AuthorTrust<'a> {
         let is_known = |(repository, snapshot): (&Repository, &Snapshot)| {
             author::is_known(repository.client(), repository.keyring(), snapshot)
         };
-        let is_decided = self.consent.privileges.is_some() && self.consent.devices.is_some();
+        let is_decided = self.overrides.privileges.is_some() && self.overrides.devices.is_some();
         let is_untrusted = !is_decided && !self.author.is_some_and(is_known);
-        self.consent.withheld(if is_untrusted { WithholdReason::RemovedKey } else { WithholdReason::No })
+        self.overrides.withheld(if is_untrusted {
+            WithholdReason::RemovedKey
+        } else {
+            WithholdReason::NotWithheld
+        })
     }
 
     /// What is withheld regardless of who signed the snapshot.
     pub(in crate::restore) fn declined(&self) -> WithheldFeatures {
-        self.consent.withheld(WithholdReason::No)
+        self.overrides.withheld(WithholdReason::NotWithheld)
     }
 }
 
 /// The reason, if any, to leave something out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WithholdReason {
-    No,
+    NotWithheld,
     Requested,
     /// The key that signed the snapshot was removed from the repository. The user did not ask for this, so
     /// the restore reports what it left out.
@@ -88,8 +92,8 @@ pub enum WithholdReason {
 }
 
 impl WithholdReason {
-    pub fn is_any(self) -> bool {
-        self != WithholdReason::No
+    pub fn is_withheld(self) -> bool {
+        self != WithholdReason::NotWithheld
     }
 }
 
@@ -102,7 +106,8 @@ pub struct WithheldFeatures {
 }
 
 impl WithheldFeatures {
-    pub const NOTHING: Self = Self { privileges: WithholdReason::No, devices: WithholdReason::No };
+    pub const NOTHING: Self =
+        Self { privileges: WithholdReason::NotWithheld, devices: WithholdReason::NotWithheld };
 
     /// True if anything is withheld that the user did not ask to leave out.
     pub fn is_due_to_key(self) -> bool {
@@ -113,13 +118,13 @@ impl WithheldFeatures {
 /// True if restoring `entry` exactly could grant privileges to the snapshot's author.
 pub fn has_privileges(entry: &TreeEntry) -> bool {
     entry.kind == EntryKind::File
-        && (entry.mode & 0o6000 != 0 || entry.xattrs.iter().any(|(name, _)| name == CAPABILITY))
+        && (entry.mode & 0o6000 != 0 || entry.xattrs.iter().any(|(name, _)| name == CAPABILITY_XATTR))
 }
 
 /// `entry` without setuid and setgid bits and capabilities.
 pub fn without_privileges(entry: &TreeEntry) -> TreeEntry {
-    let mut plain = entry.clone();
-    plain.mode &= !0o6000;
-    plain.xattrs.retain(|(name, _)| name != CAPABILITY);
-    plain
+    let mut stripped = entry.clone();
+    stripped.mode &= !0o6000;
+    stripped.xattrs.retain(|(name, _)| name != CAPABILITY_XATTR);
+    stripped
 }

@@ -23,9 +23,9 @@ pub(crate) fn collisions(dir: &DirHandle, entries: &DirEntryQueue) -> HashSet<Ve
     {
         return HashSet::new();
     }
-    let mut taken = HashSet::new();
+    let mut seen = HashSet::new();
     let is_repeated = |alias: &NameAlias| {
-        alias.listed.as_ref().is_some_and(|listed| entries.has(listed) || !taken.insert(listed.clone()))
+        alias.listed.as_ref().is_some_and(|listed| entries.has(listed) || !seen.insert(listed.clone()))
     };
     let found = aliases(dir, &dir.read_names().unwrap_or_default(), entries.names());
     found.into_iter().filter(is_repeated).map(|alias| alias.requested).collect()
@@ -41,19 +41,19 @@ impl RestorePlanner<'_> {
         (dir, listed): (&DirHandle, &[DirName]),
         (entries, left_out): (&DirEntryQueue, &OmittedEntries),
     ) -> Option<HashSet<Vec<u8>>> {
-        let spared = left_out.names.iter().chain(&left_out.unread).map(Vec::as_slice);
-        let mut known = HashSet::new();
-        for alias in aliases(dir, listed, entries.names().chain(spared)) {
-            let (listed, wanted) = (alias.listed?, alias.requested);
-            let path = [&self.path, &b"/"[..], &wanted].concat();
-            let is_restored = entries.has(&wanted)
+        let omitted_names = left_out.excluded.iter().chain(&left_out.unreadable).map(Vec::as_slice);
+        let mut seen = HashSet::new();
+        for alias in aliases(dir, listed, entries.names().chain(omitted_names)) {
+            let (current_name, new_name) = (alias.listed?, alias.requested);
+            let path = [&self.current_path, &b"/"[..], &new_name].concat();
+            let is_restored = entries.has(&new_name)
                 && self.options.overwrite != OverwriteMode::Never
                 && !self.patterns.excludes(&path, true);
-            if known.insert(listed.clone()) && is_restored && !entries.has(&listed) {
-                self.draft.respellings.push(CaseRename { parent, listed, wanted });
+            if seen.insert(current_name.clone()) && is_restored && !entries.has(&current_name) {
+                self.draft.case_renames.push(CaseRename { parent, current_name, new_name });
             }
         }
-        Some(known)
+        Some(seen)
     }
 }
 
@@ -61,9 +61,12 @@ impl RestoreRun<'_> {
     /// Renames entries to the snapshot's spelling. If a rename fails, the entry is still reachable by that spelling.
     pub(crate) fn apply_case_renames(&self) {
         let mut dirs = self.dirs();
-        for CaseRename { parent, listed, wanted } in &self.plan.respellings {
+        for CaseRename { parent, current_name: listed, new_name: wanted } in &self.plan.case_renames {
             if let Err(error) = dirs.get(*parent).and_then(|dir| dir.rename_to_alias(listed, wanted)) {
-                self.record_incomplete(*parent, format!("cannot rename an entry to its spelling in the snapshot: {}", chain(&error)));
+                self.record_incomplete(
+                    *parent,
+                    format!("cannot rename an entry to its spelling in the snapshot: {}", chain(&error)),
+                );
             }
         }
     }

@@ -42,7 +42,7 @@ impl RestorePlanner<'_> {
     /// Records the fault and privileges of a directory, unless it only leads to the selection.
     fn record_directory(&mut self, entry: &TreeEntry, is_ancestor: bool, is_empty: bool) {
         // Patterns might have selected something in a directory of which the snapshot has nothing.
-        if !is_ancestor || is_empty && self.patterns.may_select_below(&self.path) {
+        if !is_ancestor || is_empty && self.patterns.may_select_below(&self.current_path) {
             self.record_fault(entry);
         }
         if !is_ancestor {
@@ -56,25 +56,26 @@ impl RestorePlanner<'_> {
         &mut self,
         entry: &TreeEntry,
         frames: &[PlanFrame],
-        there: Option<Stat>,
+        existing_stat: Option<Stat>,
         (scope, selected): (DirScope, bool),
     ) -> Result<Option<PlanFrame>, RestoreError> {
         let Some(parent) = frames.last() else { return Ok(None) };
         let is_ancestor = scope.is_ancestor || !selected;
-        let in_the_way = there.as_ref().map(|stat| stat.kind).filter(|kind| *kind != FileKind::Dir);
-        let there = match self.resolve_existing(there, is_ancestor || scope.is_named) {
+        let conflicting_kind =
+            existing_stat.as_ref().map(|stat| stat.kind).filter(|kind| *kind != FileKind::Dir);
+        let existing_dir = match self.resolve_existing(existing_stat, is_ancestor || scope.is_named) {
             Ok(there) => there,
             Err(error) => {
                 self.refuse_with_error(parent.item, entry, &error)?;
                 return Ok(None);
             }
         };
-        if let Some(destination) = there.as_ref().and_then(|there| there.destination.as_ref())
+        if let Some(destination) = existing_dir.as_ref().and_then(|there| there.destination.as_ref())
             && self.refuses_link(parent, entry, destination)?
         {
             return Ok(None);
         }
-        let action = match &there {
+        let action = match &existing_dir {
             Some(_) if is_ancestor => EntryAction::Unchanged,
             Some(_) => EntryAction::Metadata,
             None if matches!(parent.existing, Some(DirAccess::Unreadable)) => EntryAction::Update,
@@ -83,17 +84,18 @@ impl RestorePlanner<'_> {
         let item = self.draft.items.push(parent.item, entry, action)?;
         let planned = self.draft.items.get_mut(item);
         planned.is_ancestor = is_ancestor;
-        if let Some(there) = &there {
-            there.record_in(planned, parent, entry);
-            self.draft.inherits_group |= there.stat.mode12 & 0o2000 != 0;
-        } else if let Some(kind) = in_the_way
+        if let Some(existing_dir) = &existing_dir {
+            existing_dir.record_in(planned, parent, entry);
+            self.draft.inherits_group |= existing_dir.stat.mode12 & 0o2000 != 0;
+        } else if let Some(kind) = conflicting_kind
             && !self.replace_with_dir(kind, item)
         {
             return Ok(None);
         }
-        let Some((entries, left_out)) = self.entries_of(item, entry, frames)? else { return Ok(None) };
+        let Some((entries, omitted)) = self.entries_of(item, entry, frames)? else { return Ok(None) };
         self.record_directory(entry, is_ancestor, entries.names().len() == 0);
-        let existing = match there.as_ref().map(|there| self.enter(there, parent, entry, frames.len())) {
+        let existing = match existing_dir.as_ref().map(|there| self.enter(there, parent, entry, frames.len()))
+        {
             Some(Err(error)) => {
                 self.refuse(item, chain(&error));
                 return Ok(None);
@@ -102,8 +104,10 @@ impl RestorePlanner<'_> {
             None if action == EntryAction::Update => Some(DirAccess::Unreadable),
             None => None,
         };
-        let (stat, destination) = there.map_or((None, None), |there| (Some(there.stat), there.destination));
-        let (rules, repeated) = self.rules_and_collisions(parent, &entries, stat.as_ref(), existing.as_ref());
+        let (stat, destination) =
+            existing_dir.map_or((None, None), |there| (Some(there.stat), there.destination));
+        let (rules, colliding) =
+            self.rules_and_collisions(parent, &entries, stat.as_ref(), existing.as_ref());
         let frame = PlanFrame {
             item,
             tree: entry.chunks.clone(),
@@ -111,16 +115,16 @@ impl RestorePlanner<'_> {
             base: destination.or_else(|| parent.base.clone()),
             boundary: self.boundary_of(parent, stat.as_ref(), scope),
             rules,
-            collisions: repeated,
+            collisions: colliding,
             existing,
             stat,
             selected,
             scope,
-            path_len: self.path.len(),
+            path_len: self.current_path.len(),
         };
-        self.record_unread(&frame, &entries, &left_out);
+        self.record_unread(&frame, &entries, &omitted);
         let may_delete = !is_ancestor && entry.fault.is_none();
-        may_delete.then(|| self.plan_deletions(&frame, &entries, &left_out)).transpose()?;
+        may_delete.then(|| self.plan_deletions(&frame, &entries, &omitted)).transpose()?;
         Ok(Some(PlanFrame { entries, ..frame }))
     }
 
@@ -130,13 +134,13 @@ impl RestorePlanner<'_> {
         &mut self,
         parent: &PlanFrame,
         entries: &DirEntryQueue,
-        there: Option<&Stat>,
+        existing_stat: Option<&Stat>,
         existing: Option<&DirAccess>,
     ) -> (Option<DirFilter>, HashSet<Vec<u8>>) {
         // A failure to open the directory is reported later, for its entries.
         let dir = self.open(existing).ok().flatten();
-        let rules =
-            there.and_then(|there| self.rules_inside(parent.rules.as_ref(), entries, there, dir.as_ref()));
+        let rules = existing_stat
+            .and_then(|there| self.rules_inside(parent.rules.as_ref(), entries, there, dir.as_ref()));
         (rules, dir.map(|dir| case_folding::collisions(&dir, entries)).unwrap_or_default())
     }
 
@@ -146,9 +150,9 @@ impl RestorePlanner<'_> {
             self.refuse(item, "an entry that is not a directory is in the way");
             return false;
         }
-        self.draft.items.get_mut(item).replaces = true;
+        self.draft.items.get_mut(item).replaces_other_kind = true;
         if kind == FileKind::Symlink {
-            let path = self.display_path(&self.path);
+            let path = self.display_path(&self.current_path);
             self.draft.warnings.push(format!(
                 "{path} is a link at the target and a directory in the snapshot: the directory replaces \
                 the link, and the link's destination is left unchanged"
@@ -157,14 +161,18 @@ impl RestorePlanner<'_> {
         true
     }
 
-    /// Opens the directory at the target; follows a link only if `follows` is set.
-    fn resolve_existing(&self, there: Option<Stat>, follows: bool) -> SysResult<Option<ExistingDir>> {
-        match (there, &self.root) {
+    /// Opens the directory at the target; follows a link only if `follows_symlink` is set.
+    fn resolve_existing(
+        &self,
+        existing_stat: Option<Stat>,
+        follows_symlink: bool,
+    ) -> SysResult<Option<ExistingDir>> {
+        match (existing_stat, &self.root) {
             (Some(stat), _) if stat.kind == FileKind::Dir => {
                 Ok(Some(ExistingDir { stat, destination: None }))
             }
-            (Some(stat), Some(root)) if stat.kind == FileKind::Symlink && follows => {
-                let names: Vec<&[u8]> = self.path[1..].split(|byte| *byte == b'/').collect();
+            (Some(stat), Some(root)) if stat.kind == FileKind::Symlink && follows_symlink => {
+                let names: Vec<&[u8]> = self.current_path[1..].split(|byte| *byte == b'/').collect();
                 let destination = symlinks::follow(root, &names)?;
                 Ok(Some(ExistingDir { stat: destination.stat()?, destination: Some(destination) }))
             }
@@ -180,10 +188,10 @@ impl RestorePlanner<'_> {
         entry: &TreeEntry,
         frames: &[PlanFrame],
     ) -> Result<Option<(DirEntryQueue, OmittedEntries)>, RestoreError> {
-        let repeats = |frame: &PlanFrame| frame.tree == entry.chunks && !entry.chunks.ids.is_empty();
-        let why = if frames.len() >= limits::TREE_DEPTH_MAX {
+        let is_cycle = |frame: &PlanFrame| frame.tree == entry.chunks && !entry.chunks.ids.is_empty();
+        let reason = if frames.len() >= limits::TREE_DEPTH_MAX {
             "the snapshot's directories are nested too deeply".to_owned()
-        } else if frames.iter().any(repeats) {
+        } else if frames.iter().any(is_cycle) {
             "the directory contains itself: the snapshot was forged".to_owned()
         } else {
             let prefetched = self.prefetched.directory.take().and_then(|ticket| ticket.take());
@@ -193,23 +201,23 @@ impl RestorePlanner<'_> {
                 Err(error) => return Err(error.into()),
             }
         };
-        self.mark_lost(item, why);
+        self.mark_lost(item, reason);
         Ok(None)
     }
 
     fn enter(
         &self,
-        there: &ExistingDir,
+        existing_dir: &ExistingDir,
         parent: &PlanFrame,
         entry: &TreeEntry,
         depth: usize,
     ) -> SysResult<DirAccess> {
-        let stat = &there.stat;
-        if let Some(destination) = &there.destination {
+        let stat = &existing_dir.stat;
+        if let Some(destination) = &existing_dir.destination {
             return Ok(DirAccess::Open(destination.clone()));
         }
-        let is_own = stat.uid == process::own_ids().0 && !process::is_root();
-        if is_own && stat.mode12 & 0o500 != 0o500 {
+        let is_owner = stat.uid == process::uid_and_gid().0 && !process::is_root();
+        if is_owner && stat.mode12 & 0o500 != 0o500 {
             return Ok(DirAccess::Unreadable);
         }
         let Some(dir) = self.open(parent.existing.as_ref())? else { return Ok(DirAccess::Unreadable) };
@@ -228,8 +236,8 @@ impl RestorePlanner<'_> {
         if scope.is_requested && !parent.scope.is_requested {
             return None;
         }
-        let begins = |(outer, inner)| crosses_file_system(inner, outer);
-        if self.options.delete && parent.stat.as_ref().zip(stat).is_some_and(begins) {
+        let is_boundary = |(outer, inner)| crosses_file_system(inner, outer);
+        if self.options.delete && parent.stat.as_ref().zip(stat).is_some_and(is_boundary) {
             return Some(self.boundary());
         }
         parent.boundary

@@ -28,17 +28,17 @@ struct DeletionScan<'a> {
     dir: &'a DirHandle,
     stat: &'a Stat,
     rules: &'a DirFilter,
-    below: Vec<Vec<u8>>,
+    components: Vec<Vec<u8>>,
 }
 
 impl RestorePlanner<'_> {
     /// With `--delete`, plans to remove everything in the directory of `frame` except `entries`, the names
-    /// `left_out` by the backup, and anything a backup would exclude now.
+    /// `omitted` by the backup, and anything a backup would exclude now.
     pub(in crate::restore) fn plan_deletions(
         &mut self,
         frame: &PlanFrame,
         entries: &DirEntryQueue,
-        left_out: &OmittedEntries,
+        omitted: &OmittedEntries,
     ) -> Result<(), RestoreError> {
         let PlanFrame { item, scope, .. } = *frame;
         let Some(rules) =
@@ -58,21 +58,24 @@ impl RestorePlanner<'_> {
                 return Ok(());
             }
         };
-        for found in &names {
+        for dir_name in &names {
             // A pattern counts as used even if something else also protects the files that it matches.
-            let path = [&self.path, &b"/"[..], &found.name].concat();
-            self.patterns.excludes(&path, found.kind.is_none_or(|kind| kind == FileKind::Dir));
+            let path = [&self.current_path, &b"/"[..], &dir_name.name].concat();
+            self.patterns.excludes(&path, dir_name.kind.is_none_or(|kind| kind == FileKind::Dir));
         }
-        let is_extraneous = |found: &DirName| !entries.has(&found.name) && !left_out.covers(&found.name);
+        let is_extraneous =
+            |dir_name: &DirName| !entries.has(&dir_name.name) && !omitted.covers(&dir_name.name);
         if !names.iter().any(is_extraneous) {
             return Ok(());
         }
-        let Some(respelled) = self.plan_case_renames(item, (&dir, &names), (entries, left_out)) else {
-            let path = self.display_path(&self.path);
-            self.warn_not_deleted(&format!("{path} contains snapshot entries whose names are spelled differently"));
+        let Some(case_renamed) = self.plan_case_renames(item, (&dir, &names), (entries, omitted)) else {
+            let path = self.display_path(&self.current_path);
+            self.warn_not_deleted(&format!(
+                "{path} contains snapshot entries whose names are spelled differently"
+            ));
             return Ok(());
         };
-        names.retain(|found| is_extraneous(found) && !respelled.contains(&found.name));
+        names.retain(|found| is_extraneous(found) && !case_renamed.contains(&found.name));
         if names.is_empty() {
             return Ok(());
         }
@@ -80,7 +83,7 @@ impl RestorePlanner<'_> {
             self.warn_of_boundary(boundary);
             return Ok(());
         }
-        if self.was_missing() {
+        if self.is_in_missing_source() {
             self.warn_not_deleted(&format!("the backup could not reach {}", show_path(&self.full_path())));
             return Ok(());
         }
@@ -91,33 +94,37 @@ impl RestorePlanner<'_> {
         if is_marked || !warnings.is_empty() {
             return Ok(());
         }
-        let scanned = DeletionScan { item, dir: &dir, stat: &stat, rules, below: Vec::new() };
-        self.plan_extraneous(&scanned, names.into_iter().map(|found| found.name));
+        let deletion_scan = DeletionScan { item, dir: &dir, stat: &stat, rules, components: Vec::new() };
+        self.plan_extraneous(&deletion_scan, names.into_iter().map(|found| found.name));
         Ok(())
     }
 
     /// Plans the deletion of each removable entry in `names`; returns true if all are removable.
-    fn plan_extraneous(&mut self, scanned: &DeletionScan<'_>, names: impl Iterator<Item = Vec<u8>>) -> bool {
-        let (at, mut all_removable) = (self.path.len(), true);
+    fn plan_extraneous(
+        &mut self,
+        deletion_scan: &DeletionScan<'_>,
+        names: impl Iterator<Item = Vec<u8>>,
+    ) -> bool {
+        let (path_len, mut all_removable) = (self.current_path.len(), true);
         for name in names {
-            self.path.push(b'/');
-            self.path.extend_from_slice(&name);
-            if !self.is_removable(scanned, &name) {
+            self.current_path.push(b'/');
+            self.current_path.extend_from_slice(&name);
+            if !self.is_removable(deletion_scan, &name) {
                 all_removable = false;
             } else if name != IGNORE_FILE {
                 // An ignore file is removed only with its directory. Otherwise the next restore would delete
                 // the files it protects.
-                let below = scanned.below.clone();
-                self.draft.deletions.push(Deletion { parent: scanned.item, below, name });
+                let components = deletion_scan.components.clone();
+                self.draft.deletions.push(Deletion { parent: deletion_scan.item, components, name });
             }
-            self.path.truncate(at);
+            self.current_path.truncate(path_len);
         }
         all_removable
     }
 
     /// Returns true if the whole entry is removable; otherwise plans the deletion of its removable contents.
-    fn is_removable(&mut self, scanned: &DeletionScan<'_>, name: &[u8]) -> bool {
-        let stat = match scanned.dir.stat_child(name) {
+    fn is_removable(&mut self, deletion_scan: &DeletionScan<'_>, name: &[u8]) -> bool {
+        let stat = match deletion_scan.dir.stat_child(name) {
             Ok(stat) => stat,
             Err(error) if error.is_not_found() => return false,
             // This may be a disk that has lost its connection.
@@ -128,11 +135,11 @@ impl RestorePlanner<'_> {
         };
         let (is_dir, path) = (stat.kind == FileKind::Dir, self.full_path());
         let listed = StatEntry { name: name.to_vec(), stat };
-        if self.was_missing()
-            || self.patterns.excludes(&self.path, is_dir)
+        if self.is_in_missing_source()
+            || self.patterns.excludes(&self.current_path, is_dir)
             // Keep the log of an excluded database.
-            || database_of_log(&self.path).is_some_and(|main| self.patterns.excludes(main, false))
-            || scanned.rules.evaluate(scanned.dir, &path, &listed).is_some()
+            || database_of_log(&self.current_path).is_some_and(|main| self.patterns.excludes(main, false))
+            || deletion_scan.rules.evaluate(deletion_scan.dir, &path, &listed).is_some()
             || self.is_protected(&listed.stat)
         {
             return false;
@@ -141,28 +148,36 @@ impl RestorePlanner<'_> {
             return true;
         }
         let stat = listed.stat;
-        if crosses_file_system(&stat, scanned.stat) {
+        if crosses_file_system(&stat, deletion_scan.stat) {
             let boundary = self.boundary();
             self.warn_of_boundary(boundary);
             return false;
         }
         // An unreadable directory cannot be removed either; the attempt will report why.
-        let Ok(dir) = scanned.dir.open_child(name) else { return true };
+        let Ok(dir) = deletion_scan.dir.open_child(name) else { return true };
         let Ok(listing) = scan(&dir) else { return true };
-        let entered = scanned.rules.enter(&dir, &path, &listing);
+        let entered = deletion_scan.rules.enter(&dir, &path, &listing);
         entered.warnings.iter().for_each(|warning| self.warn_not_deleted(warning));
-        if entered.contents.is_some() || !entered.warnings.is_empty() || scanned.below.len() >= DEPTH_MAX {
+        if entered.contents_excluded.is_some()
+            || !entered.warnings.is_empty()
+            || deletion_scan.components.len() >= DEPTH_MAX
+        {
             return false;
         }
-        let below = [&scanned.below[..], &[name.to_vec()]].concat();
-        let inner =
-            DeletionScan { item: scanned.item, dir: &dir, stat: &stat, rules: &entered.filter, below };
-        let planned = self.draft.deletions.len();
-        let unseen = listing.errors.into_iter().map(|unseen| unseen.name);
-        let all_removable =
-            self.plan_extraneous(&inner, listing.entries.into_iter().map(|listed| listed.name).chain(unseen));
+        let components = [&deletion_scan.components[..], &[name.to_vec()]].concat();
+        let inner = DeletionScan {
+            item: deletion_scan.item,
+            dir: &dir,
+            stat: &stat,
+            rules: &entered.filter,
+            components,
+        };
+        let deletion_count = self.draft.deletions.len();
+        let unreadable = listing.errors.into_iter().map(|unseen| unseen.name);
+        let all_removable = self
+            .plan_extraneous(&inner, listing.entries.into_iter().map(|listed| listed.name).chain(unreadable));
         if all_removable {
-            self.draft.deletions.truncate(planned);
+            self.draft.deletions.truncate(deletion_count);
         }
         all_removable
     }
@@ -175,29 +190,29 @@ impl RestorePlanner<'_> {
         name: &[u8],
     ) -> bool {
         let (Some(rules), Some(stat)) = (&frame.rules, &frame.stat) else { return false };
-        let scanned = DeletionScan { item: frame.item, dir, stat, rules, below: Vec::new() };
-        let planned = self.draft.deletions.len();
-        let is_removable = self.is_removable(&scanned, name);
-        self.draft.deletions.truncate(planned);
+        let deletion_scan = DeletionScan { item: frame.item, dir, stat, rules, components: Vec::new() };
+        let deletion_count = self.draft.deletions.len();
+        let is_removable = self.is_removable(&deletion_scan, name);
+        self.draft.deletions.truncate(deletion_count);
         is_removable
     }
 
     /// True if the current path is at or below a source that the backup could not reach. Restores report such
     /// sources.
-    fn was_missing(&self) -> bool {
+    fn is_in_missing_source(&self) -> bool {
         let path = show_path(&self.full_path());
         let is_in = |source: &String| path == *source || is_below(path.as_bytes(), source.as_bytes());
-        self.origin.missing.iter().any(is_in)
+        self.origin.missing_sources.iter().any(is_in)
     }
 
     /// Reports why something in the current directory is not deleted.
-    fn warn_not_deleted(&mut self, why: &str) {
-        self.draft.warnings.push(format!("nothing is deleted here: {why}"));
+    fn warn_not_deleted(&mut self, reason: &str) {
+        self.draft.warnings.push(format!("nothing is deleted here: {reason}"));
     }
 
     /// Records that another file system begins at the current path.
     pub(in crate::restore) fn boundary(&mut self) -> usize {
-        self.boundaries.push((self.path.clone(), false));
+        self.boundaries.push((self.current_path.clone(), false));
         self.boundaries.len() - 1
     }
 

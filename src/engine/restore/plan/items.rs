@@ -20,7 +20,7 @@ pub(crate) const ITEMS_MAX: usize = 1 << 27;
 const PLACEMENTS_MAX: usize = 1 << 30;
 /// The parent of entries directly in the target.
 pub(crate) const ROOT: u32 = u32::MAX;
-const NONE: u32 = u32::MAX;
+const NO_EXTRA: u32 = u32::MAX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -44,24 +44,24 @@ pub enum EntryAction {
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PlanItem {
-    name_at: u64,
+    name_offset: u64,
     pub size: u64,
     pub mtime: Timestamp,
     /// The parent directory; [`ROOT`] for entries directly in the target.
     pub parent: u32,
     /// Index of the item's first placement.
-    pub chunks_at: u32,
+    pub first_placement: u32,
     pub chunk_count: u32,
-    owner: u32,
-    extra: u32,
+    owner_index: u32,
+    extra_index: u32,
     name_len: u16,
     pub mode: u16,
     pub kind: EntryKind,
     pub action: EntryAction,
     /// True if all the item's placements are in one block.
-    pub one_block: bool,
+    pub is_single_block: bool,
     /// True if the target has an entry of another kind under this name, which must be removed first.
-    pub replaces: bool,
+    pub replaces_other_kind: bool,
     /// True for an ancestor of the requested paths: created if missing, otherwise left alone.
     pub is_ancestor: bool,
     /// True if the directory is reached by a link at the target.
@@ -87,7 +87,7 @@ pub(crate) struct ItemExtra {
     pub target: Option<Vec<u8>>,
     pub device: Option<(u32, u32)>,
     /// The item that this one is a hard link to.
-    pub link_to: Option<u32>,
+    pub hard_link_target: Option<u32>,
     pub xattrs: Option<XattrList>,
     pub flags: u32,
     /// Holes, in ascending order.
@@ -100,7 +100,7 @@ pub(crate) struct ItemExtra {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Hole {
     /// Number of content bytes before this hole.
-    pub content_at: u64,
+    pub content_offset: u64,
     pub offset: u64,
     pub len: u64,
 }
@@ -129,14 +129,14 @@ pub(crate) struct Placement {
     pub len: u32,
     pub item: u32,
     /// Offset in the file's contents, not counting holes.
-    pub content_at: u64,
+    pub content_offset: u64,
 }
 
 /// All entries; each directory comes before its contents.
 #[derive(Debug, Default)]
 pub(crate) struct PlanItems {
     names: SpillVec<u8>,
-    list: SpillVec<PlanItem>,
+    items: SpillVec<PlanItem>,
     extras: Vec<ItemExtra>,
     owners: Vec<EntryOwner>,
     owner_numbers: HashMap<EntryOwner, u32>,
@@ -149,25 +149,25 @@ pub(crate) type XattrList = Arc<[(Vec<u8>, Vec<u8>)]>;
 
 impl PlanItems {
     pub(crate) fn list(&self) -> &[PlanItem] {
-        &self.list
+        &self.items
     }
 
     #[allow(clippy::len_without_is_empty)] // Not needed: an empty plan is treated like any other.
     pub(crate) fn len(&self) -> u32 {
-        self.list.len() as u32
+        self.items.len() as u32
     }
 
     pub(crate) fn get(&self, item: u32) -> &PlanItem {
-        &self.list[item as usize]
+        &self.items[item as usize]
     }
 
     pub(crate) fn get_mut(&mut self, item: u32) -> &mut PlanItem {
-        &mut self.list[item as usize]
+        &mut self.items[item as usize]
     }
 
     pub(crate) fn name(&self, item: u32) -> &[u8] {
         let item = self.get(item);
-        let at = item.name_at as usize;
+        let at = item.name_offset as usize;
         &self.names[at..at + usize::from(item.name_len)]
     }
 
@@ -185,8 +185,8 @@ impl PlanItems {
 
     /// The path of an entry below the target, starting with `/`.
     pub(crate) fn path(&self, item: u32) -> Vec<u8> {
-        let upwards = std::iter::successors(Some(item), |at| (*at != ROOT).then(|| self.get(*at).parent));
-        let names = upwards.filter(|at| *at != ROOT).map(|at| self.name(at));
+        let ancestors = std::iter::successors(Some(item), |at| (*at != ROOT).then(|| self.get(*at).parent));
+        let names = ancestors.filter(|at| *at != ROOT).map(|at| self.name(at));
         // A restore asks for the path of every file, so this allocates only once.
         let mut end: usize = names.clone().map(|name| 1 + name.len()).sum();
         let mut path = vec![b'/'; end];
@@ -199,16 +199,16 @@ impl PlanItems {
 
     /// An entry's uncommon metadata, if it has any.
     pub(crate) fn extra(&self, item: u32) -> Option<&ItemExtra> {
-        match self.get(item).extra {
-            NONE => None,
+        match self.get(item).extra_index {
+            NO_EXTRA => None,
             extra => Some(&self.extras[extra as usize]),
         }
     }
 
     /// An entry's uncommon metadata, created if necessary.
     pub(crate) fn extra_mut(&mut self, item: u32) -> &mut ItemExtra {
-        let at = &mut self.list[item as usize].extra;
-        if *at == NONE {
+        let at = &mut self.items[item as usize].extra_index;
+        if *at == NO_EXTRA {
             *at = self.extras.len() as u32;
             self.extras.push(ItemExtra::default());
         }
@@ -216,12 +216,12 @@ impl PlanItems {
     }
 
     pub(crate) fn owner(&self, item: u32) -> &EntryOwner {
-        &self.owners[self.get(item).owner as usize]
+        &self.owners[self.get(item).owner_index as usize]
     }
 
     /// Index of an entry's owner in [`PlanItems::owners`].
     pub(crate) fn owner_number(&self, item: u32) -> u32 {
-        self.get(item).owner
+        self.get(item).owner_index
     }
 
     pub(crate) fn owners(&self) -> &[EntryOwner] {
@@ -246,7 +246,7 @@ impl PlanItems {
     /// The placements of one file, and the index of the first.
     pub(crate) fn placements_of(&self, item: u32) -> (usize, &[Placement]) {
         let item = self.get(item);
-        let at = item.chunks_at as usize;
+        let at = item.first_placement as usize;
         (at, &self.placements[at..at + item.chunk_count as usize])
     }
 
@@ -256,10 +256,10 @@ impl PlanItems {
         entry: &TreeEntry,
         action: EntryAction,
     ) -> Result<u32, RestoreError> {
-        if self.list.len() >= ITEMS_MAX {
-            return Err(RestoreError::TooLarge { what: "entries", limit: ITEMS_MAX as u64 });
+        if self.items.len() >= ITEMS_MAX {
+            return Err(RestoreError::TooLarge { kind: "entries", limit: ITEMS_MAX as u64 });
         }
-        let number = self.list.len() as u32;
+        let number = self.items.len() as u32;
         let owner = EntryOwner::of(entry);
         let owner = match self.owner_numbers.get(&owner) {
             Some(owner) => *owner,
@@ -270,22 +270,22 @@ impl PlanItems {
                 number
             }
         };
-        self.list.push(PlanItem {
-            name_at: self.names.len() as u64,
+        self.items.push(PlanItem {
+            name_offset: self.names.len() as u64,
             size: entry.size,
             mtime: entry.mtime,
             parent,
-            chunks_at: self.placements.len() as u32,
+            first_placement: self.placements.len() as u32,
             chunk_count: 0,
-            owner,
-            extra: NONE,
+            owner_index: owner,
+            extra_index: NO_EXTRA,
             // The casts are safe: decoding limits names to `NAME_MAX_BYTES` and modes to 0o7777.
             name_len: entry.name.len() as u16,
             mode: entry.mode as u16,
             kind: entry.kind,
             action,
-            one_block: false,
-            replaces: false,
+            is_single_block: false,
+            replaces_other_kind: false,
             is_ancestor: false,
             via_symlink: false,
             needs_chmod: false,
@@ -297,7 +297,7 @@ impl PlanItems {
         Ok(number)
     }
 
-    fn push_extra(&mut self, number: u32, entry: &TreeEntry) {
+    fn push_extra(&mut self, item_number: u32, entry: &TreeEntry) {
         let has_extra = entry.target.is_some()
             || entry.device.is_some()
             || !entry.xattrs.is_empty()
@@ -307,24 +307,28 @@ impl PlanItems {
         if !has_extra {
             return;
         }
-        let xattrs = (!entry.xattrs.is_empty()).then(|| self.share(&entry.xattrs));
-        let extra = self.extra_mut(number);
+        let xattrs = (!entry.xattrs.is_empty()).then(|| self.intern_xattrs(&entry.xattrs));
+        let extra = self.extra_mut(item_number);
         extra.target = entry.target.clone();
         extra.device = entry.device;
         extra.xattrs = xattrs;
         extra.flags = entry.flags;
-        let mut before = 0;
+        let mut hole_bytes_before = 0;
         for (offset, len) in &entry.holes {
             // Checked when decoding: holes are ascending, separate and within the size.
-            extra.holes.push(Hole { content_at: offset.saturating_sub(before), offset: *offset, len: *len });
-            before += len;
+            extra.holes.push(Hole {
+                content_offset: offset.saturating_sub(hole_bytes_before),
+                offset: *offset,
+                len: *len,
+            });
+            hole_bytes_before += len;
         }
         extra.atime = entry.atime;
     }
 
-    fn share(&mut self, xattrs: &[(Vec<u8>, Vec<u8>)]) -> XattrList {
-        if let Some((known, ())) = self.shared_xattrs.get_key_value(xattrs) {
-            return Arc::clone(known);
+    fn intern_xattrs(&mut self, xattrs: &[(Vec<u8>, Vec<u8>)]) -> XattrList {
+        if let Some((interned, ())) = self.shared_xattrs.get_key_value(xattrs) {
+            return Arc::clone(interned);
         }
         let list: XattrList = xattrs.into();
         self.shared_xattrs.insert(Arc::clone(&list), ());
@@ -334,9 +338,9 @@ impl PlanItems {
     /// Adds a placement to the last entry.
     pub(crate) fn add_placement(&mut self, placement: Placement) -> Result<(), RestoreError> {
         if self.placements.len() >= PLACEMENTS_MAX {
-            return Err(RestoreError::TooLarge { what: "chunks", limit: PLACEMENTS_MAX as u64 });
+            return Err(RestoreError::TooLarge { kind: "chunks", limit: PLACEMENTS_MAX as u64 });
         }
-        let item = &mut self.list[placement.item as usize];
+        let item = &mut self.items[placement.item as usize];
         item.chunk_count += 1;
         self.placements.push(placement);
         Ok(())
@@ -344,16 +348,16 @@ impl PlanItems {
 
     /// Removes the placements of the last entry.
     pub(crate) fn clear_placements(&mut self, item: u32) {
-        let item = &mut self.list[item as usize];
-        self.placements.truncate(item.chunks_at as usize);
+        let item = &mut self.items[item as usize];
+        self.placements.truncate(item.first_placement as usize);
         item.chunk_count = 0;
     }
 
-    /// Removes the entry `number` and all later ones, which must have no placements.
-    pub(crate) fn truncate(&mut self, number: u32) {
-        if let Some(item) = self.list.get(number as usize) {
-            self.names.truncate(item.name_at as usize);
-            self.list.truncate(number as usize);
+    /// Removes the entry `item_number` and all later ones, which must have no placements.
+    pub(crate) fn truncate(&mut self, item_number: u32) {
+        if let Some(item) = self.items.get(item_number as usize) {
+            self.names.truncate(item.name_offset as usize);
+            self.items.truncate(item_number as usize);
         }
     }
 }
@@ -368,15 +372,15 @@ pub(crate) struct Deletion {
     /// The nearest restored directory above the entry.
     pub parent: u32,
     /// The path components from `parent` down to the entry's own directory.
-    pub below: Vec<Vec<u8>>,
+    pub components: Vec<Vec<u8>>,
     pub name: Vec<u8>,
 }
 
 impl Deletion {
     /// The entry's path below the target.
     pub(crate) fn path(&self, items: &PlanItems) -> Vec<u8> {
-        let below = self.below.iter().chain([&self.name]).map(Vec::as_slice);
-        join(items.names(self.parent).into_iter().chain(below))
+        let components = self.components.iter().chain([&self.name]).map(Vec::as_slice);
+        join(items.names(self.parent).into_iter().chain(components))
     }
 }
 
@@ -384,6 +388,6 @@ impl Deletion {
 #[derive(Clone, Debug)]
 pub(crate) struct CaseRename {
     pub parent: u32,
-    pub listed: Vec<u8>,
-    pub wanted: Vec<u8>,
+    pub current_name: Vec<u8>,
+    pub new_name: Vec<u8>,
 }

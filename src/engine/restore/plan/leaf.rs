@@ -11,7 +11,7 @@ use crate::repo::tree::links::identity;
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::device;
 use crate::restore::error::RestoreError;
-use crate::restore::guard::trust::{STRIPPED, WithholdReason, has_privileges};
+use crate::restore::guard::trust::{STRIPPED_REASON, WithholdReason, has_privileges};
 use crate::restore::options::OverwriteMode;
 use crate::restore::plan::items::{EntryAction, EntryOwner, Placement, is_device};
 use crate::restore::plan::schedule::BlockRef;
@@ -28,71 +28,74 @@ use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
 
 impl RestorePlanner<'_> {
-    /// Plans one non-directory entry. `dir` is the target directory for `frame`, and `there` is the existing entry of
+    /// Plans one non-directory entry. `dir` is the target directory for `frame`, and `existing` is the existing entry of
     /// the same name. A link that only leads to a source (`is_ancestor`) never replaces anything.
     pub(in crate::restore) fn plan_leaf(
         &mut self,
         frame: &PlanFrame,
         entry: &TreeEntry,
         dir: Option<&DirHandle>,
-        there: Option<Stat>,
+        existing: Option<Stat>,
         is_ancestor: bool,
     ) -> Result<(), RestoreError> {
         // If the directory is unreadable, nothing is known about its existing entries.
-        let is_closed = matches!(frame.existing, Some(DirAccess::Unreadable));
-        let is_saved = dir.zip(there.as_ref()).is_some_and(|(dir, stat)| {
+        let is_dir_unreadable = matches!(frame.existing, Some(DirAccess::Unreadable));
+        let is_saved = dir.zip(existing.as_ref()).is_some_and(|(dir, stat)| {
             (self.needs_comparison(entry) || !entry.xattrs.is_empty()) && self.is_saved(entry, dir, stat)
         });
-        let action = match self.action(entry, dir, there.as_ref(), is_saved) {
-            _ if is_closed => EntryAction::Update,
-            EntryAction::Create | EntryAction::Update if is_ancestor && there.is_some() => EntryAction::Kept,
+        let action = match self.choose_action(entry, dir, existing.as_ref(), is_saved) {
+            _ if is_dir_unreadable => EntryAction::Update,
+            EntryAction::Create | EntryAction::Update if is_ancestor && existing.is_some() => {
+                EntryAction::Kept
+            }
             action => action,
         };
         let identity = identity(entry);
-        let first = identity.and_then(|identity| self.links.get(&identity).copied());
+        let link_source = identity.and_then(|identity| self.first_links.get(&identity).copied());
         let item = self.draft.items.push(frame.item, entry, action)?;
-        self.draft.items.get_mut(item).replaces =
-            there.as_ref().is_some_and(|stat| action == EntryAction::Create || entry.kind != stat.kind);
+        self.draft.items.get_mut(item).replaces_other_kind =
+            existing.as_ref().is_some_and(|stat| action == EntryAction::Create || entry.kind != stat.kind);
         self.draft.grants_privileges |= is_device(entry.kind) || has_privileges(entry);
-        let guarded = dir.zip(there.as_ref()).filter(|_| self.options.overwrite == OverwriteMode::Never);
+        let kept_existing =
+            dir.zip(existing.as_ref()).filter(|_| self.options.overwrite == OverwriteMode::Never);
         if action == EntryAction::Kept
-            || guarded.is_some_and(|(dir, stat)| self.keep_unless_remnant(item, entry, dir, stat))
+            || kept_existing.is_some_and(|(dir, stat)| self.keep_unless_remnant(item, entry, dir, stat))
         {
             return Ok(());
         }
         if let Some(fault) = &entry.fault
             && matches!(action, EntryAction::Create | EntryAction::Update)
-            && (there.is_some() || is_closed)
+            && (existing.is_some() || is_dir_unreadable)
         {
-            let why = "the existing file is kept, because the snapshot's copy is incomplete";
-            self.refuse(item, format!("{why}: {}", show_path(fault.as_bytes())));
+            let reason = "the existing file is kept, because the snapshot's copy is incomplete";
+            self.refuse(item, format!("{reason}: {}", show_path(fault.as_bytes())));
             return Ok(());
         }
         self.record_fault(entry);
         self.count_root_only(entry);
-        if is_closed && self.options.overwrite == OverwriteMode::Never {
+        if is_dir_unreadable && self.options.overwrite == OverwriteMode::Never {
             self.refuse(item, "its directory cannot be read, so it may already exist");
             return Ok(());
         }
-        if let Some(why) = self.refusal(frame, entry, dir, there.as_ref()) {
-            self.refuse(item, why);
+        if let Some(reason) = self.refusal_reason(frame, entry, dir, existing.as_ref()) {
+            self.refuse(item, reason);
             return Ok(());
         }
-        if let Some(first) = first {
-            self.draft.items.extra_mut(item).link_to = Some(first);
+        if let Some(link_source) = link_source {
+            self.draft.items.extra_mut(item).hard_link_target = Some(link_source);
             let is_same = action == EntryAction::Unchanged;
             self.draft.items.get_mut(item).action = if is_same { EntryAction::Metadata } else { action };
             return Ok(());
         }
-        self.links.extend(identity.map(|identity| (identity, item)));
+        self.first_links.extend(identity.map(|identity| (identity, item)));
         self.record_stripped(entry);
-        if let Some((identity, stat)) = identity.zip(there.clone())
+        if let Some((identity, stat)) = identity.zip(existing.clone())
             && stat.kind == FileKind::File
             && stat.nlink > 1
         {
             self.hard_linked.push(HardLinkedFile { item, identity, stat });
         }
-        self.plan_contents(item, entry, frame, dir.zip(there).filter(|_| !is_saved))
+        self.plan_contents(item, entry, frame, dir.zip(existing).filter(|_| !is_saved))
     }
 
     /// Places the chunks of a file that must be written, or compared with the `existing` file, which is
@@ -106,7 +109,7 @@ impl RestorePlanner<'_> {
     ) -> Result<(), RestoreError> {
         let action = self.draft.items.get(item).action;
         let fingerprint = self.needs_comparison(entry).then(|| fingerprint_of(entry));
-        self.draft.for_receipt.extend(fingerprint.map(|fingerprint| (item, fingerprint)));
+        self.draft.receipt_files.extend(fingerprint.map(|fingerprint| (item, fingerprint)));
         match (action, existing) {
             _ if entry.kind != EntryKind::File => Ok(()),
             (EntryAction::Create | EntryAction::Update, _) => self.place_contents(item, entry),
@@ -130,62 +133,62 @@ impl RestorePlanner<'_> {
         if !has_privileges(entry) || self.keeps_privileges(entry) {
             return;
         }
-        self.draft.stripped += 1;
+        self.draft.stripped_count += 1;
         if self.withheld.privileges == WithholdReason::RemovedKey {
-            self.draft.incomplete.add(&self.path, STRIPPED.into());
+            self.draft.incomplete.add(&self.current_path, STRIPPED_REASON.into());
         }
     }
 
     /// Why `entry` is not restored although it was selected.
-    fn refusal(
+    fn refusal_reason(
         &mut self,
         frame: &PlanFrame,
         entry: &TreeEntry,
         dir: Option<&DirHandle>,
-        there: Option<&Stat>,
+        existing: Option<&Stat>,
     ) -> Option<String> {
-        if is_device(entry.kind) && self.withheld.devices.is_any() {
+        if is_device(entry.kind) && self.withheld.devices.is_withheld() {
             return Some("it is a device, and the snapshot is not trusted".into());
         }
-        let path = || OsString::from_vec(at_target(&self.options.target, &self.path)).into();
-        if let Some(why) = device::refusal(entry, path) {
-            return Some(why);
+        let path = || OsString::from_vec(at_target(&self.options.target, &self.current_path)).into();
+        if let Some(reason) = device::refusal_reason(entry, path) {
+            return Some(reason);
         }
-        let dir = dir.filter(|_| there.is_some_and(|stat| stat.kind == FileKind::Dir))?;
+        let dir = dir.filter(|_| existing.is_some_and(|stat| stat.kind == FileKind::Dir))?;
         let names = dir.open_child(&entry.name).and_then(|dir| dir.read_names());
         if names.is_ok_and(|names| names.is_empty()) {
             return None;
         }
-        let why = "a non-empty directory is in the way";
+        let reason = "a non-empty directory is in the way";
         if !self.options.delete {
-            return Some(format!("{why}; --delete would remove it"));
+            return Some(format!("{reason}; --delete would remove it"));
         }
-        let may_go = self.is_dir_removable(frame, dir, &entry.name);
-        (!may_go).then(|| format!("{why}, and it contains excluded files; move it away"))
+        let is_removable = self.is_dir_removable(frame, dir, &entry.name);
+        (!is_removable).then(|| format!("{reason}, and it contains excluded files; move it away"))
     }
 
-    fn action(
+    fn choose_action(
         &self,
         entry: &TreeEntry,
         dir: Option<&DirHandle>,
-        there: Option<&Stat>,
+        existing: Option<&Stat>,
         is_saved: bool,
     ) -> EntryAction {
-        let Some(stat) = there else { return EntryAction::Create };
-        let may_be_ours = self.previous.is_some_and(|past| !past.was_kept(&self.path));
-        if self.options.overwrite == OverwriteMode::Never && !may_be_ours {
+        let Some(stat) = existing else { return EntryAction::Create };
+        let may_be_remnant = self.previous_journal.is_some_and(|past| !past.was_kept(&self.current_path));
+        if self.options.overwrite == OverwriteMode::Never && !may_be_remnant {
             return EntryAction::Kept;
         }
         if entry.kind != stat.kind {
             return EntryAction::Create;
         }
         let is_shared = entry.kind == EntryKind::File && entry.hardlink.is_none() && stat.nlink > 1;
-        if is_shared && !stat.is_mount_root() && !self.has_metadata(entry, stat) {
+        if is_shared && !stat.is_mount_root() && !self.metadata_matches(entry, stat) {
             // The file is hard-linked at the target but not in the snapshot. Changing its metadata would
             // affect the other names, so recreate it.
             return EntryAction::Create;
         }
-        let same = match entry.kind {
+        let is_same = match entry.kind {
             EntryKind::File => self.looks_unchanged(entry, dir, stat),
             EntryKind::Symlink => {
                 let target = dir.and_then(|dir| dir.read_link_child(&entry.name).ok());
@@ -194,9 +197,9 @@ impl RestorePlanner<'_> {
             EntryKind::CharDev | EntryKind::BlockDev => entry.device == Some(stat.rdev),
             _ => true,
         };
-        if !same {
+        if !is_same {
             EntryAction::Update
-        } else if self.has_metadata(entry, stat) && (is_saved || !self.has_attributes(entry)) {
+        } else if self.metadata_matches(entry, stat) && (is_saved || !self.has_attributes(entry)) {
             EntryAction::Unchanged
         } else {
             EntryAction::Metadata
@@ -212,12 +215,12 @@ impl RestorePlanner<'_> {
             let rounds = dir.is_some_and(|dir| !dir.capabilities().keeps_metadata());
             rounds && self.needs_comparison(entry) && may_be_rounded(stat.mtime, entry.mtime)
         };
-        let fits = stat.size == entry.size && (stat.mtime == entry.mtime || is_rounded());
-        if self.previous.is_some_and(|past| past.is_done(&self.path, stat.size, stat.mtime)) {
-            return fits;
+        let is_match = stat.size == entry.size && (stat.mtime == entry.mtime || is_rounded());
+        if self.previous_journal.is_some_and(|past| past.is_done(&self.current_path, stat.size, stat.mtime)) {
+            return is_match;
         }
-        let rebooted = self.previous.is_some_and(|past| past.rebooted);
-        fits && self.options.overwrite != OverwriteMode::Always && !rebooted
+        let rebooted = self.previous_journal.is_some_and(|past| past.rebooted);
+        is_match && self.options.overwrite != OverwriteMode::Always && !rebooted
     }
 
     /// True if `entry` gets ACLs, capabilities or other attributes, which a file's metadata does not show.
@@ -225,32 +228,33 @@ impl RestorePlanner<'_> {
         self.options.xattrs && !entry.xattrs.is_empty()
     }
 
-    fn has_metadata(&self, entry: &TreeEntry, stat: &Stat) -> bool {
+    fn metadata_matches(&self, entry: &TreeEntry, stat: &Stat) -> bool {
         let (uid, gid) = self.resolver.resolve(&EntryOwner::of(entry));
         let mut mode = if self.keeps_privileges(entry) { entry.mode } else { entry.mode & !0o6000 };
         if !self.options.xattrs {
             mode = mode_without_acl(mode, &entry.xattrs);
         }
         // The immutable and append-only flags are restored only by root, and only on files.
-        let locks = entry.kind == EntryKind::File && process::is_root();
+        let checks_lock = entry.kind == EntryKind::File && process::is_root();
         let is_locked = entry.flags & flags::LOCKING != 0;
         (entry.kind == EntryKind::Symlink || mode == stat.mode12)
             && uid.is_none_or(|uid| uid == stat.uid)
             && gid.is_none_or(|gid| gid == stat.gid)
             && entry.mtime == stat.mtime
-            && (!locks || is_locked == stat.is_locked())
+            && (!checks_lock || is_locked == stat.is_locked())
     }
 
     /// Counts entries with attributes that only root could set.
     pub(in crate::restore) fn count_root_only(&mut self, entry: &TreeEntry) {
-        let is_roots = entry.flags & flags::LOCKING != 0
+        let needs_root = entry.flags & flags::LOCKING != 0
             || (self.options.xattrs && entry.xattrs.iter().any(|(name, _)| xattrs::is_privileged(name)));
-        self.draft.unprivileged += u64::from(is_roots && !process::is_root());
+        self.draft.root_only_count += u64::from(needs_root && !process::is_root());
     }
 
     /// True if a file gets back its setuid and setgid bits and capabilities.
     fn keeps_privileges(&self, entry: &TreeEntry) -> bool {
-        !self.withheld.privileges.is_any() && self.resolver.keeps_setid(&EntryOwner::of(entry), entry.mode)
+        !self.withheld.privileges.is_withheld()
+            && self.resolver.keeps_setid(&EntryOwner::of(entry), entry.mode)
     }
 
     /// Determines the source and destination of every chunk of a file.
@@ -258,54 +262,54 @@ impl RestorePlanner<'_> {
         if self.place_or_explain(item, entry)?.is_some() {
             // Load the full index before declaring a file lost.
             self.source.complete_index()?;
-            if let Some(why) = self.place_or_explain(item, entry)? {
-                self.mark_lost(item, why);
+            if let Some(reason) = self.place_or_explain(item, entry)? {
+                self.mark_lost(item, reason);
                 return Ok(());
             }
         }
         let (_, placements) = self.draft.items.placements_of(item);
-        let one_block = placements.windows(2).all(|pair| pair[0].block == pair[1].block);
-        self.draft.items.get_mut(item).one_block = one_block;
+        let is_single_block = placements.windows(2).all(|pair| pair[0].block == pair[1].block);
+        self.draft.items.get_mut(item).is_single_block = is_single_block;
         Ok(())
     }
 
     /// Places all chunks of a file, or none; in that case returns the reason.
     fn place_or_explain(&mut self, item: u32, entry: &TreeEntry) -> Result<Option<String>, RestoreError> {
-        let why = match self.try_place(item, entry)? {
+        let reason = match self.try_place(item, entry)? {
             Ok(content) if content == entry.content_bytes() => return Ok(None),
             Ok(_) => "its chunks do not add up to its size: the snapshot is damaged".to_owned(),
             Err(error) => chain(&error),
         };
         self.draft.items.clear_placements(item);
-        Ok(Some(why))
+        Ok(Some(reason))
     }
 
     /// Returns the bytes placed, or a description of the damage.
     fn try_place(&mut self, item: u32, entry: &TreeEntry) -> Result<Result<u64, SourceError>, RestoreError> {
-        let (mut content_at, mut prefetched) =
+        let (mut content_offset, mut prefetched) =
             (0u64, std::mem::take(&mut self.prefetched.locations).into_iter());
         for ids in self.source.resolve_parts(&entry.chunks) {
             let placed = ids.map_err(RestoreError::Source).and_then(|ids| {
                 let place = |at: u64, id| {
-                    Ok(at.saturating_add(u64::from(self.place(item, id, prefetched.next(), at)?)))
+                    Ok(at.saturating_add(u64::from(self.place_chunk(item, id, prefetched.next(), at)?)))
                 };
-                ids.into_iter().try_fold(content_at, place)
+                ids.into_iter().try_fold(content_offset, place)
             });
             match placed {
-                Ok(end) => content_at = end,
+                Ok(end) => content_offset = end,
                 Err(RestoreError::Source(error)) if error.kind == ErrorKind::Damage => return Ok(Err(error)),
                 Err(error) => return Err(error),
             }
         }
-        Ok(Ok(content_at))
+        Ok(Ok(content_offset))
     }
 
-    fn place(
+    fn place_chunk(
         &mut self,
         item: u32,
         id: ChunkId,
         prefetched: Option<ChunkLocation>,
-        content_at: u64,
+        content_offset: u64,
     ) -> Result<u32, RestoreError> {
         let location = prefetched.map_or_else(|| self.source.locate(&id), Ok)?;
         if location.len == 0 || location.len as usize > limits::CHUNK_MAX_BYTES {
@@ -328,7 +332,7 @@ impl RestorePlanner<'_> {
             self.draft.blocks.push(block);
         }
         let (offset, len) = (location.offset, location.len);
-        self.draft.items.add_placement(Placement { id, block: number, offset, len, item, content_at })?;
+        self.draft.items.add_placement(Placement { id, block: number, offset, len, item, content_offset })?;
         Ok(len)
     }
 }

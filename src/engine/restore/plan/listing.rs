@@ -17,7 +17,7 @@ use crate::restore::source::{RestoreSource, SourceError};
 use crate::sys::path::check_name;
 use crate::sys::spill_vec::SpillVec;
 
-const DECODED_MAX: usize = 4096;
+const DECODED_ENTRIES_MAX: usize = 4096;
 
 #[derive(Default)]
 pub(in crate::restore) struct DirEntryQueue {
@@ -28,7 +28,7 @@ pub(in crate::restore) struct DirEntryQueue {
     decoded: VecDeque<(TreeEntry, PrefetchedEntry)>,
     /// How many of `decoded` were offered to the prefetcher, and how many of those have a ticket.
     offered: usize,
-    tickets: usize,
+    ticket_count: usize,
     lines: SpillVec<u8>,
     /// Bytes of `lines` that were taken.
     taken_bytes: usize,
@@ -50,17 +50,17 @@ impl DirEntryQueue {
         list: &ChunkList,
     ) -> Result<(Self, OmittedEntries), SourceError> {
         let mut listing = Self::default();
-        let left_out = source.each_entry(list, &mut |entry| {
-            let what = if check_name(&entry.name).is_err() {
+        let omitted = source.for_each_entry(list, &mut |entry| {
+            let problem = if check_name(&entry.name).is_err() {
                 "an entry with an unsafe name"
             } else if listing.names().next_back().is_some_and(|last| *last >= *entry.name) {
                 "duplicate or unsorted names"
             } else {
                 return listing.push(entry);
             };
-            Err(SourceError::damage(format!("the directory has {what}: the snapshot was forged")))
+            Err(SourceError::damage(format!("the directory has {problem}: the snapshot was forged")))
         })?;
-        Ok((listing, left_out))
+        Ok((listing, omitted))
     }
 
     /// Adds the next entry by name.
@@ -70,11 +70,11 @@ impl DirEntryQueue {
         if entry.name == IGNORE_FILE {
             self.ignore_file = Some(entry.clone());
         }
-        if self.bounds.len() <= DECODED_MAX {
+        if self.bounds.len() <= DECODED_ENTRIES_MAX {
             self.decoded.push_back((entry, PrefetchedEntry::default()));
         } else {
             let mut line = Vec::new();
-            encode_entry(&entry, &mut line).map_err(damage)?;
+            encode_entry(&entry, &mut line).map_err(damage_error)?;
             self.lines.extend_from_slice(&line);
         }
         Ok(())
@@ -95,7 +95,7 @@ impl DirEntryQueue {
 
     /// Like [`Self::read`], and looks up the chunks of the files too.
     pub(crate) fn prefetch(source: &dyn RestoreSource, list: &ChunkList) -> Option<(Self, OmittedEntries)> {
-        let (mut listing, left_out) = Self::read(source, list).ok()?;
+        let (mut listing, omitted) = Self::read(source, list).ok()?;
         let files = listing
             .decoded
             .iter_mut()
@@ -103,17 +103,17 @@ impl DirEntryQueue {
         for (entry, prefetched) in files {
             prefetched.locations = entry.chunks.ids.iter().map_while(|id| source.locate(id).ok()).collect();
         }
-        Some((listing, left_out))
+        Some((listing, omitted))
     }
 
     /// Queues the next subdirectories for prefetching.
     pub(crate) fn prefetch_subdirs(&mut self, prefetcher: &TreePrefetcher<(Self, OmittedEntries)>) {
-        while self.tickets < prefetcher.lookahead
+        while self.ticket_count < prefetcher.lookahead
             && let Some((entry, prefetched)) = self.decoded.get_mut(self.offered)
         {
             prefetched.directory =
-                (entry.kind == EntryKind::Dir).then(|| prefetcher.send(&entry.chunks)).flatten();
-            self.tickets += usize::from(prefetched.directory.is_some());
+                (entry.kind == EntryKind::Dir).then(|| prefetcher.request(&entry.chunks)).flatten();
+            self.ticket_count += usize::from(prefetched.directory.is_some());
             self.offered += 1;
         }
     }
@@ -122,17 +122,19 @@ impl DirEntryQueue {
     pub(crate) fn take(&mut self) -> Result<Option<(TreeEntry, PrefetchedEntry)>, SourceError> {
         if let Some((entry, prefetched)) = self.decoded.pop_front() {
             self.offered = self.offered.saturating_sub(1);
-            self.tickets -= usize::from(prefetched.directory.is_some());
+            self.ticket_count -= usize::from(prefetched.directory.is_some());
             return Ok(Some((entry, prefetched)));
         }
         let Some((number, line)) = entry_lines(&self.lines[self.taken_bytes..]).next() else {
             return Ok(None);
         };
         self.taken_bytes += line.len();
-        decode_entry(line, number).map(|entry| Some((entry, PrefetchedEntry::default()))).map_err(damage)
+        decode_entry(line, number)
+            .map(|entry| Some((entry, PrefetchedEntry::default())))
+            .map_err(damage_error)
     }
 }
 
-fn damage(error: TreeError) -> SourceError {
+fn damage_error(error: TreeError) -> SourceError {
     SourceError::damage(chain(&error))
 }

@@ -31,7 +31,9 @@ impl OwnerResolver {
     pub(crate) fn check(&self) -> Result<(), RestoreError> {
         let check = |what, table: &[(String, String)], look_up: &dyn Fn(&str) -> Option<u32>| {
             let unknown = table.iter().find(|(_, to)| to.parse::<u32>().is_err() && look_up(to).is_none());
-            unknown.map_or(Ok(()), |(_, name)| Err(RestoreError::UnknownOwner { what, name: name.clone() }))
+            unknown.map_or(Ok(()), |(_, name)| {
+                Err(RestoreError::UnknownOwner { kind: what, name: name.clone() })
+            })
         };
         check("user", &self.policy.users, &|name| self.names.uid_of(name))?;
         check("group", &self.policy.groups, &|name| self.names.gid_of(name))
@@ -39,7 +41,7 @@ impl OwnerResolver {
 
     /// True if the policy maps files to another user or group, but this process cannot change owners.
     pub fn needs_root(&self) -> bool {
-        let (uid, gid) = process::own_ids();
+        let (uid, gid) = process::uid_and_gid();
         let is_own_user = |to: &str| to.parse().ok().or_else(|| self.names.uid_of(to)) == Some(uid);
         let is_own_group = |to: &str| to.parse().ok().or_else(|| self.names.gid_of(to)) == Some(gid);
         !self.can_chown
@@ -57,8 +59,8 @@ impl OwnerResolver {
     pub(crate) fn keeps_setid(&self, owner: &EntryOwner, mode12: u32) -> bool {
         // Called for every entry, so the common case must avoid a system call.
         self.restores_owners()
-            || ((mode12 & 0o4000 == 0 || process::own_ids().0 == owner.uid)
-                && (mode12 & 0o2000 == 0 || process::own_ids().1 == owner.gid))
+            || ((mode12 & 0o4000 == 0 || process::uid_and_gid().0 == owner.uid)
+                && (mode12 & 0o2000 == 0 || process::uid_and_gid().1 == owner.gid))
     }
 
     /// The local uid and gid for files of `owner`.
@@ -69,10 +71,10 @@ impl OwnerResolver {
         let by_name = self.policy.mode == OwnerMode::ByName;
         let user_of = |name: &str| self.names.uid_of(name);
         let group_of = |name: &str| self.names.gid_of(name);
-        let uid = mapped(&self.policy.users, owner.uid, owner.user.as_deref(), &user_of)
+        let uid = mapped_id(&self.policy.users, owner.uid, owner.user.as_deref(), &user_of)
             .or_else(|| owner.user.as_deref().filter(|_| by_name).and_then(user_of))
             .unwrap_or(owner.uid);
-        let gid = mapped(&self.policy.groups, owner.gid, owner.group.as_deref(), &group_of)
+        let gid = mapped_id(&self.policy.groups, owner.gid, owner.group.as_deref(), &group_of)
             .or_else(|| owner.group.as_deref().filter(|_| by_name).and_then(group_of))
             .unwrap_or(owner.gid);
         (Some(uid), Some(gid))
@@ -93,17 +95,17 @@ pub fn has_accounts(source: &dyn RestoreSource, origin: &SnapshotToRestore, path
 }
 
 /// The owner that the table assigns; a name takes precedence over a number.
-fn mapped(
+fn mapped_id(
     table: &[(String, String)],
     number: u32,
     name: Option<&str>,
     look_up: &dyn Fn(&str) -> Option<u32>,
 ) -> Option<u32> {
-    let spelled = number.to_string();
+    let number_text = number.to_string();
     let row = table
         .iter()
         .find(|(from, _)| Some(from.as_str()) == name)
-        .or_else(|| table.iter().find(|(from, _)| *from == spelled))?;
+        .or_else(|| table.iter().find(|(from, _)| *from == number_text))?;
     row.1.parse().ok().or_else(|| look_up(&row.1))
 }
 
@@ -141,7 +143,7 @@ mod tests {
 
     #[test]
     fn only_mapping_to_another_user_needs_root() {
-        let own = process::own_ids().0;
+        let own = process::uid_and_gid().0;
         for (to, may_give, needs_root) in
             [(own, false, false), (own + 1, false, true), (own + 1, true, false)]
         {

@@ -65,22 +65,22 @@ impl<D: Send> TreePrefetcher<D> {
         is_remote: bool,
         walk: impl FnOnce(Self) -> T,
     ) -> T {
-        let is_worth_it = is_remote && !MemoryBudget::current().is_tight();
-        let count = if is_worth_it { parallel::workers(workers).min(THREADS_MAX) } else { 0 };
+        let should_prefetch = is_remote && !MemoryBudget::current().is_tight();
+        let thread_count = if should_prefetch { parallel::worker_count(workers).min(THREADS_MAX) } else { 0 };
         let (tickets, queue) = unbounded::<Weak<PrefetchTicket<D>>>();
         thread::scope(|scope| {
-            for _ in 0..count {
+            for _ in 0..thread_count {
                 let work =
                     || queue.iter().filter_map(|ticket| ticket.upgrade()).for_each(|one| one.prefetch(&read));
                 // Without the thread, the walk reads all by itself.
                 let _ = thread::Builder::new().name("scout".into()).spawn_scoped(scope, work);
             }
-            walk(Self { tickets, lookahead: 2 * count })
+            walk(Self { tickets, lookahead: 2 * thread_count })
         })
     }
 
     /// Asks for the directory `list`, unless it is large.
-    pub(crate) fn send(&self, list: &ChunkList) -> Option<Arc<PrefetchTicket<D>>> {
+    pub(crate) fn request(&self, list: &ChunkList) -> Option<Arc<PrefetchTicket<D>>> {
         if list.indirect || list.ids.len() > TREE_CHUNKS_MAX {
             return None;
         }

@@ -19,13 +19,13 @@ impl Serialize for RestorePlan {
         map.serialize_entry("target", &self.target.to_string_lossy())?;
         map.serialize_entry("resumes", &self.resumes)?;
         map.serialize_entry("counts", self.counts())?;
-        map.serialize_entry("unmatched", self.unmatched())?;
+        map.serialize_entry("unmatched", self.unmatched_includes())?;
         map.serialize_entry("incomplete_count", &self.incomplete.count)?;
         map.serialize_entry("incomplete", &self.incomplete.named)?;
         map.serialize_entry("warnings", self.warnings())?;
         map.serialize_entry("packs", &PacksJson(self))?;
-        map.serialize_entry("cold", &ColdCounts::of(self.cold()))?;
-        map.serialize_entry("cold_packs", self.cold())?;
+        map.serialize_entry("cold", &ColdCounts::of(self.cold_packs()))?;
+        map.serialize_entry("cold_packs", self.cold_packs())?;
         map.serialize_entry("entries", &PlanEntriesJson(self))?;
         map.end()
     }
@@ -87,20 +87,27 @@ impl Serialize for PlanEntriesJson<'_> {
                 action: item.action,
                 size: (item.kind == EntryKind::File).then_some(item.size),
                 reason: plan.items.extra(number).and_then(|extra| extra.reason.as_deref()),
-                ..line(&path)
+                ..entry_json(&path)
             })?;
         }
         for deletion in &plan.deletions {
-            list.serialize_element(&line(&deletion.path(&plan.items)))?;
+            list.serialize_element(&entry_json(&deletion.path(&plan.items)))?;
         }
         list.end()
     }
 }
 
-fn line(path: &[u8]) -> PlanEntryJson<'_> {
+fn entry_json(path: &[u8]) -> PlanEntryJson<'_> {
     let text = std::str::from_utf8(path).ok();
-    let path64 = text.is_none().then(|| BASE64.encode(path));
-    PlanEntryJson { path: text, path64, kind: None, action: EntryAction::Delete, size: None, reason: None }
+    let path_base64 = text.is_none().then(|| BASE64.encode(path));
+    PlanEntryJson {
+        path: text,
+        path64: path_base64,
+        kind: None,
+        action: EntryAction::Delete,
+        size: None,
+        reason: None,
+    }
 }
 
 /// The packs of a plan, with the ranges read from each.
@@ -118,7 +125,9 @@ impl Serialize for PacksJson<'_> {
         let plan = self.0;
         let mut list = serializer.serialize_seq(None)?;
         for spans in plan.schedule.spans.chunk_by(|one, two| one.pack == two.pack) {
-            let ranges = spans.iter().map(|span| (span.plain.start, span.plain.end - span.plain.start));
+            let ranges = spans
+                .iter()
+                .map(|span| (span.plain_range.start, span.plain_range.end - span.plain_range.start));
             let pack = plan.packs[spans[0].pack as usize].name;
             list.serialize_element(&PackJson { pack, ranges: ranges.collect() })?;
         }

@@ -20,12 +20,13 @@ impl RestorePlanner<'_> {
     /// Reads the rules stored in the snapshot, if anything may be deleted.
     pub(in crate::restore) fn load_rules(&mut self) -> Result<(), RestoreError> {
         if self.options.delete {
-            let rules = self.source.each_entry(&self.origin.root, &mut |_| Ok(()))?.rules;
+            let rules = self.source.for_each_entry(&self.origin.root, &mut |_| Ok(()))?.rules;
             // The rules were not applied to attachments, such as the files of a database cluster.
             let has_files = self.sources.iter().any(|source| !source.starts_with("/.lifeboat/"));
             let rules = rules.filter(|_| has_files).unwrap_or_default();
-            let wrong = |error| SourceError::damage(format!("the snapshot's rules cannot be used: {error}"));
-            self.rules = Some(rules.compile().map_err(wrong)?);
+            let invalid_rules =
+                |error| SourceError::damage(format!("the snapshot's rules cannot be used: {error}"));
+            self.rules = Some(rules.compile().map_err(invalid_rules)?);
         }
         Ok(())
     }
@@ -34,73 +35,75 @@ impl RestorePlanner<'_> {
     pub(in crate::restore) fn rules_at_start(
         &mut self,
         entries: &DirEntryQueue,
-        there: Option<&Stat>,
+        existing: Option<&Stat>,
     ) -> Option<DirFilter> {
-        let (above, there) = (self.prefix.clone(), there?);
+        let (prefix, existing) = (self.prefix.clone(), existing?);
         self.rules.as_ref()?;
         let mut rules = None;
-        for (end, _) in above.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
-            let ignore_file = [&above[..end], b"/", IGNORE_FILE].concat();
-            let ignore_file = self.find(&ignore_file).ok().and_then(|place| place.entry);
-            rules = self.rules_of(rules.as_ref(), &above[..end], ignore_file.as_ref(), there);
+        for (end, _) in prefix.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
+            let ignore_file = [&prefix[..end], b"/", IGNORE_FILE].concat();
+            let ignore_file = self.find(&ignore_file).ok().and_then(|resolved| resolved.entry);
+            rules = self.rules_of(rules.as_ref(), &prefix[..end], ignore_file.as_ref(), existing);
         }
         let root = self.root.clone();
-        self.rules_inside(rules.as_ref(), entries, there, root.as_ref())
+        self.rules_inside(rules.as_ref(), entries, existing, root.as_ref())
     }
 
-    /// The rules inside the current directory, given its parent's rules `above`; `None` outside the backup's
+    /// The rules inside the current directory, given its parent's rules `parent_rules`; `None` outside the backup's
     /// sources.
     pub(in crate::restore) fn rules_inside(
         &mut self,
-        above: Option<&DirFilter>,
+        parent_rules: Option<&DirFilter>,
         entries: &DirEntryQueue,
-        there: &Stat,
+        existing: &Stat,
         dir: Option<&DirHandle>,
     ) -> Option<DirFilter> {
         self.rules.as_ref()?;
         let path = Some(self.full_path()).filter(|path| !path.is_empty()).unwrap_or_else(|| b"/".to_vec());
-        let rules = self.rules_of(above, &path, entries.ignore_file(), there)?;
-        let mut present = Vec::new();
+        let rules = self.rules_of(parent_rules, &path, entries.ignore_file(), existing)?;
+        let mut live_contents = Vec::new();
         let opened = dir.and_then(|dir| dir.open_regular_child(IGNORE_FILE).ok());
-        let read = opened.map(|(file, _)| file.take(IGNORE_FILE_MAX_BYTES + 1).read_to_end(&mut present));
+        let read =
+            opened.map(|(file, _)| file.take(IGNORE_FILE_MAX_BYTES + 1).read_to_end(&mut live_contents));
         // Errors in the ignore file are left for the next backup to report.
-        let added = read.is_some().then(|| rules.clone().with_ignore_file(&path, &present, &mut Vec::new()));
+        let added =
+            read.is_some().then(|| rules.clone().with_ignore_file(&path, &live_contents, &mut Vec::new()));
         Some(added.unwrap_or(rules))
     }
 
     fn rules_of(
         &mut self,
-        above: Option<&DirFilter>,
+        parent_rules: Option<&DirFilter>,
         path: &[u8],
         ignore_file: Option<&TreeEntry>,
-        there: &Stat,
+        existing: &Stat,
     ) -> Option<DirFilter> {
         let path = if path.is_empty() { b"/" } else { path };
-        let shown = show_path(path);
-        let rules = if self.sources.contains(shown.trim_end_matches('/')) {
-            self.rules.as_ref()?.root(path, there)
+        let display_path = show_path(path);
+        let rules = if self.sources.contains(display_path.trim_end_matches('/')) {
+            self.rules.as_ref()?.for_source(path, existing)
         } else {
-            above?.clone()
+            parent_rules?.clone()
         };
         let Some(entry) = ignore_file.filter(|entry| entry.kind == EntryKind::File) else {
             return Some(rules);
         };
         // The backup has already reported any errors in the ignore file.
-        let mut known = Vec::new();
-        match self.small_contents(entry) {
-            Some(contents) => Some(rules.with_ignore_file(path, &contents, &mut known)),
+        let mut ignored_warnings = Vec::new();
+        match self.read_ignore_file(entry) {
+            Some(contents) => Some(rules.with_ignore_file(path, &contents, &mut ignored_warnings)),
             None => {
                 self.draft.warnings.push(format!(
-                    "nothing is deleted below {shown}: its {} in the snapshot cannot be read",
+                    "nothing is deleted below {display_path}: its {} in the snapshot cannot be read",
                     String::from_utf8_lossy(IGNORE_FILE)
                 ));
-                Some(rules.with_ignore_file(path, b"*", &mut known))
+                Some(rules.with_ignore_file(path, b"*", &mut ignored_warnings))
             }
         }
     }
 
     /// The contents of an ignore file in the snapshot; empty if it is so long that the backup ignored it.
-    fn small_contents(&self, entry: &TreeEntry) -> Option<Vec<u8>> {
+    fn read_ignore_file(&self, entry: &TreeEntry) -> Option<Vec<u8>> {
         let mut contents = Vec::new();
         if entry.size <= IGNORE_FILE_MAX_BYTES {
             for id in self.source.resolve(&entry.chunks).ok()? {
@@ -112,6 +115,6 @@ impl RestorePlanner<'_> {
 
     /// The current path within the snapshot; empty for the snapshot's root.
     pub(in crate::restore) fn full_path(&self) -> Vec<u8> {
-        [&self.prefix[..], &self.path].concat()
+        [&self.prefix[..], &self.current_path].concat()
     }
 }

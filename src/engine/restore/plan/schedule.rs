@@ -25,13 +25,13 @@ impl BlockRef {
 pub(crate) struct BlockJob {
     pub block: u32,
     /// This job's range in [`FetchSchedule::order`].
-    pub order: std::ops::Range<usize>,
+    pub order_range: std::ops::Range<usize>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FetchSpan {
     pub pack: u32,
-    pub plain: std::ops::Range<u64>,
+    pub plain_range: std::ops::Range<u64>,
     /// This span's range in [`FetchSchedule::jobs`].
     pub jobs: std::ops::Range<usize>,
 }
@@ -47,30 +47,30 @@ pub(crate) struct FetchSchedule {
 }
 
 impl FetchSchedule {
-    /// Schedules those `placements` for which `wanted` is true.
+    /// Schedules those `placements` for which `is_wanted` is true.
     pub(crate) fn new(
         blocks: &[BlockRef],
         placements: &[Placement],
-        wanted: impl Fn(usize) -> bool,
+        is_wanted: impl Fn(usize) -> bool,
         gap_bytes: u64,
         span_max_bytes: u64,
     ) -> Self {
         // A counting sort. The placements are in order of file and offset already, and may be on the disk.
-        let each = || placements.iter().enumerate().filter(|(at, _)| wanted(*at));
-        let mut next = vec![0; blocks.len()];
-        each().for_each(|(_, placement)| next[placement.block as usize] += 1);
+        let wanted_placements = || placements.iter().enumerate().filter(|(at, _)| is_wanted(*at));
+        let mut next_slot = vec![0; blocks.len()];
+        wanted_placements().for_each(|(_, placement)| next_slot[placement.block as usize] += 1);
         let mut needed: Vec<u32> =
-            (0..blocks.len() as u32).filter(|block| next[*block as usize] > 0).collect();
+            (0..blocks.len() as u32).filter(|block| next_slot[*block as usize] > 0).collect();
         needed.sort_unstable_by_key(|block| blocks[*block as usize]);
         let (mut jobs, mut order) = (Vec::with_capacity(needed.len()), SpillVec::default());
         for block in needed {
-            let count = std::mem::replace(&mut next[block as usize], order.len());
-            jobs.push(BlockJob { block, order: order.len()..order.len() + count });
+            let count = std::mem::replace(&mut next_slot[block as usize], order.len());
+            jobs.push(BlockJob { block, order_range: order.len()..order.len() + count });
             order.extend(std::iter::repeat_n(0, count));
         }
-        for (at, placement) in each() {
-            order[next[placement.block as usize]] = at as u32;
-            next[placement.block as usize] += 1;
+        for (at, placement) in wanted_placements() {
+            order[next_slot[placement.block as usize]] = at as u32;
+            next_slot[placement.block as usize] += 1;
         }
         let spans = coalesce(blocks, &jobs, gap_bytes, span_max_bytes);
         Self { order, jobs, spans }
@@ -78,7 +78,7 @@ impl FetchSchedule {
 
     /// Total bytes of plaintext in all reads.
     pub(crate) fn fetch_bytes(&self) -> u64 {
-        self.spans.iter().map(|span| span.plain.end - span.plain.start).sum()
+        self.spans.iter().map(|span| span.plain_range.end - span.plain_range.start).sum()
     }
 }
 
@@ -89,15 +89,15 @@ fn coalesce(blocks: &[BlockRef], jobs: &[BlockJob], gap_bytes: u64, span_max_byt
         let block = &blocks[job.block as usize];
         let start = u64::from(block.offset);
         if let Some(span) = spans.last_mut() {
-            let end = span.plain.end.max(block.end());
-            let near = start <= span.plain.end.saturating_add(gap_bytes);
-            if span.pack == block.pack && near && end - span.plain.start <= span_max_bytes {
-                span.plain.end = end;
+            let end = span.plain_range.end.max(block.end());
+            let is_near = start <= span.plain_range.end.saturating_add(gap_bytes);
+            if span.pack == block.pack && is_near && end - span.plain_range.start <= span_max_bytes {
+                span.plain_range.end = end;
                 span.jobs.end = number + 1;
                 continue;
             }
         }
-        spans.push(FetchSpan { pack: block.pack, plain: start..block.end(), jobs: number..number + 1 });
+        spans.push(FetchSpan { pack: block.pack, plain_range: start..block.end(), jobs: number..number + 1 });
     }
     spans
 }
@@ -127,7 +127,7 @@ mod tests {
                 offset += frame_len;
             }
         }
-        let jobs = (0..blocks.len()).map(|n| BlockJob { block: n as u32, order: n..n + 1 }).collect();
+        let jobs = (0..blocks.len()).map(|n| BlockJob { block: n as u32, order_range: n..n + 1 }).collect();
         (blocks, jobs)
     }
 
@@ -145,9 +145,9 @@ mod tests {
                 let inside: Vec<&BlockRef> =
                     jobs[span.jobs.clone()].iter().map(|job| &blocks[job.block as usize]).collect();
                 assert!(inside.iter().all(|block| block.pack == span.pack
-                    && u64::from(block.offset) >= span.plain.start
-                    && block.end() <= span.plain.end));
-                assert!(inside.len() == 1 || span.plain.end - span.plain.start <= 4 << 20);
+                    && u64::from(block.offset) >= span.plain_range.start
+                    && block.end() <= span.plain_range.end));
+                assert!(inside.len() == 1 || span.plain_range.end - span.plain_range.start <= 4 << 20);
                 assert!(inside.windows(2).all(|pair| u64::from(pair[1].offset) <= pair[0].end() + gap));
             }
             assert_eq!(next, jobs.len());
@@ -161,9 +161,9 @@ mod tests {
             let (blocks, jobs) = random_blocks(&mut numbers);
             for pair in coalesce(&blocks, &jobs, 64 << 10, 4 << 20).windows(2) {
                 let first_of_next = &blocks[jobs[pair[1].jobs.start].block as usize];
-                let joined = pair[0].plain.start..first_of_next.end();
+                let joined = pair[0].plain_range.start..first_of_next.end();
                 let apart = pair[0].pack != pair[1].pack
-                    || pair[1].plain.start > pair[0].plain.end + (64 << 10)
+                    || pair[1].plain_range.start > pair[0].plain_range.end + (64 << 10)
                     || joined.end - joined.start > 4 << 20;
                 assert!(apart);
             }
@@ -174,7 +174,10 @@ mod tests {
     fn blocks_that_a_hostile_index_lets_overlap_are_still_read_whole() {
         let block = |offset, frame_len| BlockRef { pack: 0, offset, frame_len, raw_len: 9 };
         let blocks = [block(0, 100), block(10, 20), block(90, 50)];
-        let jobs: Vec<BlockJob> = (0..3).map(|n| BlockJob { block: n, order: 0..1 }).collect();
-        assert_eq!(coalesce(&blocks, &jobs, 0, 1000), [FetchSpan { pack: 0, plain: 0..140, jobs: 0..3 }]);
+        let jobs: Vec<BlockJob> = (0..3).map(|n| BlockJob { block: n, order_range: 0..1 }).collect();
+        assert_eq!(
+            coalesce(&blocks, &jobs, 0, 1000),
+            [FetchSpan { pack: 0, plain_range: 0..140, jobs: 0..3 }]
+        );
     }
 }

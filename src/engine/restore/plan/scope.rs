@@ -18,21 +18,21 @@ use crate::sys::error::show_path;
 impl RestorePlanner<'_> {
     /// Creates the first frame.
     pub(in crate::restore) fn start(&mut self) -> Result<PlanFrame, RestoreError> {
-        let mut shortcut = LookupCache::default();
+        let mut lookup_cache = LookupCache::default();
         for path in &self.options.selection.paths {
-            let place = match shortcut.find(&self.origin.root, path, |list| self.source.tree(list)) {
+            let resolved = match lookup_cache.find(&self.origin.root, path, |list| self.source.tree(list)) {
                 Some(place) => place,
                 None => self.find(path)?,
             };
-            self.warn_if_dir_link(&place);
-            self.paths.push(place.path());
+            self.warn_if_dir_link(&resolved);
+            self.paths.push(resolved.path());
         }
         self.paths.sort_unstable();
-        let place = self.find(self.options.selection.subpath.as_deref().unwrap_or_default())?;
-        let (tree, (entries, left_out)) = match &place.entry {
+        let resolved = self.find(self.options.selection.subpath.as_deref().unwrap_or_default())?;
+        let (tree, (entries, omitted)) = match &resolved.entry {
             Some(entry) if entry.kind != EntryKind::Dir => {
-                self.warn_if_dir_link(&place);
-                let logs = self.logs_of(&place.path());
+                self.warn_if_dir_link(&resolved);
+                let logs = self.logs_of(&resolved.path());
                 let mut entries = DirEntryQueue::default();
                 [entry.clone()].into_iter().chain(logs).try_for_each(|entry| entries.push(entry))?;
                 (None, (entries, OmittedEntries::default()))
@@ -44,18 +44,17 @@ impl RestorePlanner<'_> {
                 (Some(tree), directory)
             }
         };
-        self.prefix = place.path();
+        self.prefix = resolved.path();
         if tree.is_none() {
             // A single file is restored into the target itself, under its own name.
             self.prefix.truncate(self.prefix.iter().rposition(|byte| *byte == b'/').unwrap_or(0));
         }
         // Without explicit paths, everything is requested.
         let is_everything = self.paths.is_empty() || self.paths.iter().any(Vec::is_empty);
-        let sourced = self.is_source_or_below(&self.prefix);
-        let is_ancestor = tree.is_some() && (!is_everything || !sourced);
-        let scope =
-            DirScope { is_requested: is_everything, is_in_source: sourced, is_ancestor, is_named: true };
-        self.patterns.begin_at(&self.prefix);
+        let is_in_source = self.is_source_or_below(&self.prefix);
+        let is_ancestor = tree.is_some() && (!is_everything || !is_in_source);
+        let scope = DirScope { is_requested: is_everything, is_in_source, is_ancestor, is_named: true };
+        self.patterns.set_prefix(&self.prefix);
         let selected = self.patterns.selects_all();
         let stat = self.root.as_ref().map(|root| root.stat()).transpose().map_err(RestoreError::Target)?;
         let frame = PlanFrame {
@@ -76,12 +75,12 @@ impl RestorePlanner<'_> {
             boundary: None,
             path_len: 0,
         };
-        self.draft.root = place.entry.filter(|_| tree.is_some());
+        self.draft.root = resolved.entry.filter(|_| tree.is_some());
         let fault = self.draft.root.clone().filter(|entry| entry.fault.is_some());
         fault.iter().for_each(|entry| self.record_fault(entry));
-        self.record_unread(&frame, &entries, &left_out);
+        self.record_unread(&frame, &entries, &omitted);
         if tree.is_some() && fault.is_none() {
-            self.plan_deletions(&frame, &entries, &left_out)?;
+            self.plan_deletions(&frame, &entries, &omitted)?;
         }
         Ok(PlanFrame { entries, ..frame })
     }
@@ -94,17 +93,17 @@ impl RestorePlanner<'_> {
     }
 
     /// Warns that a requested link to a directory is restored only as a link, and names the directory.
-    fn warn_if_dir_link(&mut self, place: &ResolvedPath) {
-        let Some(TreeEntry { kind: EntryKind::Symlink, target: Some(target), .. }) = &place.entry else {
+    fn warn_if_dir_link(&mut self, resolved: &ResolvedPath) {
+        let Some(TreeEntry { kind: EntryKind::Symlink, target: Some(target), .. }) = &resolved.entry else {
             return;
         };
-        let path = [&place.path()[..], b"/"].concat();
-        if let Ok(behind) = self.find(&path) {
+        let path = [&resolved.path()[..], b"/"].concat();
+        if let Ok(destination) = self.find(&path) {
             self.draft.warnings.push(format!(
                 "{} is a link to {}, and only the link is restored; the directory is at {}",
-                show_path(&place.path()),
+                show_path(&resolved.path()),
                 show_path(target),
-                show_path(&behind.path())
+                show_path(&destination.path())
             ));
         }
     }
@@ -115,32 +114,32 @@ impl RestorePlanner<'_> {
             return Some(DirScope { is_ancestor: false, is_named: false, ..above });
         }
         let is_dir = kind == EntryKind::Dir;
-        let asked = above.is_requested || self.paths.binary_search(&self.path).is_ok();
-        let leads_there = is_dir && {
-            let inside = [&self.path[..], b"/"].concat();
+        let is_requested = above.is_requested || self.paths.binary_search(&self.current_path).is_ok();
+        let leads_to_request = is_dir && {
+            let inside = [&self.current_path[..], b"/"].concat();
             let next = self.paths.get(self.paths.partition_point(|path| *path <= inside));
-            next.is_some_and(|path| is_below(path, &self.path))
+            next.is_some_and(|path| is_below(path, &self.current_path))
         };
-        if !asked && !leads_there {
+        if !is_requested && !leads_to_request {
             return None;
         }
-        let full = [&self.prefix[..], &self.path].concat();
-        let sourced = above.is_in_source || self.is_source_or_below(&full);
+        let full = [&self.prefix[..], &self.current_path].concat();
+        let is_in_source = above.is_in_source || self.is_source_or_below(&full);
         let leads_to_source = || {
             let inside = show_path(&full) + "/";
             let from = (Bound::Included(inside.as_str()), Bound::Unbounded);
             self.sources.range::<str, _>(from).next().is_some_and(|source| source.starts_with(&inside))
         };
         Some(DirScope {
-            is_requested: asked,
-            is_in_source: sourced,
+            is_requested,
+            is_in_source,
             is_ancestor: match kind {
-                EntryKind::Dir => !asked || (!sourced && leads_to_source()),
+                EntryKind::Dir => !is_requested || (!is_in_source && leads_to_source()),
                 // A snapshot contains a link outside of its sources only if the link leads to one.
-                EntryKind::Symlink => above.is_requested && !sourced,
+                EntryKind::Symlink => above.is_requested && !is_in_source,
                 _ => false,
             },
-            is_named: (asked && !above.is_requested) || (sourced && !above.is_in_source),
+            is_named: (is_requested && !above.is_requested) || (is_in_source && !above.is_in_source),
         })
     }
 

@@ -9,7 +9,7 @@ pub(crate) struct SelectionPatterns {
     include: filter::EntryPatterns,
     exclude: filter::EntryPatterns,
     /// The include patterns as they were written.
-    texts: Vec<String>,
+    include_texts: Vec<String>,
     /// The path in the snapshot that becomes the target.
     prefix: Vec<u8>,
 }
@@ -29,12 +29,12 @@ impl SelectionPatterns {
     pub(crate) fn new(selection: &RestoreSelection) -> Result<Self, FilterError> {
         let (include, exclude) = (&selection.include, &selection.exclude);
         let (include, exclude) = (filter::EntryPatterns::new(include)?, filter::EntryPatterns::new(exclude)?);
-        Ok(Self { include, exclude, texts: selection.include.clone(), prefix: Vec::new() })
+        Ok(Self { include, exclude, include_texts: selection.include.clone(), prefix: Vec::new() })
     }
 
     /// Sets the path in the snapshot that becomes the target.
-    pub(crate) fn begin_at(&mut self, above: &[u8]) {
-        self.prefix = above.to_vec();
+    pub(crate) fn set_prefix(&mut self, prefix: &[u8]) {
+        self.prefix = prefix.to_vec();
     }
 
     /// True if there is no include pattern that could leave something out.
@@ -42,7 +42,7 @@ impl SelectionPatterns {
         self.include.is_empty()
     }
 
-    fn has(&self, patterns: &filter::EntryPatterns, path: &[u8], is_dir: bool) -> bool {
+    fn matches(&self, patterns: &filter::EntryPatterns, path: &[u8], is_dir: bool) -> bool {
         let match_from = |path: &[u8]| patterns.matches(path, self.prefix.len(), is_dir);
         match (patterns.is_empty(), self.prefix.is_empty()) {
             (true, _) => false,
@@ -52,7 +52,7 @@ impl SelectionPatterns {
     }
 
     pub(crate) fn excludes(&self, path: &[u8], is_dir: bool) -> bool {
-        self.has(&self.exclude, path, is_dir)
+        self.matches(&self.exclude, path, is_dir)
     }
 
     /// False if no include pattern can match below the directory `path`, because each names another place.
@@ -62,14 +62,14 @@ impl SelectionPatterns {
             let names = literal.filter(|name| !name.is_empty()).map(str::as_bytes);
             names.zip(path.split(|byte| *byte == b'/').skip(1)).all(|(wanted, name)| wanted == name)
         };
-        let whole = [&self.prefix, path].concat();
+        let full_path = [&self.prefix, path].concat();
         let may_match =
-            |text: &String| !text.starts_with('/') || leads_into(text, path) || leads_into(text, &whole);
-        self.texts.iter().any(may_match)
+            |text: &String| !text.starts_with('/') || leads_into(text, path) || leads_into(text, &full_path);
+        self.include_texts.iter().any(may_match)
     }
 
     /// Include patterns that match nothing in the snapshot.
-    pub(crate) fn unmatched(&self) -> Vec<String> {
+    pub(crate) fn unmatched_includes(&self) -> Vec<String> {
         self.include.unmatched()
     }
 
@@ -81,7 +81,7 @@ impl SelectionPatterns {
     /// Matches `path` against the patterns; `parent_selected` means its whole directory is selected.
     pub(crate) fn verdict(&self, path: &[u8], is_dir: bool, parent_selected: bool) -> SelectionMatch {
         // Always evaluated, because patterns without a match are reported.
-        let is_included = self.has(&self.include, path, is_dir);
+        let is_included = self.matches(&self.include, path, is_dir);
         if self.excludes(path, is_dir) {
             return SelectionMatch::Skipped;
         }
@@ -137,7 +137,7 @@ mod tests {
     fn a_pattern_that_matches_nothing_is_known_also_where_another_one_hides_it() {
         let patterns = patterns(&["/srv/a.conf", "*.conf", "/typo", "!b.conf"], &[]);
         patterns.verdict(b"/srv/a.conf", false, true);
-        assert_eq!(patterns.unmatched(), ["/typo"]);
+        assert_eq!(patterns.unmatched_includes(), ["/typo"]);
     }
 
     #[test]

@@ -14,7 +14,7 @@ use crate::repo::tree::links::FileIdentity;
 use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry};
 use crate::restore::error::RestoreError;
 use crate::restore::guard::inodes::ProtectedInodes;
-use crate::restore::guard::trust::{REMOVED_KEY, WithheldFeatures};
+use crate::restore::guard::trust::{REMOVED_KEY_WARNING, WithheldFeatures};
 use crate::restore::options::{FileSample, RestoreOptions};
 use crate::restore::plan::items::{CaseRename, Deletion, EntryAction, PlanItems, ROOT, is_device};
 use crate::restore::plan::listing::{DirEntryQueue, PrefetchedEntry};
@@ -39,7 +39,7 @@ const OPEN_DEPTH_MAX: u64 = 128;
 /// Each level keeps some directories that were read ahead, so deeper ones get none.
 const PREFETCH_DEPTH_MAX: usize = 16;
 /// Number of entries between interrupt checks and progress reports.
-const REPORT_EVERY: u32 = 4096;
+const REPORT_INTERVAL_ENTRIES: u32 = 4096;
 /// ENAMETOOLONG on Linux: an entry with such a name cannot exist.
 const NAME_TOO_LONG: i32 = 36;
 
@@ -52,15 +52,15 @@ pub(crate) struct RestoreDraft {
     pub blocks: Vec<BlockRef>,
     /// Extraneous files to be removed.
     pub deletions: Vec<Deletion>,
-    pub respellings: Vec<CaseRename>,
+    pub case_renames: Vec<CaseRename>,
     /// The files for the receipt, by item number.
-    pub for_receipt: SpillVec<(u32, ReceiptHash)>,
+    pub receipt_files: SpillVec<(u32, ReceiptHash)>,
     /// Item numbers of (log, database) for each database being updated.
-    pub logs: Vec<(u32, u32)>,
+    pub database_logs: Vec<(u32, u32)>,
     /// Warnings to read before agreeing to the plan.
     pub warnings: Vec<String>,
     /// Include patterns that match nothing in the snapshot.
-    pub unmatched: Vec<String>,
+    pub unmatched_includes: Vec<String>,
     /// Exclude patterns that match nothing, in the snapshot or at the target.
     pub unmatched_excludes: Vec<String>,
     /// True if a directory at the target passes its group on to new files.
@@ -70,9 +70,9 @@ pub(crate) struct RestoreDraft {
     /// Requested entries that the backup could not read.
     pub incomplete: IncompleteEntries,
     /// Number of entries with attributes that only root can set, if this process does not run as root.
-    pub unprivileged: u64,
+    pub root_only_count: u64,
     /// Number of files restored without their setuid or setgid bits or capabilities.
-    pub stripped: u64,
+    pub stripped_count: u64,
     /// The entry of the directory that becomes the target, if a path was requested.
     pub root: Option<TreeEntry>,
 }
@@ -143,8 +143,8 @@ pub(crate) struct RestorePlanner<'a> {
     pub(in crate::restore) options: &'a RestoreOptions,
     pub(in crate::restore) protected_inodes: &'a ProtectedInodes<'a>,
     pub(in crate::restore) withheld: WithheldFeatures,
-    pub(in crate::restore) previous: Option<&'a JournalState>,
-    pub(in crate::restore) saved: Option<UnchangedFiles>,
+    pub(in crate::restore) previous_journal: Option<&'a JournalState>,
+    pub(in crate::restore) unchanged_files: Option<UnchangedFiles>,
     pub(in crate::restore) receipt: Option<RestoreReceipt>,
     pub(in crate::restore) patterns: SelectionPatterns,
     pub(in crate::restore) resolver: OwnerResolver,
@@ -154,7 +154,7 @@ pub(crate) struct RestorePlanner<'a> {
     pub(in crate::restore) draft: RestoreDraft,
     pub(in crate::restore) pack_numbers: HashMap<PackName, u32>,
     pub(in crate::restore) block_numbers: HashMap<BlockRef, u32>,
-    pub(in crate::restore) links: HashMap<FileIdentity, u32>,
+    pub(in crate::restore) first_links: HashMap<FileIdentity, u32>,
     /// Files with several names, at the target and in the snapshot.
     pub(in crate::restore) hard_linked: Vec<HardLinkedFile>,
     /// Files that must be read to determine whether they are up to date.
@@ -170,7 +170,7 @@ pub(crate) struct RestorePlanner<'a> {
     /// The path in the snapshot that becomes the target, with links resolved.
     pub(in crate::restore) prefix: Vec<u8>,
     /// The current path below the target, starting with `/`.
-    pub(in crate::restore) path: Vec<u8>,
+    pub(in crate::restore) current_path: Vec<u8>,
     /// Prefetched data for the current entry.
     pub(in crate::restore) prefetched: PrefetchedEntry,
 }
@@ -182,7 +182,7 @@ impl<'a> RestorePlanner<'a> {
         origin: &'a SnapshotToRestore,
         options: &'a RestoreOptions,
         (marks, withheld): (&'a ProtectedInodes<'a>, WithheldFeatures),
-        past: Option<&'a JournalState>,
+        previous_journal: Option<&'a JournalState>,
         root: Option<DirHandle>,
         (monitor, interrupt): (&'a dyn Monitor, &'a Interrupt),
     ) -> Result<Self, RestoreError> {
@@ -193,8 +193,8 @@ impl<'a> RestorePlanner<'a> {
             options,
             protected_inodes: marks,
             withheld,
-            previous: past,
-            saved: source.state_dir().as_deref().map(UnchangedFiles::new),
+            previous_journal,
+            unchanged_files: source.state_dir().as_deref().map(UnchangedFiles::new),
             receipt: root.as_ref().and_then(|_| RestoreReceipt::read(options, &source.repository_id())),
             patterns: SelectionPatterns::new(&options.selection)?,
             resolver: OwnerResolver::new(&options.owners),
@@ -204,7 +204,7 @@ impl<'a> RestorePlanner<'a> {
             draft: RestoreDraft::default(),
             pack_numbers: HashMap::new(),
             block_numbers: HashMap::new(),
-            links: HashMap::new(),
+            first_links: HashMap::new(),
             hard_linked: Vec::new(),
             to_compare: Vec::new(),
             rules: None,
@@ -212,7 +212,7 @@ impl<'a> RestorePlanner<'a> {
             boundaries: Vec::new(),
             paths: Vec::new(),
             prefix: Vec::new(),
-            path: Vec::new(),
+            current_path: Vec::new(),
             prefetched: PrefetchedEntry::default(),
         })
     }
@@ -233,9 +233,9 @@ impl<'a> RestorePlanner<'a> {
             match frame.entries.take()? {
                 Some((entry, prefetched)) => {
                     self.prefetched = prefetched;
-                    self.path.truncate(frame.path_len);
-                    self.path.push(b'/');
-                    self.path.extend_from_slice(&entry.name);
+                    self.current_path.truncate(frame.path_len);
+                    self.current_path.push(b'/');
+                    self.current_path.extend_from_slice(&entry.name);
                     if let Some(next) = self.visit(entry, &frames)? {
                         frames.push(next);
                     }
@@ -255,47 +255,47 @@ impl<'a> RestorePlanner<'a> {
         self.skip_orphaned_logs();
         self.keep_links();
         self.record_missing();
-        self.draft.unmatched = self.patterns.unmatched();
+        self.draft.unmatched_includes = self.patterns.unmatched_includes();
         self.draft.unmatched_excludes = self.patterns.unmatched_excludes();
         if self.draft.root.is_none() && self.draft.items.list().iter().all(|item| item.is_ancestor) {
             let mut excludes = self.options.selection.exclude.clone();
             excludes.retain(|pattern| {
                 !self.draft.unmatched_excludes.contains(pattern) && !pattern.starts_with('!')
             });
-            return Err(RestoreError::NothingSelected { patterns: self.draft.unmatched, excludes });
+            return Err(RestoreError::NothingSelected { patterns: self.draft.unmatched_includes, excludes });
         }
         self.add_warnings();
         Ok(self.draft)
     }
 
     fn add_warnings(&mut self) {
-        self.draft.warnings.extend(self.withheld.is_due_to_key().then(|| REMOVED_KEY.to_owned()));
-        if self.draft.stripped > 0 {
-            let why = if self.withheld.privileges.is_any() {
+        self.draft.warnings.extend(self.withheld.is_due_to_key().then(|| REMOVED_KEY_WARNING.to_owned()));
+        if self.draft.stripped_count > 0 {
+            let reason = if self.withheld.privileges.is_withheld() {
                 "the snapshot is not trusted"
             } else {
                 "their owners change"
             };
-            let files = match self.draft.stripped {
+            let files = match self.draft.stripped_count {
                 1 => "1 file is".to_owned(),
                 count => format!("{count} files are"),
             };
             self.draft
                 .warnings
-                .push(format!("{files} restored without setuid and setgid bits and capabilities: {why}"));
+                .push(format!("{files} restored without setuid and setgid bits and capabilities: {reason}"));
         }
-        let (uid, _) = process::own_ids();
-        let others = self.draft.items.owners().iter().any(|owner| owner.uid != uid);
-        let left_out = match self.draft.unprivileged {
+        let (uid, _) = process::uid_and_gid();
+        let has_other_owners = self.draft.items.owners().iter().any(|owner| owner.uid != uid);
+        let attribute_warning = match self.draft.root_only_count {
             0 => None,
             1 => Some("1 entry may lack attributes that only root can set".to_owned()),
             count => Some(format!("{count} entries may lack attributes that only root can set")),
         };
-        let owners = (others && !process::is_root())
+        let owner_warning = (has_other_owners && !process::is_root())
             .then(|| "all restored files will belong to the current user".to_owned());
-        let lacks: Vec<String> = owners.into_iter().chain(left_out).collect();
-        if !lacks.is_empty() {
-            self.draft.warnings.push(format!("not running as root: {}", lacks.join(", and ")));
+        let limitations: Vec<String> = owner_warning.into_iter().chain(attribute_warning).collect();
+        if !limitations.is_empty() {
+            self.draft.warnings.push(format!("not running as root: {}", limitations.join(", and ")));
         }
     }
 
@@ -303,7 +303,7 @@ impl<'a> RestorePlanner<'a> {
     fn visit(&mut self, entry: TreeEntry, frames: &[PlanFrame]) -> Result<Option<PlanFrame>, RestoreError> {
         // The caller holds at least the frame that the entry came from.
         let Some(frame) = frames.last() else { return Ok(None) };
-        if self.draft.items.len().is_multiple_of(REPORT_EVERY) {
+        if self.draft.items.len().is_multiple_of(REPORT_INTERVAL_ENTRIES) {
             if self.interrupt.is_set() {
                 return Err(RestoreError::Interrupted);
             }
@@ -312,16 +312,17 @@ impl<'a> RestorePlanner<'a> {
         }
         let is_dir = entry.kind == EntryKind::Dir;
         let Some((scope, verdict)) = self.choose(frame, &entry) else { return Ok(None) };
-        let is_sampled = |sample: FileSample| entry.kind != EntryKind::File || sample.includes(&self.path);
-        let is_refused = self.options.without_devices && is_device(entry.kind);
+        let is_sampled =
+            |sample: FileSample| entry.kind != EntryKind::File || sample.includes(&self.current_path);
+        let is_refused = self.options.skips_devices && is_device(entry.kind);
         if is_refused || !self.options.selection.sample.is_none_or(is_sampled) {
             return Ok(None);
         }
-        let looked = self.open(frame.existing.as_ref()).and_then(|dir| {
-            let there = dir.as_ref().map(|dir| stat_if_exists(dir, &entry.name)).transpose()?.flatten();
-            Ok((dir, there))
+        let lookup = self.open(frame.existing.as_ref()).and_then(|dir| {
+            let existing = dir.as_ref().map(|dir| stat_if_exists(dir, &entry.name)).transpose()?.flatten();
+            Ok((dir, existing))
         });
-        let (dir, there) = match looked {
+        let (dir, existing) = match lookup {
             Ok(looked) => looked,
             Err(error) => {
                 self.refuse_with_error(frame.item, &entry, &error)?;
@@ -330,19 +331,19 @@ impl<'a> RestorePlanner<'a> {
         };
         if frame.collisions.contains(&entry.name) {
             let item = self.draft.items.push(frame.item, &entry, EntryAction::Refuse)?;
-            let why = "the target ignores case, and another entry has the same name there";
-            self.refuse(item, why);
+            let reason = "the target ignores case, and another entry has the same name there";
+            self.refuse(item, reason);
             return Ok(None);
         }
-        if let Some(there) = &there
-            && self.skip_if_protected(frame, &entry, there, scope)?
+        if let Some(existing) = &existing
+            && self.skip_if_protected(frame, &entry, existing, scope)?
         {
             return Ok(None);
         }
         if is_dir {
-            return self.plan_dir(&entry, frames, there, (scope, verdict == SelectionMatch::Selected));
+            return self.plan_dir(&entry, frames, existing, (scope, verdict == SelectionMatch::Selected));
         }
-        self.plan_leaf(frame, &entry, dir.as_ref(), there, scope.is_ancestor)?;
+        self.plan_leaf(frame, &entry, dir.as_ref(), existing, scope.is_ancestor)?;
         Ok(None)
     }
 

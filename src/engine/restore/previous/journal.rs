@@ -47,7 +47,7 @@ fn directory(options: &RestoreOptions) -> PathBuf {
 }
 
 /// The snapshot and journal path of each interrupted restore with these `options`, newest first.
-pub fn interrupted(options: &RestoreOptions, repository_id: &str) -> Vec<(SnapshotId, PathBuf)> {
+pub fn find_interrupted(options: &RestoreOptions, repository_id: &str) -> Vec<(SnapshotId, PathBuf)> {
     if !fs::read_dir(&options.target).is_ok_and(|mut entries| entries.next().is_some()) {
         return Vec::new();
     }
@@ -58,9 +58,9 @@ pub fn interrupted(options: &RestoreOptions, repository_id: &str) -> Vec<(Snapsh
         let snapshot = name.strip_prefix(&key)?.strip_prefix('-')?.strip_suffix(".journal")?;
         Some((entry.metadata().ok()?.modified().ok()?, SnapshotId::parse(snapshot)?, entry.path()))
     };
-    let mut all: Vec<_> = entries.filter_map(read).collect();
-    all.sort_by(|one, other| other.cmp(one));
-    all.into_iter().map(|(_, snapshot, path)| (snapshot, path)).collect()
+    let mut journals: Vec<_> = entries.filter_map(read).collect();
+    journals.sort_by(|one, other| other.cmp(one));
+    journals.into_iter().map(|(_, snapshot, path)| (snapshot, path)).collect()
 }
 
 /// Hashes everything that identifies a restore, except the snapshot.
@@ -76,7 +76,7 @@ pub(in crate::restore) fn restore_key(options: &RestoreOptions, repository_id: &
     add(absolute.as_os_str().as_bytes());
     add(subpath.as_deref().unwrap_or_default());
     add(&[options.overwrite as u8]);
-    for list in [paths, &texts(include), &texts(exclude)] {
+    for list in [paths, &as_bytes(include), &as_bytes(exclude)] {
         add(&(list.len() as u64).to_le_bytes());
         list.iter().for_each(|part| add(part));
     }
@@ -86,7 +86,7 @@ pub(in crate::restore) fn restore_key(options: &RestoreOptions, repository_id: &
     hasher.finalize().to_hex()[..32].to_owned()
 }
 
-fn texts(patterns: &[String]) -> Vec<Vec<u8>> {
+fn as_bytes(patterns: &[String]) -> Vec<Vec<u8>> {
     patterns.iter().map(|pattern| pattern.as_bytes().to_vec()).collect()
 }
 
@@ -103,15 +103,15 @@ pub(crate) struct JournalState {
     /// True if the restore created the target itself, or found it empty.
     pub made_target: bool,
     /// When the journal was last written to.
-    pub written: Timestamp,
+    pub modified_at: Timestamp,
 }
 
 impl JournalState {
     /// Reads the journal at `path`; `None` if there is none, or it is not a journal.
     pub(crate) fn read(path: &Path) -> Option<Self> {
-        let found = fs::metadata(path).ok().filter(|found| found.is_file() && found.len() <= MAX_BYTES)?;
-        let (text, written) = (BufReader::new(File::open(path).ok()?), found.modified().ok()?.into());
-        Some(Self { written, ..Self::parse(text, process::boot_id().as_deref())? })
+        let metadata = fs::metadata(path).ok().filter(|found| found.is_file() && found.len() <= MAX_BYTES)?;
+        let (text, modified_at) = (BufReader::new(File::open(path).ok()?), metadata.modified().ok()?.into());
+        Some(Self { modified_at, ..Self::parse(text, process::boot_id().as_deref())? })
     }
 
     fn parse(mut text: impl BufRead, boot: Option<&str>) -> Option<Self> {
@@ -120,7 +120,7 @@ impl JournalState {
         if line.strip_suffix(b"\n") != Some(HEADER.as_bytes()) {
             return None;
         }
-        let mut previous = Self::default();
+        let mut state = Self::default();
         let mut same_boot = false;
         loop {
             line.clear();
@@ -130,34 +130,34 @@ impl JournalState {
             match (words.next(), words.next()) {
                 (Some("boot"), Some(id)) => {
                     same_boot = Some(id) == boot;
-                    previous.rebooted |= !same_boot;
+                    state.rebooted |= !same_boot;
                     // Each run lists the kept files afresh: the user may have deleted some between runs.
-                    previous.kept.truncate(0);
+                    state.kept.truncate(0);
                 }
-                (Some("target"), _) => previous.made_target = true,
-                (Some("kept"), Some(hash)) => previous.kept.extend(hex::decode::<16>(hash)),
+                (Some("target"), _) => state.made_target = true,
+                (Some("kept"), Some(hash)) => state.kept.extend(hex::decode::<16>(hash)),
                 (Some("done"), Some(hash)) => {
-                    let mut number = || words.next();
+                    let mut next_word = || words.next();
                     let entry = (|| {
                         let hash = hex::decode::<16>(hash)?;
-                        let size = number()?.parse().ok()?;
-                        let seconds = number()?.parse().ok()?;
-                        let nanos = number()?.parse().ok()?;
+                        let size = next_word()?.parse().ok()?;
+                        let seconds = next_word()?.parse().ok()?;
+                        let nanos = next_word()?.parse().ok()?;
                         Some((hash, size, Timestamp { seconds, nanos }))
                     })();
                     if same_boot {
-                        previous.done.extend(entry);
+                        state.done.extend(entry);
                     } else {
-                        previous.done_earlier.extend(entry.map(|(hash, ..)| hash));
+                        state.done_earlier.extend(entry.map(|(hash, ..)| hash));
                     }
                 }
                 _ => {}
             }
         }
-        previous.done.sort_unstable();
-        previous.done_earlier.sort_unstable();
-        previous.kept.sort_unstable();
-        Some(previous)
+        state.done.sort_unstable();
+        state.done_earlier.sort_unstable();
+        state.kept.sort_unstable();
+        Some(state)
     }
 
     /// True if the file was finished and has not changed since.
@@ -219,7 +219,7 @@ impl RestoreJournal {
     }
 
     /// Records a finished file; the record may be buffered until the next [`Self::flush`].
-    pub(crate) fn done(&self, path: &[u8], size: u64, mtime: Timestamp) {
+    pub(crate) fn record_done(&self, path: &[u8], size: u64, mtime: Timestamp) {
         let hash = hex::encode(&path_hash(path));
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let line = format!("done {hash} {size} {} {}\n", mtime.seconds, mtime.nanos);
@@ -237,9 +237,9 @@ impl RestoreJournal {
 
     fn write(&self, state: &mut Result<(File, Vec<u8>), SysError>) {
         let Ok((file, lines)) = state else { return };
-        let written = file.write_all(lines);
+        let result = file.write_all(lines);
         lines.clear();
-        if let Err(error) = written {
+        if let Err(error) = result {
             *state = Err(SysError::at("write", &self.path, error));
         }
     }
@@ -262,12 +262,12 @@ mod tests {
         let path = dir.path().join("restores/x.journal");
         let time = Timestamp { seconds: -5, nanos: 7 };
         let journal = RestoreJournal::open(&path, false, true, [path_hash(b"/a")].into_iter());
-        journal.done(b"/a", 10, time);
+        journal.record_done(b"/a", 10, time);
         journal.flush();
         drop(journal);
         std::fs::OpenOptions::new().append(true).open(&path).unwrap().write_all(b"done 12").unwrap();
         let journal = RestoreJournal::open(&path, true, false, [path_hash(b"/kept")].into_iter());
-        journal.done(b"/b", 11, time);
+        journal.record_done(b"/b", 11, time);
         journal.flush();
         let previous = JournalState::read(&path).unwrap();
         assert!(previous.is_done(b"/a", 10, time) && previous.is_done(b"/b", 11, time));
@@ -283,7 +283,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("restores"), "no directory").unwrap();
         let journal = RestoreJournal::open(&dir.path().join("restores/x"), false, false, std::iter::empty());
-        journal.done(b"/a", 10, Timestamp::default());
+        journal.record_done(b"/a", 10, Timestamp::default());
         journal.flush();
         assert!(matches!(journal.remove(), Err(RestoreError::Journal(_))));
     }

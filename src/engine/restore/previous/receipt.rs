@@ -24,7 +24,7 @@ use crate::sys::{file, process};
 /// Largest receipt that is read; a hundred million files fit.
 const MAX_BYTES: u64 = 2 << 30;
 /// Receipts that are kept for one repository; most targets are never restored to again.
-const KEPT_MAX: usize = 32;
+const RECEIPTS_MAX: usize = 32;
 /// Fingerprints per write.
 const WRITE_BATCH: usize = 4096;
 
@@ -32,11 +32,11 @@ pub(crate) type ReceiptHash = [u8; 16];
 
 /// Identifies the name and contents of a file.
 pub(crate) fn fingerprint_of(entry: &TreeEntry) -> ReceiptHash {
-    let mut rest = entry.name.clone();
-    rest.push(0);
+    let mut hash_input = entry.name.clone();
+    hash_input.push(0);
     let numbers = entry.holes.iter().flat_map(|(offset, len)| [*offset, *len]).chain([entry.size]);
-    numbers.for_each(|number| rest.extend_from_slice(&number.to_le_bytes()));
-    entry.chunks.key(&rest)
+    numbers.for_each(|number| hash_input.extend_from_slice(&number.to_le_bytes()));
+    entry.chunks.key(&hash_input)
 }
 
 /// Identifies a directory in its present state, until the machine reboots.
@@ -55,7 +55,7 @@ fn path_of(options: &RestoreOptions, repository_id: &str) -> PathBuf {
 
 /// The receipt of the last restore with the same target and options.
 pub(crate) struct RestoreReceipt {
-    boot: String,
+    boot_id: String,
     ended: KernelTime,
     /// Sorted.
     fingerprints: Vec<ReceiptHash>,
@@ -75,15 +75,15 @@ impl RestoreReceipt {
         }
         let mut fingerprints = fingerprints.as_chunks::<16>().0.to_vec();
         fingerprints.sort_unstable();
-        Some(Self { boot: process::boot_id()?, ended, fingerprints })
+        Some(Self { boot_id: process::boot_id()?, ended, fingerprints })
     }
 
     /// Whether `file` in `directory` is as that restore left it, with the contents that `fingerprint` identifies.
-    pub(crate) fn has(&self, fingerprint: ReceiptHash, directory: &Stat, file: &Stat) -> bool {
+    pub(crate) fn matches(&self, fingerprint: ReceiptHash, directory: &Stat, file: &Stat) -> bool {
         self.ended.is_after_change_of(file)
             && self
                 .fingerprints
-                .binary_search(&combined(fingerprint, directory_fingerprint(&self.boot, directory)))
+                .binary_search(&combined(fingerprint, directory_fingerprint(&self.boot_id, directory)))
                 .is_ok()
     }
 
@@ -96,9 +96,9 @@ impl RestoreReceipt {
         mut stat_dir: impl FnMut(u32) -> Option<Stat>,
     ) {
         let Some(boot) = process::boot_id() else { return };
-        let mut known = HashMap::new();
+        let mut dir_fingerprints = HashMap::new();
         let fingerprints = files.filter_map(|(parent, fingerprint)| {
-            let directory = known.entry(parent).or_insert_with(|| {
+            let directory = dir_fingerprints.entry(parent).or_insert_with(|| {
                 let stat = stat_dir(parent).filter(|stat| ended.is_after_change_of(stat))?;
                 Some(directory_fingerprint(&boot, &stat))
             });
@@ -131,10 +131,10 @@ fn encode(
 
 fn remove_oldest(directory: &Path) {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut all: Vec<_> =
+    let mut receipts: Vec<_> =
         entries.filter_map(|entry| Some((entry.metadata().ok()?.modified().ok()?, entry.path()))).collect();
-    all.sort_unstable();
-    for (_, path) in all.iter().rev().skip(KEPT_MAX) {
+    receipts.sort_unstable();
+    for (_, path) in receipts.iter().rev().skip(RECEIPTS_MAX) {
         let _ = file::remove_if_present(path);
     }
 }

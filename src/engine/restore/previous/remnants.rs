@@ -27,9 +27,9 @@ impl RestorePlanner<'_> {
             Some(true) => return false,
             Some(false) => self.draft.items.get_mut(item).action = EntryAction::Kept,
             None => {
-                let why = "the existing file is kept, but the interrupted restore may have left it \
+                let reason = "the existing file is kept, but the interrupted restore may have left it \
                     incomplete; move it away and run again";
-                self.refuse(item, why);
+                self.refuse(item, reason);
             }
         }
         true
@@ -48,8 +48,9 @@ impl RestorePlanner<'_> {
         if has_full_size && stat.mtime == entry.mtime {
             return Some(true);
         }
-        let was_finished =
-            self.previous.is_some_and(|past| past.is_done(&self.path, entry.size, entry.mtime));
+        let was_finished = self
+            .previous_journal
+            .is_some_and(|past| past.is_done(&self.current_path, entry.size, entry.mtime));
         if was_finished || stat.size > entry.size {
             return Some(false);
         }
@@ -57,8 +58,8 @@ impl RestorePlanner<'_> {
         let is_private = stat.mode12 & 0o077 == 0;
         if self.has_only_snapshot_data(item, entry, dir)? {
             // A power failure may have shortened a finished file, but so may its user.
-            let is_shortened =
-                stat.size > 0 && self.previous.is_some_and(|past| past.was_done_earlier(&self.path));
+            let is_shortened = stat.size > 0
+                && self.previous_journal.is_some_and(|past| past.was_done_earlier(&self.current_path));
             (has_full_size || is_private && !is_shortened).then_some(true)
         } else {
             (!has_full_size || !is_private).then_some(false)
@@ -69,30 +70,32 @@ impl RestorePlanner<'_> {
     fn has_only_snapshot_data(&self, item: u32, entry: &TreeEntry, dir: &DirHandle) -> Option<bool> {
         let (file, stat) = dir.open_regular_child(&entry.name).ok()?;
         let holes = self.draft.items.holes(item);
-        let (mut content_at, mut found) = (0, Vec::new());
+        let (mut content_offset, mut actual) = (0, Vec::new());
         for id in self.source.resolve(&entry.chunks).ok()? {
             let len = u64::from(self.source.locate(&id).ok()?.len);
             if len > limits::CHUNK_MAX_BYTES as u64 || self.interrupt.is_set() {
                 return None;
             }
-            found.clear();
-            for (offset, len) in segments(holes, content_at, len) {
-                let start = found.len();
-                found.resize(start + len.min(stat.size.saturating_sub(offset)) as usize, 0);
-                file.read_exact_at(&mut found[start..], offset).ok()?;
+            actual.clear();
+            for (offset, len) in segments(holes, content_offset, len) {
+                let start = actual.len();
+                actual.resize(start + len.min(stat.size.saturating_sub(offset)) as usize, 0);
+                file.read_exact_at(&mut actual[start..], offset).ok()?;
             }
-            content_at += len;
-            if found.iter().any(|byte| *byte != 0) && self.source.chunk_id(&found) != id {
-                let wanted = self.source.chunk(&id)?;
-                if found.iter().zip(&wanted).any(|(found, wanted)| *found != 0 && found != wanted) {
+            content_offset += len;
+            if actual.iter().any(|byte| *byte != 0) && self.source.chunk_id(&actual) != id {
+                let expected = self.source.chunk(&id)?;
+                if actual.iter().zip(&expected).any(|(found, wanted)| *found != 0 && found != wanted) {
                     return Some(false);
                 }
             }
         }
         // The snapshot's holes must still be holes. Ranges that were not written yet add further ones.
-        let present = sparse::holes(&file, stat.size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX).ok()?;
+        let existing_holes =
+            sparse::holes(&file, stat.size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX).ok()?;
         let is_empty = |hole: &Hole| {
-            let before = &present[..present.partition_point(|(offset, _)| *offset <= hole.offset)];
+            let before =
+                &existing_holes[..existing_holes.partition_point(|(offset, _)| *offset <= hole.offset)];
             before.last().is_some_and(|(offset, len)| offset + len >= hole.offset + hole.len)
         };
         (stat.size == 0 || holes.iter().all(is_empty)).then_some(true)

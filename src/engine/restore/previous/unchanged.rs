@@ -36,7 +36,7 @@ impl RestorePlanner<'_> {
     /// True if `stat` in `dir`, at the current path, is known to be what a backup saved as `entry`.
     pub(in crate::restore) fn is_saved(&mut self, entry: &TreeEntry, dir: &DirHandle, stat: &Stat) -> bool {
         let path = self.full_path();
-        self.saved.as_mut().is_some_and(|saved| saved.matches(&path, entry, dir, stat))
+        self.unchanged_files.as_mut().is_some_and(|saved| saved.matches(&path, entry, dir, stat))
     }
 
     /// True if the file `stat` in `dir`, the directory of `frame`, is known to be what a restore left there.
@@ -47,12 +47,12 @@ impl RestorePlanner<'_> {
         dir: &DirHandle,
         stat: &Stat,
     ) -> bool {
-        let is_finished = |past: &JournalState| {
-            past.is_done(&self.path, stat.size, stat.mtime) && stat.ctime <= past.written
+        let is_finished = |journal: &JournalState| {
+            journal.is_done(&self.current_path, stat.size, stat.mtime) && stat.ctime <= journal.modified_at
         };
         let receipt = self.receipt.as_ref().zip(frame.stat.as_ref());
-        (receipt.is_some_and(|(receipt, above)| receipt.has(fingerprint, above, stat))
-            || self.previous.is_some_and(is_finished))
+        (receipt.is_some_and(|(receipt, above)| receipt.matches(fingerprint, above, stat))
+            || self.previous_journal.is_some_and(is_finished))
             && dir.tracks_changes_of(stat)
     }
 
@@ -72,18 +72,18 @@ impl RestorePlanner<'_> {
         let differs: Vec<AtomicBool> = queued.iter().map(|_| AtomicBool::new(true)).collect();
         let (items, source, monitor, interrupt) =
             (&self.draft.items, self.source, self.monitor, self.interrupt);
-        let workers = parallel::workers(self.options.workers);
+        let workers = parallel::worker_count(self.options.workers);
         parallel::for_each(workers, queued.len(), 1, Vec::new, |buffer, at| {
             let PendingComparison { item, dir } = &queued[at];
-            monitor.event(MonitorEvent::Current(&show_path(&items.path(*item))));
+            monitor.event(MonitorEvent::CurrentItem(&show_path(&items.path(*item))));
             let holes = items.holes(*item);
-            let is_right = dir.open_regular_child(items.name(*item)).is_ok_and(|(file, stat)| {
+            let is_match = dir.open_regular_child(items.name(*item)).is_ok_and(|(file, stat)| {
                 let mut placements = items.placements_of(*item).1.iter();
                 has_holes(&file, &stat, holes)
                     && placements
                         .all(|want| !interrupt.is_set() && has_chunk(source, &file, want, holes, buffer))
             });
-            differs[at].store(!is_right, Ordering::Relaxed);
+            differs[at].store(!is_match, Ordering::Relaxed);
             !interrupt.is_set()
         });
         if interrupt.is_set() {

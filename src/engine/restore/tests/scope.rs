@@ -150,7 +150,7 @@ fn deleting_spares_what_the_backup_had_left_out() {
     world.left_out.insert(cache.chunks.ids[0], OmittedEntries::everything());
     world.left_out.insert(
         data.chunks.ids[0],
-        OmittedEntries { names: vec![b"disk.img".to_vec()], ..OmittedEntries::default() },
+        OmittedEntries { excluded: vec![b"disk.img".to_vec()], ..OmittedEntries::default() },
     );
     let origin = world.origin(vec![cache, data]);
     let mut place = Place::new();
@@ -202,7 +202,9 @@ fn what_the_backup_could_not_read_is_named_where_it_was_asked_for() {
     log.fault = Some("it changed while it was read".into());
     let data = world.dir("data", vec![log]);
     let unread = vec![b"closed".to_vec(), b"notes.tmp".to_vec()];
-    world.left_out.insert(data.chunks.ids[0], OmittedEntries { unread, ..OmittedEntries::default() });
+    world
+        .left_out
+        .insert(data.chunks.ids[0], OmittedEntries { unreadable: unread, ..OmittedEntries::default() });
     let entries = vec![data, world.file("other", b"x")];
     let origin = world.origin(entries);
     let mut place = Place::new();

@@ -118,7 +118,7 @@ impl World {
     pub fn store(&mut self, data: &[u8]) -> Vec<ChunkId> {
         let chunker = World::chunker_of_tests();
         let (mut ids, mut at) = (Vec::new(), 0);
-        while let Some(len) = chunker.first_len(&data[at..], true) {
+        while let Some(len) = chunker.first_chunk_len(&data[at..], true) {
             let chunk = &data[at..at + len];
             at += len;
             let id = World::id_of(chunk);
@@ -200,7 +200,7 @@ impl World {
         self.close_block();
         let root = self.tree_of(entries);
         let (sources, missing) = (vec!["/".into()], Vec::new());
-        SnapshotToRestore { snapshot: SnapshotId([1; 16]), root, sources, missing }
+        SnapshotToRestore { snapshot: SnapshotId([1; 16]), root, sources, missing_sources: missing }
     }
 
     /// Flips a bit in the middle of the block that holds the chunk `id`.
@@ -254,8 +254,8 @@ impl World {
     }
 
     fn guards(&self) -> RestoreGuards<'_> {
-        let trust = AuthorTrust::of_unknown_author(TrustOverrides::to_all(Some(!self.is_untrusted)));
-        RestoreGuards { protected: &UNPROTECTED, trust, typed_excludes: &[] }
+        let trust = AuthorTrust::of_unknown_author(TrustOverrides::uniform(Some(!self.is_untrusted)));
+        RestoreGuards { protected: &UNPROTECTED, trust, user_excludes: &[] }
     }
 }
 
@@ -285,7 +285,7 @@ impl RestoreSource for World {
         }
     }
 
-    fn each_entry(
+    fn for_each_entry(
         &self,
         list: &ChunkList,
         take: &mut EntryCallback<'_>,
@@ -323,7 +323,7 @@ impl RestoreSource for World {
         let range = plain.start as usize..plain.end as usize;
         self.packs[number].get(range).map(<[u8]>::to_vec).ok_or_else(|| SourceError {
             kind: ErrorKind::Damage,
-            what: "the pack is short".into(),
+            message: "the pack is short".into(),
             source: None,
         })
     }
@@ -338,7 +338,7 @@ impl RestoreSource for World {
         (World::id_of(chunk) == *id).then(|| Bytes::copy_from_slice(chunk))
     }
 
-    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<ArchiveStatus>, SourceError> {
+    fn archive_status(&self, packs: &[PackRef]) -> Result<Vec<ArchiveStatus>, SourceError> {
         let cold = self.cold.lock().unwrap().first().cloned().unwrap_or_default();
         let of = |pack: &PackRef| {
             if cold.contains(&pack_number(&pack.name)) {
@@ -365,7 +365,7 @@ impl RestoreSource for World {
 }
 
 pub fn entry(name: &str, kind: EntryKind) -> TreeEntry {
-    TreeEntry::minimal(name.as_bytes(), kind, 0o640, crate::sys::process::own_ids(), TIME)
+    TreeEntry::minimal(name.as_bytes(), kind, 0o640, crate::sys::process::uid_and_gid(), TIME)
 }
 
 pub fn link(name: &str, target: &[u8]) -> TreeEntry {

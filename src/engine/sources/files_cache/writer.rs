@@ -30,14 +30,14 @@ pub(crate) struct DirPayload {
 }
 
 impl DirRecordBuilder {
-    /// Adds the next entry in name order. The next backup reads it again unless it is `trusted`.
-    pub(crate) fn push(&mut self, name: &[u8], key: &StatKey, line: &[u8], trusted: bool) {
+    /// Adds the next entry in name order. The next backup reads it again unless it is `is_trusted`.
+    pub(crate) fn push(&mut self, name: &[u8], key: &StatKey, line: &[u8], is_trusted: bool) {
         self.header.clear();
         key.encode(&mut self.header);
         // Names are at most NAME_MAX_BYTES and lines at most TREE_LINE_MAX_BYTES long.
         self.header.extend_from_slice(&(name.len() as u16).to_le_bytes());
         self.header.extend_from_slice(&(line.len() as u32).to_le_bytes());
-        self.header.push(u8::from(trusted));
+        self.header.push(u8::from(is_trusted));
         for part in [&self.header, name, line] {
             self.entries.extend_from_slice(part);
         }
@@ -50,18 +50,18 @@ impl DirRecordBuilder {
 
     /// The lines of the entries so far.
     pub(crate) fn lines(&self) -> impl Iterator<Item = &[u8]> {
-        EntryRecords(&self.entries).map(|entry| entry.stored)
+        EntryRecords(&self.entries).map(|entry| entry.stored_line)
     }
 
-    /// Completes the record of a directory whose tree is in `chunks` and begins with the line `left_out`.
-    pub(crate) fn finish(self, chunks: &ChunkList, left_out: &[u8]) -> DirPayload {
-        let mut head = Vec::with_capacity(13 + chunks.ids.len() * 32 + left_out.len());
+    /// Completes the record of a directory whose tree is in `chunks` and begins with the line `omitted_line`.
+    pub(crate) fn finish(self, chunks: &ChunkList, omitted_line: &[u8]) -> DirPayload {
+        let mut head = Vec::with_capacity(13 + chunks.ids.len() * 32 + omitted_line.len());
         head.extend_from_slice(&(chunks.ids.len() as u32).to_le_bytes());
         head.push(u8::from(chunks.indirect));
         head.extend_from_slice(&self.count.to_le_bytes());
         chunks.ids.iter().for_each(|id| head.extend_from_slice(&id.0));
-        head.extend_from_slice(&(left_out.len() as u32).to_le_bytes());
-        head.extend_from_slice(left_out);
+        head.extend_from_slice(&(omitted_line.len() as u32).to_le_bytes());
+        head.extend_from_slice(omitted_line);
         DirPayload { head, entries: self.entries }
     }
 }
@@ -74,16 +74,16 @@ pub struct FilesCacheWriter {
     path: PathBuf,
     /// Where each directory's record begins, by the hash of its path.
     index: BTreeMap<[u8; 16], u64>,
-    at: u64,
+    offset: u64,
     /// A files cache under another name, which is deleted once this one is in place.
-    pub obsolete: Option<PathBuf>,
+    pub obsolete_path: Option<PathBuf>,
 }
 
 impl FilesCacheWriter {
     /// Starts the files cache that will be renamed to `path`.
     pub(crate) fn create(path: &Path) -> Self {
         let temp_path = path.with_extension(format!("tmp{}", std::process::id()));
-        let begin = || {
+        let open_temp_file = || {
             path.parent().map_or(Ok(()), create_private_dir).map_err(|error| error.source)?;
             let file = OpenOptions::new()
                 .read(true)
@@ -96,8 +96,8 @@ impl FilesCacheWriter {
             out.write_all(MAGIC)?;
             Ok(out)
         };
-        let (out, path, at) = (begin(), path.to_path_buf(), MAGIC.len() as u64);
-        Self { out, temp_path, path, index: BTreeMap::new(), at, obsolete: None }
+        let (out, path, offset) = (open_temp_file(), path.to_path_buf(), MAGIC.len() as u64);
+        Self { out, temp_path, path, index: BTreeMap::new(), offset, obsolete_path: None }
     }
 
     /// Adds a directory, or replaces its earlier record.
@@ -128,39 +128,39 @@ impl FilesCacheWriter {
             let _ = std::fs::remove_file(&self.temp_path);
             return;
         }
-        self.index.insert(hash, self.at);
-        self.at += (header.len() + payload.len()) as u64;
+        self.index.insert(hash, self.offset);
+        self.offset += (header.len() + payload.len()) as u64;
     }
 
     /// The record that was added for the directory `path`; see [`DirRecord::decode`].
     pub fn read(&mut self, path: &[u8]) -> Option<SpillVec<u8>> {
-        let at = *self.index.get(&path_hash(path))?;
+        let offset = *self.index.get(&path_hash(path))?;
         let out = self.out.as_mut().ok()?;
         out.flush().ok()?;
         let mut len = [0; 4];
-        out.get_ref().read_exact_at(&mut len, at).ok()?;
+        out.get_ref().read_exact_at(&mut len, offset).ok()?;
         let (mut record, len) = (SpillVec::default(), RECORD_HEADER_BYTES + u32::from_le_bytes(len) as usize);
         while record.len() < len {
             let mut part = vec![0; RESIDENT_MAX_BYTES.min(len - record.len())];
-            out.get_ref().read_exact_at(&mut part, at + record.len() as u64).ok()?;
+            out.get_ref().read_exact_at(&mut part, offset + record.len() as u64).ok()?;
             record.extend_from_slice(&part);
         }
         Some(record)
     }
 
     /// Completes the files cache and replaces the old one with it.
-    pub(crate) fn finish(mut self, description: &FilesCacheHeader) -> io::Result<()> {
+    pub(crate) fn finish(mut self, header: &FilesCacheHeader) -> io::Result<()> {
         let mut out = std::mem::replace(&mut self.out, Err(io::ErrorKind::NotFound.into()))?;
         let mut tail = Vec::with_capacity(self.index.len() * INDEX_ROW_BYTES);
         for (hash, offset) in &self.index {
             tail.extend_from_slice(hash);
             tail.extend_from_slice(&offset.to_le_bytes());
         }
-        let description = serde_json::to_vec(description)?;
-        tail.extend_from_slice(&description);
+        let header_json = serde_json::to_vec(header)?;
+        tail.extend_from_slice(&header_json);
         let mut counts = [0; 16];
         counts[..8].copy_from_slice(&(self.index.len() as u64).to_le_bytes());
-        counts[8..].copy_from_slice(&(description.len() as u64).to_le_bytes());
+        counts[8..].copy_from_slice(&(header_json.len() as u64).to_le_bytes());
         let mut hasher = blake3::Hasher::new();
         hasher.update(&tail).update(&counts);
         out.write_all(&tail)?;
@@ -169,7 +169,7 @@ impl FilesCacheWriter {
         out.flush()?;
         std::fs::rename(&self.temp_path, &self.path)?;
         // If it stays, it only takes up space.
-        let _ = self.obsolete.as_ref().map(std::fs::remove_file);
+        let _ = self.obsolete_path.as_ref().map(std::fs::remove_file);
         Ok(())
     }
 }

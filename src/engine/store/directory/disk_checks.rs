@@ -11,7 +11,7 @@ use crate::store::key::ObjectKey;
 use crate::store::kind::{CONFIG_SPARE, ObjectKind};
 use crate::sys::target::TargetDir;
 
-const COMPARED_BYTES: usize = 256 << 10;
+const COMPARE_BUFFER_BYTES: usize = 256 << 10;
 
 fn open_uncached(folder: &TargetDir, name: &[u8]) -> io::Result<File> {
     let file = folder.handle().open_file_child(name).map_err(|error| error.source)?;
@@ -22,10 +22,11 @@ fn open_uncached(folder: &TargetDir, name: &[u8]) -> io::Result<File> {
 
 /// Fails unless the synced `draft` holds `body`. The object that it is about to replace may still be repairable.
 pub(super) fn read_back(folder: &TargetDir, draft: &[u8], body: &[u8]) -> io::Result<()> {
-    let (mut file, mut read) = (open_uncached(folder, draft)?, vec![0; body.len().min(COMPARED_BYTES)]);
-    for written in body.chunks(COMPARED_BYTES) {
-        file.read_exact(&mut read[..written.len()])?;
-        if !read.starts_with(written) {
+    let (mut file, mut buffer) =
+        (open_uncached(folder, draft)?, vec![0; body.len().min(COMPARE_BUFFER_BYTES)]);
+    for expected in body.chunks(COMPARE_BUFFER_BYTES) {
+        file.read_exact(&mut buffer[..expected.len()])?;
+        if !buffer.starts_with(expected) {
             return Err(io::Error::other("the data read back from the disk differs from the data written"));
         }
     }

@@ -4,7 +4,7 @@
 //! object and its spare neighbouring inodes and blocks, and one sector holds sixteen inodes. XFS spreads directories
 //! by itself; ext4 does so below a directory that is marked as the top of a hierarchy.
 
-use crate::store::directory::{StoreDirectory, TMP};
+use crate::store::directory::{StoreDirectory, TMP_DIR};
 use crate::store::key::ObjectKey;
 use crate::store::kind::{ObjectKind, SPARE_SUFFIX};
 use crate::sys::error::SysResult;
@@ -20,13 +20,13 @@ impl StoreDirectory {
         let is_copy = key.kind() == ObjectKind::Parity || key.as_str().ends_with(SPARE_SUFFIX);
         match is_copy.then(|| self.sidecar_tmp()) {
             Some(Ok(apart)) => Ok(apart),
-            _ => self.sharing.ensure_dir(self.root.root(), TMP),
+            _ => self.sharing.ensure_dir(self.root.root(), TMP_DIR),
         }
     }
 
     fn sidecar_tmp(&self) -> SysResult<TargetDir> {
-        self.root.dir(&[TMP, SIDECAR_TMP]).or_else(|_| {
-            let tmp = self.sharing.ensure_dir(self.root.root(), TMP)?;
+        self.root.dir(&[TMP_DIR, SIDECAR_TMP]).or_else(|_| {
+            let tmp = self.sharing.ensure_dir(self.root.root(), TMP_DIR)?;
             // Other file systems have no TOPDIR flag.
             let _ = flags::get(&tmp).and_then(|before| flags::set(&tmp, before | flags::TOPDIR));
             self.sharing.ensure_dir(&tmp, SIDECAR_TMP)
@@ -39,12 +39,12 @@ impl StoreDirectory {
         if self.root.root().handle().stat_child(name).is_ok() {
             return Ok(());
         }
-        let apart = self.sidecar_tmp()?;
+        let staging_dir = self.sidecar_tmp()?;
         // This helps only if the file system accepted the TOPDIR flag, and some mounts handle directory renames badly.
-        if flags::get(self.root.dir(&[TMP])?).unwrap_or(0) & flags::TOPDIR == 0 {
+        if flags::get(self.root.dir(&[TMP_DIR])?).unwrap_or(0) & flags::TOPDIR == 0 {
             return Ok(());
         }
-        self.sharing.ensure_dir(&apart, name)?;
-        apart.rename(name, self.root.root(), name, false)
+        self.sharing.ensure_dir(&staging_dir, name)?;
+        staging_dir.rename(name, self.root.root(), name, false)
     }
 }

@@ -25,9 +25,9 @@ impl UnnamedFile {
     /// `None` if an unnamed file cannot be created. The caller falls back to an ordinary write, which reports any
     /// error.
     pub(super) fn begin(store: &DirectoryStore, key: &ObjectKey) -> Option<Self> {
-        let drafts = store.0.draft_dir(key).ok()?;
-        let file = drafts.create_unnamed()?;
-        store.0.sharing.apply(&file, &drafts);
+        let draft_dir = store.0.draft_dir(key).ok()?;
+        let file = draft_dir.create_unnamed()?;
+        store.0.sharing.apply(&file, &draft_dir);
         Some(Self { store: store.clone(), key: key.clone(), file })
     }
 
@@ -45,11 +45,11 @@ impl ObjectSpool for UnnamedFile {
         self.file.read_exact_at(buffer, offset).map_err(|error| self.failed(error))
     }
 
-    fn create(self: Box<Self>) -> Result<(), StoreError> {
+    fn commit(self: Box<Self>) -> Result<(), StoreError> {
         let (path, leaf) = self.key.split();
         let sync = || capabilities::sync_file(&self.file).map_err(|error| self.failed(error));
         sync()?;
-        let folder = self.store.0.make_folder(path).map_err(|error| self.failed(error.source))?;
+        let folder = self.store.0.ensure_folder(path).map_err(|error| self.failed(error.source))?;
         if folder.link_unnamed(&self.file, leaf.as_bytes()).is_err() {
             // Linking needs /proc, and may be forbidden. This also reports an object that exists.
             let len = self.file.metadata().map_err(|error| self.failed(error))?.len();

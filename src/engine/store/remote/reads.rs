@@ -29,28 +29,28 @@ struct ReceivedPart {
 }
 
 impl RemoteStore {
-    /// Reads an object with `whole`; if that is cut short, reads the remainder with `rest`.
-    pub(super) fn read_whole<'a>(
+    /// Reads an object with `get_object`; if that is cut short, reads the remainder with `rest`.
+    pub(super) fn read_object<'a>(
         &'a self,
         key: &'a ObjectKey,
         max_bytes: u64,
-        whole: impl Fn() -> StoreFuture<'a, Bytes> + Send + 'a,
-        rest: impl Fn(Range<u64>) -> StoreFuture<'a, Bytes> + Copy + Send + 'a,
+        get_object: impl Fn() -> StoreFuture<'a, Bytes> + Send + 'a,
+        get_range: impl Fn(Range<u64>) -> StoreFuture<'a, Bytes> + Copy + Send + 'a,
     ) -> StoreFuture<'a, Bytes> {
         let spec = self.read_spec(StoreOperation::Get, key, max_bytes);
-        let first = self.with_retries(
+        let first_read = self.with_retries(
             spec,
             |part: &ReceivedPart| part.bytes.len() as u64,
-            move || self.accept_partial(whole()),
+            move || self.accept_partial(get_object()),
         );
         Box::pin(async move {
-            let ReceivedPart { bytes, announced_bytes } = first.await?;
-            let reached = bytes.len() as u64;
-            if reached == announced_bytes {
+            let ReceivedPart { bytes, announced_bytes } = first_read.await?;
+            let received_bytes = bytes.len() as u64;
+            if received_bytes == announced_bytes {
                 return Ok(bytes);
             }
-            let rest = self.read_range(key, reached..announced_bytes, rest).await?;
-            Ok([bytes, rest].concat().into())
+            let remainder = self.read_range(key, received_bytes..announced_bytes, get_range).await?;
+            Ok([bytes, remainder].concat().into())
         })
     }
 
@@ -62,10 +62,14 @@ impl RemoteStore {
         read: impl Fn(Range<u64>) -> StoreFuture<'a, Bytes> + Copy + Send + 'a,
     ) -> StoreFuture<'a, Bytes> {
         Box::pin(async move {
-            let (mut body, mut at) = (Vec::new(), range.start);
+            let (mut body, mut offset) = (Vec::new(), range.start);
             loop {
-                let step = self.tuning.rates().download.map_or(u64::MAX, |rate| rate.max(PIECE_MIN_BYTES));
-                let piece = at..range.end.min(at.saturating_add(step));
+                let step = self
+                    .options
+                    .current_rate_limits()
+                    .download
+                    .map_or(u64::MAX, |rate| rate.max(PIECE_MIN_BYTES));
+                let piece = offset..range.end.min(offset.saturating_add(step));
                 let expected_bytes = piece.end.saturating_sub(piece.start);
                 let spec = RequestSpec {
                     expected_bytes,
@@ -74,12 +78,12 @@ impl RemoteStore {
                 let attempt =
                     move || self.expect_length(key, expected_bytes, self.accept_partial(read(piece.clone())));
                 let bytes = self.with_retries(spec, no_bytes, attempt).await?;
-                at += bytes.len() as u64;
-                if at >= range.end && body.is_empty() {
+                offset += bytes.len() as u64;
+                if offset >= range.end && body.is_empty() {
                     return Ok(bytes);
                 }
                 body.extend_from_slice(&bytes);
-                if at >= range.end {
+                if offset >= range.end {
                     return Ok(body.into());
                 }
             }
@@ -90,15 +94,15 @@ impl RemoteStore {
     fn expect_length<'a>(
         &'a self,
         key: &'a ObjectKey,
-        wanted: u64,
+        expected_bytes: u64,
         part: StoreFuture<'a, ReceivedPart>,
     ) -> StoreFuture<'a, Bytes> {
         Box::pin(async move {
             let ReceivedPart { bytes, announced_bytes } = part.await?;
-            if announced_bytes == wanted {
+            if announced_bytes == expected_bytes {
                 return Ok(bytes);
             }
-            let why = format!("the response had {announced_bytes} of {wanted} bytes");
+            let why = format!("the response had {announced_bytes} of {expected_bytes} bytes");
             let source = io::Error::new(io::ErrorKind::ConnectionAborted, why);
             Err(StoreError::Io { location: self.location(), key: key.to_string(), action: "read", source })
         })
@@ -115,9 +119,9 @@ impl RemoteStore {
             if part.received.len() < PROGRESS_MIN_BYTES {
                 return Err(part.cause);
             }
-            self.tuning.counters.update(|counts| counts.retries += 1);
-            if let Some(notice) = &self.tuning.notice
-                && !self.has_resumed.swap(true, Ordering::Relaxed)
+            self.options.counters.update(|counts| counts.retries += 1);
+            if let Some(notice) = &self.options.on_notice
+                && !self.has_notified_resume.swap(true, Ordering::Relaxed)
             {
                 (notice.0)(&format!("{}; resuming the download where it stopped", chain(&part.cause)));
             }

@@ -18,7 +18,7 @@ use crate::store::operation::StoreOperation;
 use crate::store::options::{BandwidthSchedule, NoticeCallback, RateLimits, StoreOptions};
 use crate::store::random::Random;
 use crate::store::recording::RecordingStore;
-use crate::store::remote::attempts::wait;
+use crate::store::remote::attempts::backoff_delay;
 use crate::store::remote::{wrap, wrap_with};
 
 struct World {
@@ -81,13 +81,13 @@ fn a_permanent_error_fails_at_once() {
 
 #[test]
 fn attempts_and_time_are_bounded_and_the_last_error_is_what_is_told() {
-    let tuning = StoreOptions { attempts: 5, ..StoreOptions::default() };
+    let tuning = StoreOptions { attempts_max: 5, ..StoreOptions::default() };
     let World { client, record, counters, .. } = world_with(FaultPlan::new(1).from(0, Fault::Reset), tuning);
     assert!(matches!(client.stat(&key("a")), Err(StoreError::Io { .. })));
-    assert_eq!((record.operations().len(), counters.read().given_up), (5, 1));
+    assert_eq!((record.operations().len(), counters.read().abandoned_operations), (5, 1));
 
     let limit = Duration::from_secs(100);
-    let tuning = StoreOptions { attempts: u32::MAX, retry_deadline: limit, ..StoreOptions::default() };
+    let tuning = StoreOptions { attempts_max: u32::MAX, retry_deadline: limit, ..StoreOptions::default() };
     let World { client, clock, .. } = world_with(FaultPlan::new(1).from(0, Fault::Throttle), tuning);
     assert!(matches!(client.stat(&key("a")), Err(StoreError::Throttled { .. })));
     assert!(clock.now() <= limit && clock.now() > limit / 4, "{:?}", clock.now());
@@ -105,22 +105,22 @@ fn waits_double_within_their_bounds_with_full_jitter() {
         is_transient: true,
     };
     let (least, most) = (0, u64::MAX);
-    assert_eq!(wait(first, &reset, 1, least), Duration::ZERO);
+    assert_eq!(backoff_delay(first, &reset, 1, least), Duration::ZERO);
     for (made, bound) in [(1, 100), (2, 200), (3, 400), (8, 12_800), (9, 20_000), (4_000_000_000, 20_000)] {
-        let longest = wait(first, &reset, made, most).as_secs_f64() * 1000.0;
+        let longest = backoff_delay(first, &reset, made, most).as_secs_f64() * 1000.0;
         assert!((longest - f64::from(bound)).abs() < 1.0, "{made}: {longest}");
     }
     let throttled = |after| StoreError::Throttled {
         location: "s".into(),
         key: "k".into(),
         action: "read",
-        with_partial_body: after,
+        retry_after: after,
     };
     // Slower than other failures, never earlier than asked, and no longer than is sensible.
-    assert!(wait(first, &throttled(None), 1, most) > Duration::from_millis(999));
-    let asked = wait(first, &throttled(Some(Duration::from_secs(30))), 1, least);
+    assert!(backoff_delay(first, &throttled(None), 1, most) > Duration::from_millis(999));
+    let asked = backoff_delay(first, &throttled(Some(Duration::from_secs(30))), 1, least);
     assert_eq!(asked, Duration::from_secs(30));
-    let endless = wait(first, &throttled(Some(Duration::MAX)), 1, least);
+    let endless = backoff_delay(first, &throttled(Some(Duration::MAX)), 1, least);
     assert_eq!(endless, Duration::from_secs(120));
 }
 
@@ -233,7 +233,7 @@ fn people_are_told_what_is_waited_for_once() {
     let told: Arc<Mutex<Vec<String>>> = Arc::default();
     let heard = Arc::clone(&told);
     let notice = NoticeCallback(Arc::new(move |text| heard.lock().unwrap().push(text.to_owned())));
-    let tuning = StoreOptions { notice: Some(notice), ..StoreOptions::default() };
+    let tuning = StoreOptions { on_notice: Some(notice), ..StoreOptions::default() };
     let stalling = FaultyStore::new(Arc::new(MemoryStore::new()), FaultPlan::new(1).from(0, Fault::Stall));
     let client = Client::new(wrap(Arc::new(stalling), &tuning)).unwrap();
     let pending = [key("a"), key("b")].map(|key| client.create_in_background(key, body("x")));
@@ -252,7 +252,7 @@ fn a_store_that_goes_away_is_asked_on_and_people_are_told_what_for() {
     let told: Arc<Mutex<Vec<String>>> = Arc::default();
     let heard = Arc::clone(&told);
     let notice = NoticeCallback(Arc::new(move |text| heard.lock().unwrap().push(text.to_owned())));
-    let tuning = StoreOptions { notice: Some(notice), ..StoreOptions::default() };
+    let tuning = StoreOptions { on_notice: Some(notice), ..StoreOptions::default() };
     let away = (1..10).fold(FaultPlan::new(2), |plan, n| plan.nth(n, Fault::Fail));
     let World { client, clock, .. } = world_with(away, tuning);
     client.list("").unwrap();
@@ -264,12 +264,12 @@ fn a_store_that_goes_away_is_asked_on_and_people_are_told_what_for() {
 
 #[test]
 fn a_store_that_has_answered_gets_all_the_time_there_is_when_it_stalls() {
-    let tuning = StoreOptions { attempts: 3, ..StoreOptions::default() };
+    let tuning = StoreOptions { attempts_max: 3, ..StoreOptions::default() };
     let World { client, clock, counters, .. } = world_with(FaultPlan::new(1).from(1, Fault::Stall), tuning);
     client.list("").unwrap();
     assert!(client.stat(&key("a")).unwrap_err().is_transient());
-    assert_eq!(counters.read().timed_out, 3);
-    assert!(clock.now() >= StoreOptions::default().attempt_limit * 3, "{:?}", clock.now());
+    assert_eq!(counters.read().timeouts, 3);
+    assert!(clock.now() >= StoreOptions::default().attempt_timeout * 3, "{:?}", clock.now());
 }
 
 #[test]

@@ -14,8 +14,8 @@ use crate::store::vault::{
 };
 
 impl Vault for RemoteStore {
-    fn policy(&self) -> Option<LockPolicy> {
-        self.inner.vault()?.policy()
+    fn lock_policy(&self) -> Option<LockPolicy> {
+        self.inner.vault()?.lock_policy()
     }
 
     fn set_recorded_lock(&self, policy: LockPolicy) {
@@ -25,13 +25,13 @@ impl Vault for RemoteStore {
     }
 
     fn protection(&self) -> StoreFuture<'_, BucketProtection> {
-        let task = self.spec(StoreOperation::Stat, "the bucket", 0);
-        self.with_retries(task, no_bytes, || with_vault(&*self.inner, |vault| vault.protection()))
+        let spec = self.request_spec(StoreOperation::Stat, "the bucket", 0);
+        self.with_retries(spec, no_bytes, || with_vault(&*self.inner, |vault| vault.protection()))
     }
 
     fn versions<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectVersion>> {
-        let task = self.spec(StoreOperation::List, prefix, 0);
-        self.with_retries(task, no_bytes, move || with_vault(&*self.inner, |vault| vault.versions(prefix)))
+        let spec = self.request_spec(StoreOperation::List, prefix, 0);
+        self.with_retries(spec, no_bytes, move || with_vault(&*self.inner, |vault| vault.versions(prefix)))
     }
 
     fn get_version<'a>(
@@ -40,9 +40,10 @@ impl Vault for RemoteStore {
         id: &'a VersionId,
         max_bytes: u64,
     ) -> StoreFuture<'a, Bytes> {
-        let whole = move || with_vault(&*self.inner, |vault| vault.get_version(key, id, max_bytes));
-        let rest = move |range| with_vault(&*self.inner, |vault| vault.get_version_range(key, id, range));
-        self.read_whole(key, max_bytes, whole, rest)
+        let get_object = move || with_vault(&*self.inner, |vault| vault.get_version(key, id, max_bytes));
+        let get_range =
+            move |range| with_vault(&*self.inner, |vault| vault.get_version_range(key, id, range));
+        self.read_object(key, max_bytes, get_object, get_range)
     }
 
     fn get_version_range<'a>(
@@ -61,20 +62,20 @@ impl Vault for RemoteStore {
         key: &'a ObjectKey,
         id: Option<&'a VersionId>,
     ) -> StoreFuture<'a, Option<ObjectRetention>> {
-        let task = self.spec(StoreOperation::Stat, key, 0);
-        self.with_retries(task, no_bytes, move || with_vault(&*self.inner, |vault| vault.retention(key, id)))
+        let spec = self.request_spec(StoreOperation::Stat, key, 0);
+        self.with_retries(spec, no_bytes, move || with_vault(&*self.inner, |vault| vault.retention(key, id)))
     }
 
-    fn retain<'a>(&'a self, key: &'a ObjectKey, retention: ObjectRetention) -> StoreFuture<'a, ()> {
-        let task = self.spec(StoreOperation::Put, key, 0);
-        self.with_retries(task, no_bytes, move || {
-            with_vault(&*self.inner, |vault| vault.retain(key, retention))
+    fn set_retention<'a>(&'a self, key: &'a ObjectKey, retention: ObjectRetention) -> StoreFuture<'a, ()> {
+        let spec = self.request_spec(StoreOperation::Put, key, 0);
+        self.with_retries(spec, no_bytes, move || {
+            with_vault(&*self.inner, |vault| vault.set_retention(key, retention))
         })
     }
 
     fn delete_version<'a>(&'a self, key: &'a ObjectKey, id: &'a VersionId) -> StoreFuture<'a, ()> {
-        let task = self.spec(StoreOperation::Delete, key, 0);
-        self.with_retries(task, no_bytes, move || {
+        let spec = self.request_spec(StoreOperation::Delete, key, 0);
+        self.with_retries(spec, no_bytes, move || {
             with_vault(&*self.inner, |vault| vault.delete_version(key, id))
         })
     }
@@ -86,17 +87,17 @@ impl Vault for RemoteStore {
 
 impl ColdStorage for RemoteStore {
     fn may_be_cold(&self, key: &ObjectKey) -> bool {
-        self.inner.archive().is_some_and(|archive| archive.may_be_cold(key))
+        self.inner.cold_storage().is_some_and(|archive| archive.may_be_cold(key))
     }
 
     fn billing_terms(&self, key: &ObjectKey) -> Option<BillingTerms> {
-        self.inner.archive()?.billing_terms(key)
+        self.inner.cold_storage()?.billing_terms(key)
     }
 
     fn archive_status<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ArchiveStatus> {
-        match self.inner.archive() {
+        match self.inner.cold_storage() {
             Some(archive) => {
-                self.with_retries(self.spec(StoreOperation::Stat, key, 0), no_bytes, move || {
+                self.with_retries(self.request_spec(StoreOperation::Stat, key, 0), no_bytes, move || {
                     archive.archive_status(key)
                 })
             }
@@ -104,11 +105,11 @@ impl ColdStorage for RemoteStore {
         }
     }
 
-    fn warm_up<'a>(&'a self, key: &'a ObjectKey, how: WarmUpRequest) -> StoreFuture<'a, ()> {
-        match self.inner.archive() {
+    fn warm_up<'a>(&'a self, key: &'a ObjectKey, request: WarmUpRequest) -> StoreFuture<'a, ()> {
+        match self.inner.cold_storage() {
             Some(archive) => {
-                self.with_retries(self.spec(StoreOperation::Stat, key, 0), no_bytes, move || {
-                    archive.warm_up(key, how)
+                self.with_retries(self.request_spec(StoreOperation::Stat, key, 0), no_bytes, move || {
+                    archive.warm_up(key, request)
                 })
             }
             None => Box::pin(async { Ok(()) }),

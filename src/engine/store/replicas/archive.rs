@@ -18,29 +18,29 @@ impl ColdStorage for ReplicatedStore {
     fn may_be_cold(&self, key: &ObjectKey) -> bool {
         let is_surely_warm = |member: &Arc<Replica>| {
             let store = member.store();
-            store.is_some_and(|store| store.archive().is_some_and(|archive| !archive.may_be_cold(key)))
+            store.is_some_and(|store| store.cold_storage().is_some_and(|archive| !archive.may_be_cold(key)))
         };
-        !self.set().holders(key).any(is_surely_warm)
+        !self.replica_set().holders(key).any(is_surely_warm)
     }
 
     fn archive_status<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ArchiveStatus> {
-        Box::pin(async move { self.set().warmest_copy(key).await.map(|(_, warmth)| warmth) })
+        Box::pin(async move { self.replica_set().warmest_copy(key).await.map(|(_, warmth)| warmth) })
     }
 
     /// Asks one replica: the one that is already warming the object up, or else the first that has it.
-    fn warm_up<'a>(&'a self, key: &'a ObjectKey, how: WarmUpRequest) -> StoreFuture<'a, ()> {
+    fn warm_up<'a>(&'a self, key: &'a ObjectKey, warm_up_request: WarmUpRequest) -> StoreFuture<'a, ()> {
         Box::pin(async move {
-            let (member, warmth) = self.set().warmest_copy(key).await?;
-            if !matches!(warmth, ArchiveStatus::Cold(_)) {
+            let (member, status) = self.replica_set().warmest_copy(key).await?;
+            if !matches!(status, ArchiveStatus::Cold(_)) {
                 return Ok(());
             }
             let request = |store: Arc<dyn Store>| async move {
-                match store.archive() {
-                    Some(archive) => archive.warm_up(key, how).await,
+                match store.cold_storage() {
+                    Some(archive) => archive.warm_up(key, warm_up_request).await,
                     None => Ok(()),
                 }
             };
-            member.request(member.read_limit(0), None, request).await
+            member.request(member.read_timeout(0), None, request).await
         })
     }
 }
@@ -60,34 +60,34 @@ impl ReplicaSet {
         let mut best: Option<(&Replica, ArchiveStatus)> = None;
         let mut failure = None;
         for member in self.holders(key) {
-            let ask = |store: Arc<dyn Store>| async move {
-                match store.archive() {
+            let query_status = |store: Arc<dyn Store>| async move {
+                match store.cold_storage() {
                     Some(archive) => archive.archive_status(key).await,
                     None => store.stat(key).await.map(|_| ArchiveStatus::Warm),
                 }
             };
-            let warmth = match member.request(member.read_limit(0), None, ask).await {
+            let status = match member.request(member.read_timeout(0), None, query_status).await {
                 Ok(warmth) => warmth,
                 Err(error) => {
                     failure.get_or_insert(error);
                     continue;
                 }
             };
-            member.set_warm(key, warmth == ArchiveStatus::Warm);
-            if best.as_ref().is_none_or(|(_, best)| rank(warmth) < rank(*best)) {
-                best = Some((member, warmth));
+            member.set_warm(key, status == ArchiveStatus::Warm);
+            if best.as_ref().is_none_or(|(_, best)| rank(status) < rank(*best)) {
+                best = Some((member, status));
             }
-            if warmth == ArchiveStatus::Warm {
+            if status == ArchiveStatus::Warm {
                 break;
             }
         }
-        let nowhere = || StoreError::NotFound { location: self.location(), key: key.to_string() };
-        best.ok_or_else(|| failure.unwrap_or_else(nowhere))
+        let not_found = || StoreError::NotFound { location: self.location(), key: key.to_string() };
+        best.ok_or_else(|| failure.unwrap_or_else(not_found))
     }
 }
 
-fn rank(warmth: ArchiveStatus) -> u8 {
-    match warmth {
+fn rank(status: ArchiveStatus) -> u8 {
+    match status {
         ArchiveStatus::Warm => 0,
         ArchiveStatus::Warming(_) => 1,
         ArchiveStatus::Cold(_) => 2,

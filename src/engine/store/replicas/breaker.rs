@@ -12,11 +12,11 @@ use crate::store::random::{fraction, mix};
 /// Consecutive failures that open the breaker.
 const FAILURES_MAX: u32 = 3;
 /// How long the breaker stays open the first time.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
+const INITIAL_COOLDOWN: Duration = Duration::from_secs(1);
 /// Maximum time the breaker stays open, before jitter.
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+const COOLDOWN_MAX: Duration = Duration::from_secs(60);
 /// A trial without an outcome counts as failed after this time.
-const TRIAL_LIMIT: Duration = Duration::from_secs(120);
+const TRIAL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A breaker's state, which determines the requests it lets through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,24 +29,24 @@ pub(crate) enum BreakerState {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CircuitBreaker {
-    failures: u32,
+    consecutive_failures: u32,
     /// Failed trials since the breaker was last closed.
-    trials: u32,
-    until: Option<Duration>,
-    trial_since: Option<Duration>,
+    failed_trials: u32,
+    open_until: Option<Duration>,
+    trial_started_at: Option<Duration>,
     /// The breaker opened because of damaged data, so only a successful trial closes it.
     pub opened_by_damage: bool,
-    random: u64,
+    rng_state: u64,
 }
 
 impl CircuitBreaker {
     /// A closed breaker; `seed` drives the jitter of its pauses.
     pub(crate) fn new(seed: u64) -> Self {
-        Self { random: seed, ..Self::default() }
+        Self { rng_state: seed, ..Self::default() }
     }
 
     pub(crate) fn state(&self, now: Duration) -> BreakerState {
-        match self.until {
+        match self.open_until {
             None => BreakerState::Closed,
             Some(until) if now < until => BreakerState::Open,
             Some(_) => BreakerState::HalfOpen,
@@ -59,9 +59,10 @@ impl CircuitBreaker {
             BreakerState::Closed => true,
             BreakerState::Open => false,
             BreakerState::HalfOpen => {
-                let in_flight = self.trial_since.is_some_and(|since| now.saturating_sub(since) < TRIAL_LIMIT);
+                let in_flight =
+                    self.trial_started_at.is_some_and(|since| now.saturating_sub(since) < TRIAL_TIMEOUT);
                 if !in_flight {
-                    self.trial_since = Some(now);
+                    self.trial_started_at = Some(now);
                 }
                 !in_flight
             }
@@ -69,38 +70,40 @@ impl CircuitBreaker {
     }
 
     pub(crate) fn record_success(&mut self) {
-        if self.opened_by_damage && self.trial_since.is_none() {
-            self.failures = 0;
+        if self.opened_by_damage && self.trial_started_at.is_none() {
+            self.consecutive_failures = 0;
             return;
         }
         self.opened_by_damage = false;
-        (self.failures, self.trials, self.until, self.trial_since) = (0, 0, None, None);
+        (self.consecutive_failures, self.failed_trials, self.open_until, self.trial_started_at) =
+            (0, 0, None, None);
     }
 
     pub(crate) fn record_failure(&mut self, now: Duration) {
-        let was_trial = self.trial_since.take().is_some();
-        self.failures = self.failures.saturating_add(1);
-        self.opened_by_damage &= self.failures < FAILURES_MAX;
-        if was_trial || (self.until.is_none() && self.failures >= FAILURES_MAX) {
-            let doubled = FIRST_PAUSE.saturating_mul(1 << self.trials.min(6)).min(LONGEST_PAUSE);
-            self.trials = self.trials.saturating_add(1);
-            self.until = Some(now.saturating_add(self.jitter(doubled)));
+        let was_trial = self.trial_started_at.take().is_some();
+        self.consecutive_failures = self.consecutive_failures.saturating_add(1);
+        self.opened_by_damage &= self.consecutive_failures < FAILURES_MAX;
+        if was_trial || (self.open_until.is_none() && self.consecutive_failures >= FAILURES_MAX) {
+            let cooldown = INITIAL_COOLDOWN.saturating_mul(1 << self.failed_trials.min(6)).min(COOLDOWN_MAX);
+            self.failed_trials = self.failed_trials.saturating_add(1);
+            self.open_until = Some(now.saturating_add(self.jitter(cooldown)));
         }
     }
 
-    /// Records the `times`th damaged response. From the third on, the breaker opens even if requests succeed.
-    pub(crate) fn record_damage(&mut self, now: Duration, times: u32) {
-        if times >= FAILURES_MAX {
-            let doubled = FIRST_PAUSE.saturating_mul(1 << (times - FAILURES_MAX).min(6)).min(LONGEST_PAUSE);
-            (self.trial_since, self.opened_by_damage) = (None, true);
-            self.until = Some(now.saturating_add(self.jitter(doubled)));
+    /// Records the `damage_count`th damaged response. From the third on, the breaker opens even if requests succeed.
+    pub(crate) fn record_damage(&mut self, now: Duration, damage_count: u32) {
+        if damage_count >= FAILURES_MAX {
+            let cooldown =
+                INITIAL_COOLDOWN.saturating_mul(1 << (damage_count - FAILURES_MAX).min(6)).min(COOLDOWN_MAX);
+            (self.trial_started_at, self.opened_by_damage) = (None, true);
+            self.open_until = Some(now.saturating_add(self.jitter(cooldown)));
         }
     }
 
-    /// Adds jitter: scales `pause` by a random factor between 0.5 and 1.5.
-    fn jitter(&mut self, pause: Duration) -> Duration {
-        self.random = mix(self.random);
-        pause / 2 + pause.mul_f64(fraction(self.random))
+    /// Adds jitter: scales `cooldown` by a random factor between 0.5 and 1.5.
+    fn jitter(&mut self, cooldown: Duration) -> Duration {
+        self.rng_state = mix(self.rng_state);
+        cooldown / 2 + cooldown.mul_f64(fraction(self.rng_state))
     }
 }
 
@@ -149,14 +152,14 @@ mod tests {
             let mut now = at(0);
             (0..3).for_each(|_| breaker.record_failure(now));
             for _ in 0..12 {
-                let until = breaker.until.unwrap();
+                let until = breaker.open_until.unwrap();
                 pauses.push(until - now);
                 now = until;
                 assert!(breaker.allow_request(now));
                 breaker.record_failure(now);
             }
         }
-        assert!(pauses.iter().all(|pause| *pause <= LONGEST_PAUSE.mul_f64(1.5)));
+        assert!(pauses.iter().all(|pause| *pause <= COOLDOWN_MAX.mul_f64(1.5)));
         assert!(pauses[11] > at(30_000));
         assert_ne!(pauses[..12], pauses[12..]);
     }
@@ -167,10 +170,14 @@ mod tests {
         let mut pauses = Vec::new();
         for times in 1..=8 {
             breaker.record_damage(at(0), times);
-            let until = breaker.until.unwrap_or_default();
+            let until = breaker.open_until.unwrap_or_default();
             pauses.push(until);
             breaker.record_success();
-            assert_eq!(breaker.until.is_some(), times > 2, "an answer that was under way closes nothing");
+            assert_eq!(
+                breaker.open_until.is_some(),
+                times > 2,
+                "an answer that was under way closes nothing"
+            );
             assert!(breaker.allow_request(until));
             breaker.record_success();
             assert_eq!(breaker.state(until), BreakerState::Closed, "a trial does");
@@ -185,6 +192,6 @@ mod tests {
         (0..3).for_each(|_| breaker.record_failure(at(0)));
         assert!(breaker.allow_request(at(2_000)));
         assert!(!breaker.allow_request(at(60_000)));
-        assert!(breaker.allow_request(at(2_000) + TRIAL_LIMIT));
+        assert!(breaker.allow_request(at(2_000) + TRIAL_TIMEOUT));
     }
 }

@@ -26,10 +26,11 @@ use crate::store::replicas::compare::{Liveness, most_common};
 use crate::store::replicas::queue::MissedOperation;
 use crate::store::replicas::replica::is_definite_response;
 
-const PARALLEL: usize = 4;
+const COPY_CONCURRENCY: usize = 4;
 const FAILURES_MAX: usize = 20;
 /// The end of the message about copies that differ.
-pub const DEEP_SYNC_HINT: &str = "; `lifeboat replica sync --deep` uses a key to determine which copy is correct";
+pub const DEEP_SYNC_HINT: &str =
+    "; `lifeboat replica sync --deep` uses a key to determine which copy is correct";
 
 /// Uses spare copies to distinguish good copies from damaged ones without a decryption key.
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +38,7 @@ pub struct SpareRules {
     /// The name of an object's spare copy, if it has one.
     pub spare_of: fn(&ObjectKey) -> Option<ObjectKey>,
     /// Whether a body is confirmed, by itself or by one of these spare copies.
-    pub confirms: fn(&ObjectKey, &Bytes, &[Bytes]) -> bool,
+    pub is_confirmed: fn(&ObjectKey, &Bytes, &[Bytes]) -> bool,
 }
 
 /// The limits and progress monitor for one catch-up run.
@@ -45,12 +46,12 @@ pub struct SyncContext<'a> {
     pub spare_rules: SpareRules,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
-    pub until: Option<Instant>,
+    pub deadline: Option<Instant>,
 }
 
 impl SyncContext<'_> {
     fn should_stop(&self) -> bool {
-        self.interrupt.is_set() || self.until.is_some_and(|until| Instant::now() >= until)
+        self.interrupt.is_set() || self.deadline.is_some_and(|until| Instant::now() >= until)
     }
 }
 
@@ -66,9 +67,9 @@ pub struct SyncStats {
 }
 
 impl ReplicaSet {
-    /// Processes the queue of replica `at`.
-    pub(crate) async fn drain(self: &Arc<Self>, at: usize, context: &SyncContext<'_>) -> SyncStats {
-        let member = &self.members[at];
+    /// Processes the queue of replica `index`.
+    pub(crate) async fn drain_queue(self: &Arc<Self>, index: usize, context: &SyncContext<'_>) -> SyncStats {
+        let member = &self.members[index];
         let mut stats = SyncStats::default();
         if let Err(error) = member.queue.reload() {
             stats.failures.push(error.to_string());
@@ -76,7 +77,7 @@ impl ReplicaSet {
         if member.is_disk_mirror()
             && member.queue.entries().keys().any(|key| key.kind().properties().may_use_reserve)
         {
-            self.copy_before_deleting(at, context, &mut stats).await;
+            self.copy_before_deleting(index, context, &mut stats).await;
         }
         let entries = member.queue.entries();
         if member.store().is_none() || entries.is_empty() {
@@ -103,79 +104,80 @@ impl ReplicaSet {
                 }
             }
         }
-        self.copy_all(at, keys(MissedOperation::Put).collect(), context, &mut stats).await;
+        self.copy_all(index, keys(MissedOperation::Put).collect(), context, &mut stats).await;
         stats.remaining_objects = member.queue.len() as u64;
         stats
     }
 
-    /// Syncs the replicas `which` with the others. Objects in `also` are copied however few replicas hold
+    /// Syncs the replicas `indices` with the others. Objects in `forced_keys` are copied however few replicas hold
     /// them.
     pub async fn sync(
         self: &Arc<Self>,
-        which: &[usize],
-        also: &BTreeSet<String>,
+        indices: &[usize],
+        forced_keys: &BTreeSet<String>,
         context: &SyncContext<'_>,
     ) -> Vec<SyncStats> {
-        let mut done = Vec::new();
-        for at in which {
-            done.push(self.drain(*at, context).await);
+        let mut all_stats = Vec::new();
+        for index in indices {
+            all_stats.push(self.drain_queue(*index, context).await);
         }
         let inventory = self.collect_listings("").await;
-        for (stats, at) in done.iter_mut().zip(which) {
-            if let Err(error) = &inventory.listings[*at] {
+        for (stats, index) in all_stats.iter_mut().zip(indices) {
+            if let Err(error) = &inventory.listings[*index] {
                 stats.failures.push(chain(error));
                 continue;
             }
-            let (mut keys, mut unknown) = (Vec::new(), 0);
+            let (mut keys, mut unknown_count) = (Vec::new(), 0);
             for (key, holders) in &inventory.holders {
-                let usual = most_common(holders.iter().map(|(_, size)| *size));
-                let own = holders.iter().find(|(holder, _)| holder == at).map(|(_, size)| *size);
-                if own == usual {
+                let common_size = most_common(holders.iter().map(|(_, size)| *size));
+                let replica_size = holders.iter().find(|(holder, _)| holder == index).map(|(_, size)| *size);
+                if replica_size == common_size {
                     continue;
                 }
-                let is_wanted = also.contains(key.as_str());
-                match if is_wanted { Liveness::Live } else { inventory.classify(self, holders) } {
-                    Liveness::Live => keys.push((key.clone(), usual.unwrap_or(0))),
-                    Liveness::Unknown => unknown += 1,
+                let is_forced = forced_keys.contains(key.as_str());
+                match if is_forced { Liveness::Live } else { inventory.classify(self, holders) } {
+                    Liveness::Live => keys.push((key.clone(), common_size.unwrap_or(0))),
+                    Liveness::Unknown => unknown_count += 1,
                     Liveness::Extra => {}
                 }
             }
-            if unknown > 0 {
-                stats.remaining_objects += unknown;
+            if unknown_count > 0 {
+                stats.remaining_objects += unknown_count;
                 stats.failures.push(format!(
-                    "objects on too few replicas: {unknown}; they may have been deleted, and too few \
+                    "objects on too few replicas: {unknown_count}; they may have been deleted, and too few \
                      of the other replicas are reachable to confirm that"
                 ));
             }
             let bytes = keys.iter().map(|(_, size)| *size).fold(0, u64::saturating_add);
             context.monitor.event(MonitorEvent::Total { files: keys.len() as u64, bytes });
-            let (before, count) = (stats.copied_objects, keys.len() as u64);
-            self.copy_all(*at, keys.into_iter().map(|(key, _)| key).collect(), context, stats).await;
-            stats.remaining_objects += count.saturating_sub(stats.copied_objects - before);
+            let (copied_before, count) = (stats.copied_objects, keys.len() as u64);
+            self.copy_all(*index, keys.into_iter().map(|(key, _)| key).collect(), context, stats).await;
+            stats.remaining_objects += count.saturating_sub(stats.copied_objects - copied_before);
         }
-        done
+        all_stats
     }
 
     /// Copies `keys`, several at a time, but completes all objects of one rank before the next. After a
     /// failure, objects that may refer to the missing one are left for the next run.
     pub(super) async fn copy_all(
         self: &Arc<Self>,
-        at: usize,
+        index: usize,
         mut keys: Vec<ObjectKey>,
         context: &SyncContext<'_>,
         stats: &mut SyncStats,
     ) {
-        let member = &self.members[at];
+        let member = &self.members[index];
         keys.sort_by_key(rank);
-        let mut failed: Option<CopyOrder> = None;
-        for batch in keys.chunk_by(|one, next| rank(one) == rank(next)).flat_map(|same| same.chunks(PARALLEL))
+        let mut failed_rank: Option<CopyOrder> = None;
+        for batch in
+            keys.chunk_by(|one, next| rank(one) == rank(next)).flat_map(|same| same.chunks(COPY_CONCURRENCY))
         {
             if context.should_stop() {
                 return;
             }
             let rank = rank(&batch[0]);
             if rank != CopyOrder::Records
-                && failed.is_some_and(|failed| failed < rank && failed != CopyOrder::Records)
+                && failed_rank.is_some_and(|failed| failed < rank && failed != CopyOrder::Records)
             {
                 continue;
             }
@@ -183,17 +185,19 @@ impl ReplicaSet {
             for key in batch.iter().cloned() {
                 let (set, spare_rules) = (Arc::clone(self), context.spare_rules);
                 copying.spawn(async move {
-                    let copied = set.copy_to(at, &key, spare_rules).await;
+                    let copied = set.copy_to(index, &key, spare_rules).await;
                     (key, copied)
                 });
             }
             let mut is_down = false;
             while !copying.is_empty() {
-                let left = context
-                    .until
+                let time_left = context
+                    .deadline
                     .map_or(Duration::MAX, |until| until.saturating_duration_since(Instant::now()));
                 // When the time is up, the rest stays in the queue.
-                let Ok(Some(copied)) = tokio::time::timeout(left, copying.join_next()).await else { return };
+                let Ok(Some(copied)) = tokio::time::timeout(time_left, copying.join_next()).await else {
+                    return;
+                };
                 match copied {
                     // The replica refused the sidecar. Dequeue it, so that no backup waits for it.
                     Ok((key, Ok(_)))
@@ -209,14 +213,14 @@ impl ReplicaSet {
                         context.monitor.event(MonitorEvent::Advance { files: 1, bytes });
                     }
                     Ok((key, Err(error))) => {
-                        failed = failed.or((!is_damage(&error)).then_some(rank));
+                        failed_rank = failed_rank.or((!is_damage(&error)).then_some(rank));
                         is_down |= !member.is_participating();
                         if stats.failures.len() < FAILURES_MAX {
                             stats.failures.push(format!("{key}: {}", chain(&error)));
                         }
                     }
                     // The copy task died, so the object is still missing.
-                    Err(_) => failed = failed.or(Some(rank)),
+                    Err(_) => failed_rank = failed_rank.or(Some(rank)),
                 }
             }
             if is_down {
@@ -225,19 +229,19 @@ impl ReplicaSet {
         }
     }
 
-    /// Copies one object to replica `at`; returns the bytes copied and whether they were cross-checked.
+    /// Copies one object to replica `index`; returns the bytes copied and whether they were cross-checked.
     async fn copy_to(
         &self,
-        at: usize,
+        index: usize,
         key: &ObjectKey,
         spare_rules: SpareRules,
     ) -> Result<(u64, bool), StoreError> {
-        let member = &self.members[at];
-        let others = self.get_from_others(at, key).await?;
+        let member = &self.members[index];
+        let other_copies = self.get_from_others(index, key).await?;
         // Deleted in the meantime: there is nothing left to copy.
-        let Some(body) = others.first() else { return Ok((0, true)) };
-        if others.iter().all(|other| other == body) {
-            let is_compared = others.len() > 1 || self.is_confirmed(key, body, spare_rules).await?;
+        let Some(body) = other_copies.first() else { return Ok((0, true)) };
+        if other_copies.iter().all(|other| other == body) {
+            let is_compared = other_copies.len() > 1 || self.is_confirmed(key, body, spare_rules).await?;
             match member.write(key, body.clone(), false).await {
                 Ok(()) => return Ok((body.len() as u64, is_compared)),
                 // Either a delayed write has arrived, or the replica holds a different body.
@@ -248,14 +252,15 @@ impl ReplicaSet {
         let copies = self.readable_copies(key, limits::PACK_MAX_BYTES).await;
         // A majority may hold the same damage. It decides only where a wrong choice is harmless, or against a write
         // that is known to have failed. A queued contested key proves no failure: reads queue every outvoted copy.
-        let traits = key.kind().properties();
-        let is_voted =
-            traits.locking == LockCoverage::Never || !traits.is_contested && member.queue.contains(key);
-        let Some(correct) = self.choose_correct_copy(key, &copies, is_voted, spare_rules).await else {
+        let properties = key.kind().properties();
+        let may_use_majority = properties.locking == LockCoverage::Never
+            || !properties.is_contested && member.queue.contains(key);
+        let Some(correct) = self.choose_correct_copy(key, &copies, may_use_majority, spare_rules).await
+        else {
             if let Some(chosen) =
                 self.choose_correct_copy(key, &copies, member.queue.contains(key), spare_rules).await
             {
-                return self.apply_vote(at, key, copies[at].as_ref(), chosen).await;
+                return self.apply_vote(index, key, copies[index].as_ref(), chosen).await;
             }
             let why = format!("the copies differ, and none was changed{DEEP_SYNC_HINT}");
             return Err(self.quorum_error(key, "copy", why));
@@ -263,27 +268,30 @@ impl ReplicaSet {
         for (other, _) in self.members.iter().zip(&copies).filter(|(_, one)| one.as_ref() != Some(&correct)) {
             self.record_missed(other, key, MissedOperation::Put);
         }
-        if copies[at].as_ref() == Some(&correct) {
+        if copies[index].as_ref() == Some(&correct) {
             return Ok((0, true));
         }
         let bytes = correct.len() as u64;
-        self.replace(at, key, correct).await.map(|replaced| (if replaced { bytes } else { 0 }, true))
+        self.replace_copy(index, key, correct).await.map(|replaced| (if replaced { bytes } else { 0 }, true))
     }
 
-    /// Writes the body that won a vote to replica `at`. A different body there is kept: it may be the last intact copy.
+    /// Writes the body that won a vote to replica `index`. A different body there is kept: it may be the last intact copy.
     async fn apply_vote(
         &self,
-        at: usize,
+        index: usize,
         key: &ObjectKey,
-        held: Option<&Bytes>,
-        chosen: Bytes,
+        existing: Option<&Bytes>,
+        winner: Bytes,
     ) -> Result<(u64, bool), StoreError> {
-        let (member, bytes) = (&self.members[at], chosen.len() as u64);
-        if held.is_none() {
-            return member.write(key, chosen, false).await.map(|()| (bytes, true));
+        let (member, bytes) = (&self.members[index], winner.len() as u64);
+        if existing.is_none() {
+            return member.write(key, winner, false).await.map(|()| (bytes, true));
         }
-        if held != Some(&chosen) {
-            self.warn(format!("replica {} has a different copy of {key}, which was kept{DEEP_SYNC_HINT}", member.spec.name));
+        if existing != Some(&winner) {
+            self.warn(format!(
+                "replica {} has a different copy of {key}, which was kept{DEEP_SYNC_HINT}",
+                member.spec.name
+            ));
         }
         Ok((0, true))
     }
@@ -297,7 +305,7 @@ impl ReplicaSet {
         spare_rules: SpareRules,
     ) -> Result<bool, StoreError> {
         let spares = self.spares_of(key, spare_rules).await;
-        if (spare_rules.confirms)(key, body, &spares) {
+        if (spare_rules.is_confirmed)(key, body, &spares) {
             return Ok(true);
         }
         if spares.is_empty() {
@@ -318,50 +326,56 @@ impl ReplicaSet {
     }
 
     /// Picks the correct body from `copies` (in replica order), preferring those confirmed by a spare copy.
-    /// If the candidates differ, a majority decides only if they are confirmed or `is_voted` is set, because
+    /// If the candidates differ, a majority decides only if they are confirmed or `may_use_majority` is set, because
     /// damage may have been replicated.
     async fn choose_correct_copy(
         &self,
         key: &ObjectKey,
         copies: &[Option<Bytes>],
-        is_voted: bool,
+        may_use_majority: bool,
         spare_rules: SpareRules,
     ) -> Option<Bytes> {
         let spares = self.spares_of(key, spare_rules).await;
-        let all: Vec<&Bytes> = copies.iter().flatten().collect();
+        let bodies: Vec<&Bytes> = copies.iter().flatten().collect();
         let confirmed: Vec<&Bytes> =
-            all.iter().copied().filter(|copy| (spare_rules.confirms)(key, copy, &spares)).collect();
-        let (candidates, is_voted) = if confirmed.is_empty() { (all, is_voted) } else { (confirmed, true) };
+            bodies.iter().copied().filter(|copy| (spare_rules.is_confirmed)(key, copy, &spares)).collect();
+        let (candidates, may_use_majority) =
+            if confirmed.is_empty() { (bodies, may_use_majority) } else { (confirmed, true) };
         let first = candidates.first()?;
         if candidates.iter().all(|one| one == first) {
             return Some((*first).clone());
         }
-        let votes = |body: &Bytes| {
+        let vote_count = |body: &Bytes| {
             let pairs = self.members.iter().zip(copies);
             pairs.filter(|(one, copy)| one.is_required() && copy.as_ref() == Some(body)).count()
         };
-        candidates.into_iter().find(|body| is_voted && votes(body) >= self.majority()).cloned()
+        candidates.into_iter().find(|body| may_use_majority && vote_count(body) >= self.majority()).cloned()
     }
 
     /// Every replica's copy, if it can be read.
     async fn readable_copies(&self, key: &ObjectKey, max_bytes: u64) -> Vec<Option<Bytes>> {
         let mut copies = Vec::new();
-        for at in 0..self.members.len() {
-            copies.push(self.read_copy(at, key, max_bytes).await.ok());
+        for index in 0..self.members.len() {
+            copies.push(self.read_copy(index, key, max_bytes).await.ok());
         }
         copies
     }
 
     /// Reads the other replicas' copies until two match. For a contested key, reads all of them.
-    async fn get_from_others(&self, at: usize, key: &ObjectKey) -> Result<Vec<Bytes>, StoreError> {
-        let (mut found, mut failure) = (Vec::new(), None);
-        let mut others: Vec<usize> = (0..self.members.len()).filter(|other| *other != at).collect();
+    async fn get_from_others(
+        &self,
+        excluded_index: usize,
+        key: &ObjectKey,
+    ) -> Result<Vec<Bytes>, StoreError> {
+        let (mut copies, mut failure) = (Vec::new(), None);
+        let mut others: Vec<usize> =
+            (0..self.members.len()).filter(|other| *other != excluded_index).collect();
         others.sort_by_key(|other| self.members[*other].state() != BreakerState::Closed);
         for other in others {
             match self.read_copy(other, key, limits::PACK_MAX_BYTES).await {
                 Ok(body) => {
-                    let is_confirmed = found.contains(&body);
-                    found.push(body);
+                    let is_confirmed = copies.contains(&body);
+                    copies.push(body);
                     if is_confirmed && !key.is_contested() {
                         break;
                     }
@@ -370,7 +384,7 @@ impl ReplicaSet {
                 Err(error) => failure = Some(error),
             }
         }
-        failure.filter(|_| found.is_empty()).map_or(Ok(found), Err)
+        failure.filter(|_| copies.is_empty()).map_or(Ok(copies), Err)
     }
 }
 
@@ -385,5 +399,5 @@ fn is_damage(error: &StoreError) -> bool {
 }
 
 fn rank(key: &ObjectKey) -> CopyOrder {
-    key.kind().properties().rank
+    key.kind().properties().copy_order
 }

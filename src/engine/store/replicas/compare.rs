@@ -16,7 +16,7 @@ use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::replica::{ListResult, Replica};
 
 /// A replica holds a repository only if it has this object.
-const CONFIG: &str = ObjectKind::Config.prefix();
+const CONFIG_KEY: &str = ObjectKind::Config.prefix();
 
 /// How much a comparison reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +68,7 @@ pub struct ReplicaComparison {
 
 impl ReplicaComparison {
     /// The objects that are on too few replicas.
-    pub fn extra(&self) -> BTreeSet<String> {
+    pub fn extra_keys(&self) -> BTreeSet<String> {
         self.replicas.iter().flat_map(|one| &one.extra).cloned().collect()
     }
 
@@ -80,27 +80,29 @@ impl ReplicaComparison {
         optional: &BTreeSet<String>,
     ) {
         self.optional.clone_from(optional);
-        for one in self.replicas.iter_mut().filter(|one| one.is_reachable) {
-            let extra: BTreeSet<String> = one.extra.drain(..).collect();
-            one.missing.extend(needed - &extra);
-            one.garbage.extend(garbage & &extra);
-            one.extra.extend(&(&extra - needed) - garbage);
+        for replica in self.replicas.iter_mut().filter(|one| one.is_reachable) {
+            let extra: BTreeSet<String> = replica.extra.drain(..).collect();
+            replica.missing.extend(needed - &extra);
+            replica.garbage.extend(garbage & &extra);
+            replica.extra.extend(&(&extra - needed) - garbage);
         }
     }
 
     /// The extra objects that may have been either deleted or lost on the other replicas.
-    pub fn unclassified(&self) -> BTreeSet<String> {
-        &self.extra() - &self.optional
+    pub fn unclassified_keys(&self) -> BTreeSet<String> {
+        &self.extra_keys() - &self.optional
     }
 
     pub fn is_classified(&self) -> bool {
-        self.unclassified().is_empty()
+        self.unclassified_keys().is_empty()
     }
 
     /// Whether every replica has the whole repository. Leftovers of deletions do no harm.
     pub fn is_in_sync(&self) -> bool {
-        let same = |one: &ReplicaDiff| one.is_reachable && one.missing.is_empty() && !one.is_damaged();
-        self.replicas.iter().all(same)
+        let is_synced = |replica: &ReplicaDiff| {
+            replica.is_reachable && replica.missing.is_empty() && !replica.is_damaged()
+        };
+        self.replicas.iter().all(is_synced)
     }
 }
 
@@ -117,9 +119,9 @@ pub(super) struct ReplicaListings {
     /// The replicas that have each object, and its size there.
     pub holders: BTreeMap<ObjectKey, Vec<(usize, u64)>>,
     /// Required replicas that hold no repository yet.
-    empty: usize,
+    empty_count: usize,
     /// Required replicas that could not be listed, and may hold anything.
-    unreachable: usize,
+    unreachable_count: usize,
 }
 
 /// Whether an object that some replicas have belongs to the repository.
@@ -136,10 +138,10 @@ pub(super) enum Liveness {
 impl ReplicaListings {
     /// Classifies an object by the replicas that hold it.
     pub(crate) fn classify(&self, set: &ReplicaSet, holders: &[(usize, u64)]) -> Liveness {
-        let required = holders.iter().filter(|(at, _)| set.members[*at].is_required()).count();
-        if set.is_live(required, self.empty) {
+        let required_holders = holders.iter().filter(|(at, _)| set.members[*at].is_required()).count();
+        if set.is_live(required_holders, self.empty_count) {
             Liveness::Live
-        } else if set.is_live(required + self.unreachable, self.empty) {
+        } else if set.is_live(required_holders + self.unreachable_count, self.empty_count) {
             Liveness::Unknown
         } else {
             Liveness::Extra
@@ -154,35 +156,35 @@ impl ReplicaSet {
 
     /// Like [`Self::collect_listings`], but lists only the selected replicas.
     pub(super) async fn collect_listings_from(&self, prefix: &str, selected: &[bool]) -> ReplicaListings {
-        let answers = self.list_all(prefix, selected, usize::MAX).await;
+        let responses = self.list_selected(prefix, selected, usize::MAX).await;
         let or_excluded = |(answer, member): (Option<ListResult>, &Arc<Replica>)| {
             answer.unwrap_or_else(|| Err(member.excluded_error()))
         };
-        let listings: Vec<ListResult> = answers.into_iter().zip(&self.members).map(or_excluded).collect();
+        let listings: Vec<ListResult> = responses.into_iter().zip(&self.members).map(or_excluded).collect();
         let mut holders: BTreeMap<ObjectKey, Vec<(usize, u64)>> = BTreeMap::new();
-        let (mut empty, mut unreachable) = (0, 0);
-        for ((at, member), listing) in self.members.iter().enumerate().zip(&listings) {
-            let Ok(listed) = listing else {
-                unreachable += usize::from(member.is_required());
+        let (mut empty_count, mut unreachable_count) = (0, 0);
+        for ((index, member), listing) in self.members.iter().enumerate().zip(&listings) {
+            let Ok(objects) = listing else {
+                unreachable_count += usize::from(member.is_required());
                 continue;
             };
-            let has_config = listed.iter().any(|meta| meta.key.as_str() == CONFIG);
-            empty += usize::from(prefix.is_empty() && member.is_required() && !has_config);
-            for meta in listed.iter().filter(|meta| !member.queue.has_pending_delete(&meta.key)) {
-                holders.entry(meta.key.clone()).or_default().push((at, meta.size));
+            let has_config = objects.iter().any(|meta| meta.key.as_str() == CONFIG_KEY);
+            empty_count += usize::from(prefix.is_empty() && member.is_required() && !has_config);
+            for meta in objects.iter().filter(|meta| !member.queue.has_pending_delete(&meta.key)) {
+                holders.entry(meta.key.clone()).or_default().push((index, meta.size));
             }
         }
-        ReplicaListings { listings, holders, empty, unreachable }
+        ReplicaListings { listings, holders, empty_count, unreachable_count }
     }
 
     /// Counts snapshots held by fewer required replicas than the write quorum.
     pub(crate) async fn count_under_replicated(&self) {
         let inventory = self.collect_listings(ObjectKind::Snapshot.prefix()).await;
         let is_under_replicated = |holders: &&Vec<(usize, u64)>| {
-            holders.iter().filter(|(at, _)| self.members[*at].is_required()).count() < self.quorum()
+            holders.iter().filter(|(at, _)| self.members[*at].is_required()).count() < self.write_quorum()
         };
         let count = inventory.holders.values().filter(is_under_replicated).count() as u64;
-        self.under_replicated.store(count, Ordering::Relaxed);
+        self.under_replicated_snapshots.store(count, Ordering::Relaxed);
     }
 
     /// Compares listings and sizes, and the BLAKE3 hashes of the copies that `depth` includes.
@@ -193,39 +195,41 @@ impl ReplicaSet {
         interrupt: &Interrupt,
     ) -> ReplicaComparison {
         let inventory = self.collect_listings("").await;
-        let mut compared =
+        let mut comparison =
             ReplicaComparison { is_deep: depth == CompareDepth::Contents, ..ReplicaComparison::default() };
         for (member, listing) in self.members.iter().zip(&inventory.listings) {
-            let mut one = ReplicaDiff { name: member.spec.name.clone(), ..ReplicaDiff::default() };
+            let mut diff = ReplicaDiff { name: member.spec.name.clone(), ..ReplicaDiff::default() };
             match listing {
                 Ok(listed) => {
-                    one.is_reachable = true;
-                    one.objects = listed.len() as u64;
-                    one.bytes = listed.iter().map(|meta| meta.size).fold(0, u64::saturating_add);
+                    diff.is_reachable = true;
+                    diff.objects = listed.len() as u64;
+                    diff.bytes = listed.iter().map(|meta| meta.size).fold(0, u64::saturating_add);
                 }
-                Err(error) => one.error = Some(member.last_error().unwrap_or_else(|| chain(error))),
+                Err(error) => diff.error = Some(member.last_error().unwrap_or_else(|| chain(error))),
             }
-            compared.replicas.push(one);
+            comparison.replicas.push(diff);
         }
         let mut live: BTreeMap<&ObjectKey, &Vec<(usize, u64)>> = BTreeMap::new();
         for (key, holders) in &inventory.holders {
             let liveness = inventory.classify(self, holders);
             if liveness == Liveness::Extra {
-                holders.iter().for_each(|(at, _)| compared.replicas[*at].extra.push(key.to_string()));
+                holders.iter().for_each(|(at, _)| comparison.replicas[*at].extra.push(key.to_string()));
                 continue;
             }
-            let usual = most_common(holders.iter().map(|(_, size)| *size));
-            compared.objects += 1;
-            compared.bytes = compared.bytes.saturating_add(usual.unwrap_or(0));
+            let common_size = most_common(holders.iter().map(|(_, size)| *size));
+            comparison.objects += 1;
+            comparison.bytes = comparison.bytes.saturating_add(common_size.unwrap_or(0));
             if liveness == Liveness::Unknown {
-                holders.iter().for_each(|(at, _)| compared.replicas[*at].unjudged.push(key.to_string()));
+                holders.iter().for_each(|(at, _)| comparison.replicas[*at].unjudged.push(key.to_string()));
                 continue;
             }
             live.insert(key, holders);
-            for (at, one) in compared.replicas.iter_mut().enumerate().filter(|(_, one)| one.is_reachable) {
-                match holders.iter().find(|(holder, _)| *holder == at) {
-                    None => one.missing.push(key.to_string()),
-                    Some((_, size)) if Some(*size) != usual => one.different.push(key.to_string()),
+            for (index, diff) in
+                comparison.replicas.iter_mut().enumerate().filter(|(_, one)| one.is_reachable)
+            {
+                match holders.iter().find(|(holder, _)| *holder == index) {
+                    None => diff.missing.push(key.to_string()),
+                    Some((_, size)) if Some(*size) != common_size => diff.different.push(key.to_string()),
                     Some(_) => {}
                 }
             }
@@ -234,15 +238,15 @@ impl ReplicaSet {
             live.retain(|key, _| !key.kind().properties().is_bulk);
         }
         if depth != CompareDepth::Listings {
-            self.compare_contents(&live, &mut compared, monitor, interrupt).await;
+            self.compare_contents(&live, &mut comparison, monitor, interrupt).await;
         }
-        compared
+        comparison
     }
 
     async fn compare_contents(
         &self,
         live: &BTreeMap<&ObjectKey, &Vec<(usize, u64)>>,
-        compared: &mut ReplicaComparison,
+        comparison: &mut ReplicaComparison,
         monitor: &dyn Monitor,
         interrupt: &Interrupt,
     ) {
@@ -253,28 +257,28 @@ impl ReplicaSet {
                 return;
             }
             let mut hashes = Vec::new();
-            for (at, _) in *holders {
-                match self.read_copy(*at, key, limits::PACK_MAX_BYTES).await {
-                    Ok(body) => hashes.push((*at, *blake3::hash(&body).as_bytes())),
-                    Err(StoreError::Cold { .. }) => compared.replicas[*at].cold += 1,
+            for (index, _) in *holders {
+                match self.read_copy(*index, key, limits::PACK_MAX_BYTES).await {
+                    Ok(body) => hashes.push((*index, *blake3::hash(&body).as_bytes())),
+                    Err(StoreError::Cold { .. }) => comparison.replicas[*index].cold += 1,
                     Err(error)
                         if error.affects_one_object() && !matches!(error, StoreError::Denied { .. }) =>
                     {
-                        compared.replicas[*at].unreadable.push(key.to_string());
+                        comparison.replicas[*index].unreadable.push(key.to_string());
                     }
                     // A copy that cannot be reached is not known to be wrong.
                     Err(error) => {
-                        compared.replicas[*at].is_reachable = false;
-                        compared.replicas[*at].error = Some(chain(&error));
+                        comparison.replicas[*index].is_reachable = false;
+                        comparison.replicas[*index].error = Some(chain(&error));
                     }
                 }
             }
-            let usual = most_common(hashes.iter().map(|(_, hash)| *hash));
+            let common_hash = most_common(hashes.iter().map(|(_, hash)| *hash));
             let is_tie = hashes.len() == 2 && hashes[0].1 != hashes[1].1;
-            for (at, hash) in &hashes {
+            for (index, hash) in &hashes {
                 // If two copies differ, nothing here says which is right, so both are reported.
-                if is_tie || Some(*hash) != usual {
-                    compared.replicas[*at].different.push(key.to_string());
+                if is_tie || Some(*hash) != common_hash {
+                    comparison.replicas[*index].different.push(key.to_string());
                 }
             }
             monitor.event(MonitorEvent::Advance {
@@ -282,9 +286,9 @@ impl ReplicaSet {
                 bytes: holders.first().map_or(0, |(_, size)| *size),
             });
         }
-        for one in &mut compared.replicas {
-            let once: BTreeSet<String> = std::mem::take(&mut one.different).into_iter().collect();
-            one.different = once.into_iter().collect();
+        for diff in &mut comparison.replicas {
+            let unique_keys: BTreeSet<String> = std::mem::take(&mut diff.different).into_iter().collect();
+            diff.different = unique_keys.into_iter().collect();
         }
     }
 }

@@ -30,54 +30,56 @@ impl Replica {
 }
 
 impl ReplicaSet {
-    /// Copies missing objects to each `wanted` disk, and records how many are still missing. Returns the objects on
+    /// Copies missing objects to each `should_sync` disk, and records how many are still missing. Returns the objects on
     /// those disks that no required replica has.
     pub(crate) async fn sync_disks(
         self: &Arc<Self>,
-        wanted: fn(&Replica) -> bool,
+        should_sync: fn(&Replica) -> bool,
         context: &SyncContext<'_>,
     ) -> BTreeSet<String> {
         let is_disk = |at: &usize| self.members[*at].is_disk() && self.members[*at].store().is_some();
         let disks: Vec<usize> =
-            (0..self.members.len()).filter(is_disk).filter(|at| wanted(&self.members[*at])).collect();
+            (0..self.members.len()).filter(is_disk).filter(|at| should_sync(&self.members[*at])).collect();
         // A sole required replica is complete by definition.
-        if disks.iter().all(|at| self.members[*at].is_required() && self.required().count() == 1) {
+        if disks.iter().all(|at| self.members[*at].is_required() && self.required_members().count() == 1) {
             return BTreeSet::new();
         }
         let mut inventory = self.list_healthy().await;
         self.exclude_too_small(&inventory);
-        for at in disks.iter().copied().filter(|at| self.members[*at].store().is_some()) {
-            let (member, mut missing) = (&self.members[at], self.missing_keys(&inventory, at));
+        for index in disks.iter().copied().filter(|at| self.members[*at].store().is_some()) {
+            let (member, mut missing) = (&self.members[index], self.missing_keys(&inventory, index));
             if !missing.is_empty() && member.state() == BreakerState::Closed {
                 // A full disk has failed in this run, so the deletions that would make room are still queued.
-                if member.is_disk_mirror() && self.drain(at, context).await.copied_objects > 0 {
+                if member.is_disk_mirror() && self.drain_queue(index, context).await.copied_objects > 0 {
                     inventory = self.list_healthy().await;
-                    if inventory.listings[at].is_ok() {
-                        missing = self.missing_keys(&inventory, at);
+                    if inventory.listings[index].is_ok() {
+                        missing = self.missing_keys(&inventory, index);
                     }
                 }
-                self.copy_all(at, missing.iter().cloned().collect(), context, &mut SyncStats::default())
+                self.copy_all(index, missing.iter().cloned().collect(), context, &mut SyncStats::default())
                     .await;
                 // Objects that are missing only in this second listing are being written by another host.
                 inventory = self.list_healthy().await;
-                if inventory.listings[at].is_ok() {
-                    missing = &missing & &self.missing_keys(&inventory, at);
+                if inventory.listings[index].is_ok() {
+                    missing = &missing & &self.missing_keys(&inventory, index);
                 }
             }
             member
-                .lacks_data
+                .is_missing_data
                 .store(missing.iter().any(|key| key.kind().properties().is_data), Ordering::Relaxed);
             missing.retain(|key| {
-                key.kind().properties().rank != CopyOrder::Sidecar && !member.queue.contains(key)
+                key.kind().properties().copy_order != CopyOrder::Sidecar && !member.queue.contains(key)
             });
-            let is_unlisted = inventory.listings[at].is_err() && member.queue.is_empty();
-            member.unqueued_missing.store(missing.len() as u64 + u64::from(is_unlisted), Ordering::Relaxed);
+            let has_listing_failed = inventory.listings[index].is_err() && member.queue.is_empty();
+            member
+                .unqueued_missing_count
+                .store(missing.len() as u64 + u64::from(has_listing_failed), Ordering::Relaxed);
         }
         let is_left_over = |holders: &[(usize, u64)]| {
             holders.iter().all(|(at, _)| !self.members[*at].is_required())
                 && holders.iter().any(|(at, _)| disks.contains(at))
         };
-        let sees_all = self
+        let are_required_listed = self
             .members
             .iter()
             .zip(&inventory.listings)
@@ -85,24 +87,25 @@ impl ReplicaSet {
         inventory
             .holders
             .iter()
-            .filter(|(_, holders)| sees_all && is_left_over(holders))
+            .filter(|(_, holders)| are_required_listed && is_left_over(holders))
             .map(|(key, _)| key.to_string())
             .collect()
     }
 
-    /// Copies new data to the mirror `at` before old data is deleted there, as far as it has room for both.
+    /// Copies new data to the mirror `index` before old data is deleted there, as far as it has room for both.
     pub(super) async fn copy_before_deleting(
         self: &Arc<Self>,
-        at: usize,
+        index: usize,
         context: &SyncContext<'_>,
         stats: &mut SyncStats,
     ) {
-        let (inventory, failures) = (self.list_healthy().await, stats.failures.len());
+        let (inventory, failures_before) = (self.list_healthy().await, stats.failures.len());
         self.exclude_too_small(&inventory);
-        if self.members[at].store().is_some() {
-            self.copy_all(at, self.missing_keys(&inventory, at).into_iter().collect(), context, stats).await;
+        if self.members[index].store().is_some() {
+            self.copy_all(index, self.missing_keys(&inventory, index).into_iter().collect(), context, stats)
+                .await;
             // They are tried again after the deletions.
-            stats.failures.truncate(failures);
+            stats.failures.truncate(failures_before);
         }
     }
 
@@ -122,7 +125,7 @@ impl ReplicaSet {
             self.members.iter().zip(&inventory.listings).filter(|(one, _)| !one.is_required())
         {
             let free = directory_of(&member.spec.url).and_then(|dir| space::free(&dir).ok());
-            let (Ok(held), Some(free)) = (listing, free.filter(|free| free.total_bytes > 0)) else {
+            let (Ok(objects), Some(free)) = (listing, free.filter(|free| free.total_bytes > 0)) else {
                 continue;
             };
             let live = inventory
@@ -130,11 +133,12 @@ impl ReplicaSet {
                 .values()
                 .filter(|holders| inventory.classify(self, holders) == Liveness::Live);
             let needed_bytes = live.map(|holders| holders[0].1).fold(0, u64::saturating_add);
-            let room_bytes = held.iter().map(|meta| meta.size).fold(free.bytes, u64::saturating_add);
-            if needed_bytes > room_bytes {
-                let mebibytes = (needed_bytes - room_bytes).div_ceil(1 << 20);
+            let available_bytes =
+                objects.iter().map(|meta| meta.size).fold(free.free_bytes, u64::saturating_add);
+            if needed_bytes > available_bytes {
+                let shortfall_mib = (needed_bytes - available_bytes).div_ceil(1 << 20);
                 member.exclude(format!(
-                    "no space left: the mirror needs {mebibytes} MiB more, and keeps its older snapshots until you run \
+                    "no space left: the mirror needs {shortfall_mib} MiB more, and keeps its older snapshots until you run \
                      `forget --prune` or use a larger disk"
                 ));
             }
@@ -151,14 +155,14 @@ impl ReplicaSet {
         self.collect_listings_from("", &selected.collect::<Vec<_>>()).await
     }
 
-    fn missing_keys(&self, inventory: &ReplicaListings, at: usize) -> BTreeSet<ObjectKey> {
-        let is_lacking = |(key, holders): &(&ObjectKey, &Vec<(usize, u64)>)| {
-            inventory.listings[at].is_ok()
+    fn missing_keys(&self, inventory: &ReplicaListings, index: usize) -> BTreeSet<ObjectKey> {
+        let is_missing = |(key, holders): &(&ObjectKey, &Vec<(usize, u64)>)| {
+            inventory.listings[index].is_ok()
                 && !key.kind().properties().is_temporary
                 && key.kind() != ObjectKind::Foreign
-                && holders.iter().all(|(holder, _)| *holder != at)
+                && holders.iter().all(|(holder, _)| *holder != index)
                 && inventory.classify(self, holders) == Liveness::Live
         };
-        inventory.holders.iter().filter(is_lacking).map(|(key, _)| key.clone()).collect()
+        inventory.holders.iter().filter(is_missing).map(|(key, _)| key.clone()).collect()
     }
 }

@@ -10,24 +10,24 @@ const GRACE_FACTOR: u32 = 4;
 /// Passes each replica's index and result to a callback, which returns true once it has enough. The others then get
 /// four times the elapsed time, but at least the minimum grace period, before they are abandoned.
 pub(super) async fn gather<T: Send + 'static>(
-    mut work: JoinSet<(usize, T)>,
+    mut tasks: JoinSet<(usize, T)>,
     min_grace: Duration,
     mut on_result: impl FnMut(usize, T) -> bool,
 ) {
-    let began = Instant::now();
+    let started_at = Instant::now();
     let mut deadline: Option<Instant> = None;
     loop {
         let joined = match deadline {
-            None => work.join_next().await,
+            None => tasks.join_next().await,
             Some(deadline) => {
-                let left = deadline.saturating_duration_since(Instant::now());
-                tokio::time::timeout(left, work.join_next()).await.unwrap_or(None)
+                let time_left = deadline.saturating_duration_since(Instant::now());
+                tokio::time::timeout(time_left, tasks.join_next()).await.unwrap_or(None)
             }
         };
         let Some(joined) = joined else { return };
         let is_enough = joined.is_ok_and(|(at, result)| on_result(at, result));
         if is_enough && deadline.is_none() {
-            deadline = Some(Instant::now() + (began.elapsed() * GRACE_FACTOR).max(min_grace));
+            deadline = Some(Instant::now() + (started_at.elapsed() * GRACE_FACTOR).max(min_grace));
         }
     }
 }

@@ -28,49 +28,55 @@ pub(crate) struct IdentityObject {
     pub key: ObjectKey,
     pub max_bytes: u64,
     /// The repository that a copy belongs to; `None` if it is damaged.
-    pub identity: fn(&Bytes) -> Option<String>,
+    pub parse_id: fn(&Bytes) -> Option<String>,
 }
 
 impl ReplicaSet {
-    /// Reads `token` from every replica. Excludes those that do not respond, hold another repository, or are empty and
+    /// Reads `identity_object` from every replica. Excludes those that do not respond, hold another repository, or are empty and
     /// not explicitly allowed to be. Returns the included replicas whose repository is unverified, and the id of the
     /// repository that most hold.
     pub(crate) async fn handshake(
         &self,
-        token: &IdentityObject,
+        identity_object: &IdentityObject,
         allowed_empty: &[String],
     ) -> (Vec<Arc<Replica>>, Option<String>) {
-        let mut asked = JoinSet::new();
-        for (at, member) in self.members.iter().enumerate().filter(|(_, member)| member.store().is_some()) {
-            let (member, key, max_bytes) = (Arc::clone(member), token.key.clone(), token.max_bytes);
-            asked.spawn(async move { (at, member.get(&key, max_bytes, member.read_limit(max_bytes)).await) });
+        let mut requests = JoinSet::new();
+        for (index, member) in self.members.iter().enumerate().filter(|(_, member)| member.store().is_some())
+        {
+            let (member, key, max_bytes) =
+                (Arc::clone(member), identity_object.key.clone(), identity_object.max_bytes);
+            requests.spawn(async move {
+                (index, member.get(&key, max_bytes, member.read_timeout(max_bytes)).await)
+            });
         }
-        let mut answers: Vec<Option<Result<Bytes, StoreError>>> = self.members.iter().map(|_| None).collect();
-        gather(asked, GRACE, |at, answer| {
-            let is_good = answer.as_ref().is_ok_and(|body| (token.identity)(body).is_some());
-            answers[at] = Some(answer);
-            is_good
+        let mut responses: Vec<Option<Result<Bytes, StoreError>>> =
+            self.members.iter().map(|_| None).collect();
+        gather(requests, GRACE, |at, answer| {
+            let is_valid = answer.as_ref().is_ok_and(|body| (identity_object.parse_id)(body).is_some());
+            responses[at] = Some(answer);
+            is_valid
         })
         .await;
-        let found: Vec<Option<String>> = answers
+        let repository_ids: Vec<Option<String>> = responses
             .iter()
-            .map(|answer| answer.as_ref().and_then(|body| (token.identity)(body.as_ref().ok()?)))
+            .map(|answer| answer.as_ref().and_then(|body| (identity_object.parse_id)(body.as_ref().ok()?)))
             .collect();
-        let count = |id: &String| found.iter().flatten().filter(|other| *other == id).count();
+        let count = |id: &String| repository_ids.iter().flatten().filter(|other| *other == id).count();
         // In a tie, the first replica in the configured order wins.
-        let Some(usual) = found.iter().flatten().rev().max_by_key(|id| count(id)).cloned() else {
-            let has_answered = |answer: &Option<Result<Bytes, StoreError>>| {
-                answer.as_ref().is_some_and(|answer| answer.as_ref().err().is_none_or(is_definite_response))
+        let Some(majority_id) = repository_ids.iter().flatten().rev().max_by_key(|id| count(id)).cloned()
+        else {
+            let has_responded = |response: &Option<Result<Bytes, StoreError>>| {
+                response.as_ref().is_some_and(|answer| answer.as_ref().err().is_none_or(is_definite_response))
             };
-            let answered = self.members.iter().zip(&answers).filter(|(_, answer)| has_answered(answer));
-            return (answered.map(|(member, _)| Arc::clone(member)).collect(), None);
+            let responders = self.members.iter().zip(&responses).filter(|(_, answer)| has_responded(answer));
+            return (responders.map(|(member, _)| Arc::clone(member)).collect(), None);
         };
         let mut unverified = Vec::new();
-        for ((member, answer), id) in self.members.iter().zip(answers).zip(found) {
-            match (answer, id) {
+        for ((member, response), id) in self.members.iter().zip(responses).zip(repository_ids) {
+            match (response, id) {
                 // A damaged copy is repaired by its reader.
                 (Some(Ok(_)), None) => unverified.push(Arc::clone(member)),
-                (Some(Ok(_)), Some(id)) if id == usual => {}
+                (Some(Ok(_)), Some(id)) if id == majority_id => {}
                 (Some(Ok(_)), Some(id)) => member.exclude(format!("it contains another repository, {id}")),
                 (Some(Err(StoreError::NotFound { .. })), _) if allowed_empty.contains(&member.spec.name) => {
                     unverified.push(Arc::clone(member))
@@ -83,12 +89,17 @@ impl ReplicaSet {
                     if let Some(store) = member.store() {
                         member.exclude("it has not responded yet".into());
                         member.is_awaited.store(true, Ordering::SeqCst);
-                        tokio::spawn(await_answer(Arc::clone(member), store, token.clone(), usual.clone()));
+                        tokio::spawn(readmit_on_response(
+                            Arc::clone(member),
+                            store,
+                            identity_object.clone(),
+                            majority_id.clone(),
+                        ));
                     }
                 }
             }
         }
-        (unverified, Some(usual))
+        (unverified, Some(majority_id))
     }
 
     /// Excludes each replica that has missed writes and no longer responds, unless the quorum needs it. A listing would
@@ -97,24 +108,24 @@ impl ReplicaSet {
     pub(crate) async fn exclude_unresponsive(&self) {
         let Ok(key) = ObjectKey::new(ObjectKind::Config.prefix()) else { return };
         for member in self.members.iter().filter(|one| !one.is_disk() && !one.queue.is_empty()) {
-            let is_needed = member.is_required() && self.count_available() <= self.quorum();
+            let is_needed = member.is_required() && self.count_available() <= self.write_quorum();
             let Some(store) = member.store().filter(|_| !is_needed) else { continue };
-            let limit = member.read_limit(0) / 2;
-            if tokio::time::timeout(limit, store.stat(&key)).await.is_err() {
-                member.exclude(timeout_message(limit));
+            let timeout = member.read_timeout(0) / 2;
+            if tokio::time::timeout(timeout, store.stat(&key)).await.is_err() {
+                member.exclude(timeout_message(timeout));
             }
         }
     }
 
     /// How many required replicas are not excluded.
     fn count_available(&self) -> usize {
-        self.required().filter(|member| member.store().is_some()).count()
+        self.required_members().filter(|member| member.store().is_some()).count()
     }
 
     /// Waits for replicas that have not responded yet, until `count` required ones have.
     pub(super) async fn await_replicas(&self, count: usize) {
         let is_awaited = |member: &Arc<Replica>| member.is_awaited.load(Ordering::SeqCst);
-        while self.count_available() < count && self.required().any(is_awaited) {
+        while self.count_available() < count && self.required_members().any(is_awaited) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
@@ -125,24 +136,26 @@ pub(crate) fn no_repository_message(name: &str) -> String {
     format!("it contains no repository; mount it, or populate it with `lifeboat replica sync {name}`")
 }
 
-fn timeout_message(limit: Duration) -> String {
-    format!("it did not respond within {} s", limit.as_secs())
+fn timeout_message(timeout: Duration) -> String {
+    format!("it did not respond within {} s", timeout.as_secs())
 }
 
-/// Readmits a slow replica once it has shown that it holds the repository `usual`.
-async fn await_answer(
+/// Readmits a slow replica once it has shown that it holds the repository `expected_id`.
+async fn readmit_on_response(
     member: Arc<Replica>,
     store: Arc<dyn crate::store::Store>,
-    token: IdentityObject,
-    usual: String,
+    identity_object: IdentityObject,
+    expected_id: String,
 ) {
-    let limit = member.read_limit(0);
-    let asked = tokio::time::timeout(limit, store.get_bounded(&token.key, token.max_bytes)).await;
-    match asked {
-        Ok(Ok(body)) if (token.identity)(&body) == Some(usual) => member.include(store),
+    let timeout = member.read_timeout(0);
+    let response =
+        tokio::time::timeout(timeout, store.get_bounded(&identity_object.key, identity_object.max_bytes))
+            .await;
+    match response {
+        Ok(Ok(body)) if (identity_object.parse_id)(&body) == Some(expected_id) => member.include(store),
         Ok(Ok(_)) => member.exclude("it contains another repository".into()),
         Ok(Err(error)) => member.exclude(chain(&error)),
-        Err(_) => member.exclude(timeout_message(limit)),
+        Err(_) => member.exclude(timeout_message(timeout)),
     }
     member.is_awaited.store(false, Ordering::SeqCst);
 }

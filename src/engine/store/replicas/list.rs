@@ -27,97 +27,105 @@ impl ReplicaSet {
     /// Every object on any replica, ignoring copies that are queued for deletion.
     pub(super) async fn list_union(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         // A read quorum of listings covers every acknowledged object, though slower replicas may have more.
-        let answers = self.list_some(prefix, self.read_quorum()).await?;
-        if self.count_responses(&answers) < self.read_quorum() {
+        let responses = self.list_with_quorum(prefix, self.read_quorum()).await?;
+        if self.count_responses(&responses) < self.read_quorum() {
             self.mark_incomplete();
         }
-        Ok(self.merge_listings(answers, 0))
+        Ok(self.merge_listings(responses, 0))
     }
 
     /// Every object held by a write quorum of the required replicas.
     pub(crate) async fn list_stored(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        Ok(self.merge_listings(self.list_some(prefix, self.quorum()).await?, self.quorum()))
+        Ok(self
+            .merge_listings(self.list_with_quorum(prefix, self.write_quorum()).await?, self.write_quorum()))
     }
 
     /// The keys that any replica holds, even if they are queued for deletion; `None` unless all respond.
     pub(crate) async fn list_everywhere(&self, prefix: &str) -> Option<Vec<ObjectKey>> {
-        let answers = self.list_all(prefix, &vec![true; self.members.len()], self.required().count()).await;
-        let listings: Vec<_> = answers.into_iter().map(|answer| answer?.ok()).collect::<Option<_>>()?;
+        let responses = self
+            .list_selected(prefix, &vec![true; self.members.len()], self.required_members().count())
+            .await;
+        let listings: Vec<_> = responses.into_iter().map(|answer| answer?.ok()).collect::<Option<_>>()?;
         Some(listings.into_iter().flatten().map(|meta| meta.key).collect())
     }
 
     /// The listings of the replicas that respond. If all fail, returns the first error.
-    async fn list_some(&self, prefix: &str, enough: usize) -> Result<Vec<Option<ListResult>>, StoreError> {
+    async fn list_with_quorum(
+        &self,
+        prefix: &str,
+        min_responses: usize,
+    ) -> Result<Vec<Option<ListResult>>, StoreError> {
         check_prefix(prefix)?;
-        let demanded = if self.requires_all.load(Ordering::Relaxed) { self.required().count() } else { 0 };
-        let enough = enough.max(demanded);
-        self.await_replicas(demanded).await;
+        let mandatory_count =
+            if self.requires_all.load(Ordering::Relaxed) { self.required_members().count() } else { 0 };
+        let min_responses = min_responses.max(mandatory_count);
+        self.await_replicas(mandatory_count).await;
         // Replicas with an open breaker are asked only if the others are too few. A replica that returned
         // damaged data is always asked, because it may hold an object's only copy.
         let mut selected: Vec<bool> = self.members.iter().map(|member| member.is_participating()).collect();
-        let reached = self
+        let selected_required = self
             .members
             .iter()
             .zip(&selected)
             .filter(|(member, selected)| member.is_required() && **selected)
             .count();
-        if reached < enough {
+        if selected_required < min_responses {
             selected.fill(true);
         }
-        let mut answers = self.list_all(prefix, &selected, enough).await;
-        if answers.iter().flatten().all(Result::is_err) {
-            let failure = answers.iter_mut().find_map(|answer| answer.take()?.err());
+        let mut responses = self.list_selected(prefix, &selected, min_responses).await;
+        if responses.iter().flatten().all(Result::is_err) {
+            let failure = responses.iter_mut().find_map(|answer| answer.take()?.err());
             return Err(failure.unwrap_or_else(|| self.members[0].excluded_error()));
         }
-        if self.count_responses(&answers) < demanded {
-            let required = self.members.iter().zip(&answers).filter(|(one, _)| one.is_required());
-            let silent = required.filter(|(_, answer)| !matches!(answer, Some(Ok(_))));
-            let names: Vec<&str> = silent.map(|(one, _)| one.spec.name.as_str()).collect();
+        if self.count_responses(&responses) < mandatory_count {
+            let required = self.members.iter().zip(&responses).filter(|(one, _)| one.is_required());
+            let unresponsive = required.filter(|(_, answer)| !matches!(answer, Some(Ok(_))));
+            let names: Vec<&str> = unresponsive.map(|(one, _)| one.spec.name.as_str()).collect();
             return Err(self.quorum_error(prefix, "list", format!("no response from {}", names.join(", "))));
         }
-        Ok(answers)
+        Ok(responses)
     }
 
-    /// Lists the selected replicas. Once `enough` required replicas respond, the rest get a grace period.
-    pub(super) async fn list_all(
+    /// Lists the selected replicas. Once `min_responses` required replicas respond, the rest get a grace period.
+    pub(super) async fn list_selected(
         &self,
         prefix: &str,
         selected: &[bool],
-        enough: usize,
+        min_responses: usize,
     ) -> Vec<Option<ListResult>> {
         let mut listings = JoinSet::new();
-        for (at, member) in self.members.iter().enumerate().filter(|(at, _)| selected[*at]) {
+        for (index, member) in self.members.iter().enumerate().filter(|(at, _)| selected[*at]) {
             let (member, prefix) = (Arc::clone(member), prefix.to_owned());
-            listings.spawn(async move { (at, member.list(&prefix).await) });
+            listings.spawn(async move { (index, member.list(&prefix).await) });
         }
-        let mut answers: Vec<Option<ListResult>> = self.members.iter().map(|_| None).collect();
+        let mut responses: Vec<Option<ListResult>> = self.members.iter().map(|_| None).collect();
         gather(listings, GRACE_MIN, |at, answer| {
-            answers[at] = Some(answer);
-            self.count_responses(&answers) >= enough
+            responses[at] = Some(answer);
+            self.count_responses(&responses) >= min_responses
         })
         .await;
-        answers
+        responses
     }
 
-    fn count_responses(&self, answers: &[Option<ListResult>]) -> usize {
-        let is_heard = |(member, answer): &(&Arc<Replica>, &Option<ListResult>)| {
-            member.is_required() && matches!(answer, Some(Ok(_)))
+    fn count_responses(&self, responses: &[Option<ListResult>]) -> usize {
+        let has_responded = |(member, response): &(&Arc<Replica>, &Option<ListResult>)| {
+            member.is_required() && matches!(response, Some(Ok(_)))
         };
-        self.members.iter().zip(answers).filter(is_heard).count()
+        self.members.iter().zip(responses).filter(has_responded).count()
     }
 
-    /// The objects that at least `holders` required replicas have.
-    fn merge_listings(&self, answers: Vec<Option<ListResult>>, holders: usize) -> Vec<ObjectMeta> {
+    /// The objects that at least `min_holders` required replicas have.
+    fn merge_listings(&self, responses: Vec<Option<ListResult>>, min_holders: usize) -> Vec<ObjectMeta> {
         let mut union: BTreeMap<ObjectKey, (usize, Vec<ObjectMeta>)> = BTreeMap::new();
-        for (member, answer) in self.members.iter().zip(answers) {
-            let listed = answer.and_then(Result::ok).unwrap_or_default();
+        for (member, response) in self.members.iter().zip(responses) {
+            let listed = response.and_then(Result::ok).unwrap_or_default();
             for meta in listed.into_iter().filter(|meta| !member.queue.has_pending_delete(&meta.key)) {
-                let (required, metas) = union.entry(meta.key.clone()).or_default();
-                *required += usize::from(member.is_required());
+                let (required_holders, metas) = union.entry(meta.key.clone()).or_default();
+                *required_holders += usize::from(member.is_required());
                 metas.push(meta);
             }
         }
-        let kept = union.into_values().filter(|(required, _)| *required >= holders);
+        let kept = union.into_values().filter(|(required, _)| *required >= min_holders);
         kept.filter_map(|(_, metas)| merge_metadata(metas)).collect()
     }
 }

@@ -96,19 +96,19 @@ pub struct ReplicaSet {
     members: Vec<Arc<Replica>>,
     options: ReplicaSetOptions,
     /// Reads so far, and how many of them were also sent to a second replica.
-    reads: AtomicU64,
-    hedged: AtomicU64,
+    read_count: AtomicU64,
+    hedged_read_count: AtomicU64,
     /// Limits the pieces of large reads in progress.
-    pieces: Semaphore,
+    piece_permits: Semaphore,
     /// Number of failed verifications per key.
     failed_verifications: Mutex<HashMap<ObjectKey, usize>>,
-    incomplete: AtomicBool,
+    is_incomplete: AtomicBool,
     /// See [`ReplicaSet::require_all`].
     requires_all: AtomicBool,
     /// Contested keys whose last read found a body, but none that is chosen.
-    undecided: Mutex<HashSet<ObjectKey>>,
+    undecided_keys: Mutex<HashSet<ObjectKey>>,
     /// Snapshots on too few replicas, at the last count.
-    under_replicated: AtomicU64,
+    under_replicated_snapshots: AtomicU64,
     warnings: Mutex<Vec<String>>,
 }
 
@@ -121,44 +121,44 @@ pub enum ReplicaSetError {
 }
 
 impl ReplicatedStore {
-    /// A set of `replicas`, in order. Missed writes are queued in the directory `queues`, or else in memory.
+    /// A set of `replicas`, in order. Missed writes are queued in the directory `queue_dir`, or else in memory.
     pub(crate) fn new(
         replicas: Vec<OpenedReplica>,
         options: ReplicaSetOptions,
-        queues: Option<&Path>,
+        queue_dir: Option<&Path>,
     ) -> Result<Self, ReplicaSetError> {
         let specs: Vec<ReplicaSpec> = replicas.iter().map(|one| one.spec.clone()).collect();
         if let Some(why) = spec::validation_error(&specs, options.write_quorum) {
             return Err(ReplicaSetError::Spec(why));
         }
-        let pieces = Semaphore::new(replicas.len() * pieces::PIECES_PER_REPLICA);
+        let piece_permits = Semaphore::new(replicas.len() * pieces::PIECES_PER_REPLICA);
         let mut members = Vec::new();
         for (OpenedReplica { spec, store }, number) in replicas.into_iter().zip(0u64..) {
-            let queue = match queues {
+            let queue = match queue_dir {
                 Some(directory) => {
                     ReplicaQueue::open(directory, &spec.name).map_err(ReplicaSetError::Queue)?
                 }
                 None => ReplicaQueue::in_memory(),
             };
             let seed = mix(number ^ u64::from(std::process::id()) << 8);
-            members.push(Arc::new(Replica::new(spec, store, queue, options.timing, seed)));
+            members.push(Arc::new(Replica::new(spec, store, queue, options.timeouts, seed)));
         }
         Ok(Self(Arc::new(ReplicaSet {
             members,
             options,
-            reads: AtomicU64::new(0),
-            hedged: AtomicU64::new(0),
-            pieces,
+            read_count: AtomicU64::new(0),
+            hedged_read_count: AtomicU64::new(0),
+            piece_permits,
             failed_verifications: Mutex::default(),
-            incomplete: AtomicBool::new(false),
+            is_incomplete: AtomicBool::new(false),
             requires_all: AtomicBool::new(false),
-            undecided: Mutex::default(),
-            under_replicated: AtomicU64::new(0),
+            undecided_keys: Mutex::default(),
+            under_replicated_snapshots: AtomicU64::new(0),
             warnings: Mutex::default(),
         })))
     }
 
-    pub fn set(&self) -> &Arc<ReplicaSet> {
+    pub fn replica_set(&self) -> &Arc<ReplicaSet> {
         &self.0
     }
 }
@@ -169,40 +169,40 @@ impl ReplicaSet {
         &self.members
     }
 
-    fn required(&self) -> impl Iterator<Item = &Arc<Replica>> {
+    fn required_members(&self) -> impl Iterator<Item = &Arc<Replica>> {
         self.members.iter().filter(|member| member.is_required())
     }
 
     /// How many required replicas are a majority.
     fn majority(&self) -> usize {
-        majority(self.required().count())
+        majority(self.required_members().count())
     }
 
     /// How many required replicas must acknowledge a write.
-    fn quorum(&self) -> usize {
+    fn write_quorum(&self) -> usize {
         self.options.write_quorum.unwrap_or_else(|| self.majority())
     }
 
-    /// Whether an object held by `holders` required replicas is live, rather than left over from a missed
-    /// deletion. An acknowledged deletion leaves at most R - Q copies. The `empty` replicas were never
+    /// Whether an object held by `holder_count` required replicas is live, rather than left over from a missed
+    /// deletion. An acknowledged deletion leaves at most R - Q copies. The `empty_count` replicas were never
     /// filled, so they do not count against the object.
-    fn is_live(&self, holders: usize, empty: usize) -> bool {
-        holders + empty + self.quorum() > self.required().count()
+    fn is_live(&self, holder_count: usize, empty_count: usize) -> bool {
+        holder_count + empty_count + self.write_quorum() > self.required_members().count()
     }
 
     /// How many required replicas must respond so that no acknowledged object is overlooked.
     fn read_quorum(&self) -> usize {
-        self.required().count() + 1 - self.quorum()
+        self.required_members().count() + 1 - self.write_quorum()
     }
 
     /// The replicas that have refused sidecars.
-    pub(crate) fn refusing_sidecars(&self) -> impl Iterator<Item = &Arc<Replica>> {
+    pub(crate) fn members_refusing_sidecars(&self) -> impl Iterator<Item = &Arc<Replica>> {
         self.members.iter().filter(|one| one.refuses_sidecars.load(Ordering::Relaxed))
     }
 
     /// Takes the messages recorded since the last call.
     pub fn take_warnings(&self) -> Vec<String> {
-        for member in self.refusing_sidecars() {
+        for member in self.members_refusing_sidecars() {
             self.warn(format!(
                 "replica {} rejects parity data and redundant copies; {}",
                 member.spec.name,
@@ -221,18 +221,18 @@ impl ReplicaSet {
 
     /// Notes that too few replicas responded to the last read.
     fn mark_incomplete(&self) {
-        self.incomplete.store(true, Ordering::Release);
+        self.is_incomplete.store(true, Ordering::Release);
     }
 
     /// Whether the reads so far may have missed something newer.
     pub fn is_incomplete(&self) -> bool {
-        self.incomplete.load(Ordering::Acquire)
+        self.is_incomplete.load(Ordering::Acquire)
     }
 
     /// Records durably that `member` missed `key`.
-    fn record_missed(&self, member: &Replica, key: &ObjectKey, task: MissedOperation) {
-        match member.queue.add(key, task) {
-            Ok(is_new) => drop(member.missed.fetch_add(u64::from(is_new), Ordering::Relaxed)),
+    fn record_missed(&self, member: &Replica, key: &ObjectKey, operation: MissedOperation) {
+        match member.queue.add(key, operation) {
+            Ok(is_new) => drop(member.missed_count.fetch_add(u64::from(is_new), Ordering::Relaxed)),
             Err(error) => self.warn(format!(
                 "cannot record that replica {} missed {key} ({error}); run `lifeboat replica sync`",
                 member.spec.name
@@ -242,7 +242,7 @@ impl ReplicaSet {
 
     /// Records that `member` has caught up with `key`.
     fn record_caught_up(&self, member: &Replica, key: &ObjectKey) {
-        if let Err(error) = member.queue.done(key) {
+        if let Err(error) = member.queue.mark_done(key) {
             self.warn(format!("cannot write the queue of replica {}: {error}", member.spec.name));
         }
     }
@@ -277,25 +277,25 @@ impl ReplicaSet {
         }
     }
 
-    /// The error for a write that only `have` required replicas accepted; `why` has the others' errors.
+    /// The error for a write that only `success_count` required replicas accepted; `why` has the others' errors.
     fn write_quorum_error(
         &self,
         key: &ObjectKey,
         action: &'static str,
-        have: usize,
+        success_count: usize,
         mut why: Vec<String>,
     ) -> StoreError {
         let is_named =
             |member: &Arc<Replica>| why.iter().any(|one| one.starts_with(&format!("{}: ", member.spec.name)));
-        let others = self.required().filter(|member| !is_named(member));
-        let left: Vec<String> =
+        let others = self.required_members().filter(|member| !is_named(member));
+        let other_errors: Vec<String> =
             others.filter_map(|one| Some(format!("{}: {}", one.spec.name, one.last_error()?))).collect();
-        why.extend(left);
+        why.extend(other_errors);
         let why = why.join("; ");
         self.quorum_error(
             key,
             action,
-            format!("{have} of {} required replicas succeeded: {why}", self.quorum()),
+            format!("{success_count} of {} required replicas succeeded: {why}", self.write_quorum()),
         )
     }
 
@@ -323,7 +323,7 @@ impl Store for ReplicatedStore {
 
     fn get_bounded<'a>(&'a self, key: &'a ObjectKey, max_bytes: u64) -> StoreFuture<'a, Bytes> {
         if key.is_contested() {
-            Box::pin(self.0.get_chosen(key, max_bytes))
+            Box::pin(self.0.get_winner(key, max_bytes))
         } else {
             Box::pin(self.0.get_anywhere(key, max_bytes))
         }
@@ -349,9 +349,10 @@ impl Store for ReplicatedStore {
         Some(self)
     }
 
-    fn archive(&self) -> Option<&dyn ColdStorage> {
-        let has_classes = |member: &Arc<Replica>| member.store().is_some_and(|one| one.archive().is_some());
-        self.0.members.iter().any(has_classes).then_some(self)
+    fn cold_storage(&self) -> Option<&dyn ColdStorage> {
+        let has_cold_storage =
+            |member: &Arc<Replica>| member.store().is_some_and(|one| one.cold_storage().is_some());
+        self.0.members.iter().any(has_cold_storage).then_some(self)
     }
 }
 

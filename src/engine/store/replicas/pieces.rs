@@ -46,20 +46,20 @@ impl ReplicaSet {
             let piece = start..range.end.min(start + PIECE_BYTES);
             pieces.spawn(async move {
                 // Fails only for a closed semaphore, and this one is never closed.
-                let _turn = set.pieces.acquire().await;
+                let _permit = set.piece_permits.acquire().await;
                 (start, set.get_piece(&key, piece).await)
             });
         }
         // The range is no longer than a pack, so it fits in a `usize`.
         let length = (range.end - range.start) as usize;
-        let mut whole = buffer_pool::take(length);
-        whole.resize(length, 0);
+        let mut body = buffer_pool::take(length);
+        body.resize(length, 0);
         while let Some(piece) = pieces.join_next().await {
             // Tasks are cancelled only with the whole set, so an error is a panic, which means a bug.
             let (start, bytes) = piece.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
-            let (from, bytes) = ((start - range.start) as usize, bytes?);
-            whole[from..from + bytes.len()].copy_from_slice(&bytes);
+            let (offset, bytes) = ((start - range.start) as usize, bytes?);
+            body[offset..offset + bytes.len()].copy_from_slice(&bytes);
         }
-        Ok(buffer_pool::into_bytes(whole))
+        Ok(buffer_pool::into_bytes(body))
     }
 }

@@ -16,28 +16,28 @@ pub(crate) struct ReadCandidate<'a> {
     pub state: BreakerState,
     pub speed: SpeedEstimate,
     /// Requests that the replica has not answered yet.
-    pub requests: u64,
+    pub in_flight_requests: u64,
     /// Bytes requested from the replica but not yet delivered.
     pub outstanding_bytes: u64,
 }
 
-/// The order in which to ask for `bytes` of the object `key`; `turn` counts reads. Open breakers and weight 0
+/// The order in which to ask for `bytes` of the object `key`; `read_number` counts reads. Open breakers and weight 0
 /// come last.
-pub(crate) fn order(
+pub(crate) fn read_order(
     policy: ReadPolicy,
     candidates: &[ReadCandidate<'_>],
     key: &str,
     bytes: u64,
-    turn: u64,
+    read_number: u64,
 ) -> Vec<usize> {
-    let cost = |one: &ReadCandidate<'_>| {
+    let cost = |candidate: &ReadCandidate<'_>| {
         let cost = match policy {
-            ReadPolicy::Fastest => one.speed.expected_seconds(bytes, one.outstanding_bytes),
+            ReadPolicy::Fastest => candidate.speed.expected_seconds(bytes, candidate.outstanding_bytes),
             ReadPolicy::RoundRobin => 0.0,
-            ReadPolicy::LeastConnections => one.requests as f64,
-            ReadPolicy::Hash => distance(one.name, key),
+            ReadPolicy::LeastConnections => candidate.in_flight_requests as f64,
+            ReadPolicy::Hash => rendezvous_score(candidate.name, key),
         };
-        (rank(one), cost / f64::from(one.weight.max(1)))
+        (rank(candidate), cost / f64::from(candidate.weight.max(1)))
     };
     let costs: Vec<(u8, f64)> = candidates.iter().map(cost).collect();
     let mut order: Vec<usize> = (0..candidates.len()).collect();
@@ -45,15 +45,16 @@ pub(crate) fn order(
         let (left, right) = (costs[*left], costs[*right]);
         left.0.cmp(&right.0).then(left.1.total_cmp(&right.1))
     });
-    let usable = costs.iter().filter(|(rank, _)| *rank == 0).count();
+    let usable_count = costs.iter().filter(|(rank, _)| *rank == 0).count();
     match policy {
-        ReadPolicy::Fastest if usable > 1 && turn % EXPLORE_EVERY == EXPLORE_EVERY - 1 => {
-            let other = 1 + (mix(turn) % (usable as u64 - 1)) as usize;
-            order[..=other].rotate_right(1);
+        ReadPolicy::Fastest if usable_count > 1 && read_number % EXPLORE_EVERY == EXPLORE_EVERY - 1 => {
+            let explored_position = 1 + (mix(read_number) % (usable_count as u64 - 1)) as usize;
+            order[..=explored_position].rotate_right(1);
         }
         ReadPolicy::RoundRobin | ReadPolicy::LeastConnections => {
-            let equal = order[..usable].iter().take_while(|at| costs[**at] == costs[order[0]]).count();
-            weighted_round_robin(&mut order[..equal], candidates, turn);
+            let tied_count =
+                order[..usable_count].iter().take_while(|at| costs[**at] == costs[order[0]]).count();
+            weighted_round_robin(&mut order[..tied_count], candidates, read_number);
         }
         ReadPolicy::Fastest | ReadPolicy::Hash => {}
     }
@@ -62,7 +63,7 @@ pub(crate) fn order(
 
 /// Rendezvous hashing. The result is exponentially distributed, so dividing it by the weights gives each replica a
 /// proportional share of the objects. If a replica fails, only its own objects move.
-fn distance(name: &str, key: &str) -> f64 {
+fn rendezvous_score(name: &str, key: &str) -> f64 {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&(name.len() as u64).to_le_bytes()).update(name.as_bytes()).update(key.as_bytes());
     let mut bytes = [0; 8];
@@ -72,9 +73,9 @@ fn distance(name: &str, key: &str) -> f64 {
 }
 
 /// Moves the replica whose turn it is to the front. Each replica gets `weight` turns per cycle.
-fn weighted_round_robin(order: &mut [usize], candidates: &[ReadCandidate<'_>], turn: u64) {
+fn weighted_round_robin(order: &mut [usize], candidates: &[ReadCandidate<'_>], read_number: u64) {
     let weights = || order.iter().map(|at| u64::from(candidates[*at].weight));
-    let Some(mut position) = turn.checked_rem(weights().sum()) else { return };
+    let Some(mut position) = read_number.checked_rem(weights().sum()) else { return };
     // A cycle consists of rounds, and a replica takes part in `weight` of them.
     for round in 0.. {
         let members = || weights().enumerate().filter(|(_, weight)| *weight > round);
@@ -109,13 +110,13 @@ mod tests {
             weight,
             state: BreakerState::Closed,
             speed,
-            requests: 0,
+            in_flight_requests: 0,
             outstanding_bytes: 0,
         }
     }
 
     fn firsts(policy: ReadPolicy, candidates: &[ReadCandidate<'_>], reads: u64) -> Vec<usize> {
-        (0..reads).map(|turn| order(policy, candidates, &format!("packs/{turn}"), 1, turn)[0]).collect()
+        (0..reads).map(|turn| read_order(policy, candidates, &format!("packs/{turn}"), 1, turn)[0]).collect()
     }
 
     #[test]
@@ -128,7 +129,7 @@ mod tests {
     fn least_connections_prefers_the_idle_and_takes_turns_among_equals() {
         let mut candidates = [1, 1, 4].map(candidate);
         for (requests, expected) in [([1, 0, 1], [1, 1]), ([1, 1, 3], [2, 2]), ([0, 0, 1], [0, 1])] {
-            candidates.iter_mut().zip(requests).for_each(|(one, requests)| one.requests = requests);
+            candidates.iter_mut().zip(requests).for_each(|(one, requests)| one.in_flight_requests = requests);
             assert_eq!(firsts(ReadPolicy::LeastConnections, &candidates, 2), expected, "{requests:?}");
         }
     }
@@ -154,7 +155,8 @@ mod tests {
             one.speed.record(100, Duration::from_millis(latency));
         }
         let mut firsts = [0; 3];
-        (0..3200).for_each(|turn| firsts[order(ReadPolicy::Fastest, &candidates, "", 1000, turn)[0]] += 1);
+        (0..3200)
+            .for_each(|turn| firsts[read_order(ReadPolicy::Fastest, &candidates, "", 1000, turn)[0]] += 1);
         assert_eq!(firsts[1], 3100);
         assert!(firsts[0] > 20 && firsts[2] > 20, "{firsts:?}");
     }
@@ -163,9 +165,9 @@ mod tests {
     fn open_breakers_and_weight_zero_come_last() {
         let mut candidates = [candidate(5), candidate(0), candidate(1), candidate(1)];
         candidates[0].state = BreakerState::Open;
-        for policy in ReadPolicy::WORDS.iter().map(|word| ReadPolicy::parse(word).unwrap()) {
+        for policy in ReadPolicy::NAMES.iter().map(|word| ReadPolicy::parse(word).unwrap()) {
             for turn in 0..100 {
-                assert_eq!(order(policy, &candidates, &turn.to_string(), 1, turn)[2..], [1, 0]);
+                assert_eq!(read_order(policy, &candidates, &turn.to_string(), 1, turn)[2..], [1, 0]);
             }
         }
     }

@@ -36,13 +36,13 @@ pub(crate) enum MissedOperation {
 pub(crate) struct QueueEntry {
     pub operation: MissedOperation,
     /// When the operation was missed, in Unix seconds.
-    pub since: i64,
+    pub missed_at: i64,
 }
 
 impl QueueEntry {
-    fn line(&self, key: &ObjectKey) -> String {
-        let word = if self.operation == MissedOperation::Put { "put" } else { "del" };
-        format!("{word} {} {key}", self.since)
+    fn journal_line(&self, key: &ObjectKey) -> String {
+        let verb = if self.operation == MissedOperation::Put { "put" } else { "del" };
+        format!("{verb} {} {key}", self.missed_at)
     }
 }
 
@@ -51,54 +51,54 @@ impl QueueEntry {
 pub struct ReplicaQueue {
     /// `None` for an in-memory queue.
     path: Option<PathBuf>,
-    known: Mutex<BTreeMap<ObjectKey, QueueEntry>>,
+    pending: Mutex<BTreeMap<ObjectKey, QueueEntry>>,
 }
 
 impl ReplicaQueue {
     pub(crate) fn in_memory() -> Self {
-        Self { path: None, known: Mutex::default() }
+        Self { path: None, pending: Mutex::default() }
     }
 
     /// The queue of replica `name` in `directory`, which is created if necessary.
     pub(crate) fn open(directory: &Path, name: &str) -> SysResult<Self> {
         create_private_dir(directory)?;
-        let queue = Self { path: Some(directory.join(format!("{name}.queue"))), known: Mutex::default() };
+        let queue = Self { path: Some(directory.join(format!("{name}.queue"))), pending: Mutex::default() };
         queue.reload()?;
         Ok(queue)
     }
 
-    /// Records durably that `task` has to be done for `key`; `false` if that was recorded before.
-    pub(crate) fn add(&self, key: &ObjectKey, task: MissedOperation) -> SysResult<bool> {
-        let entry = QueueEntry { operation: task, since: SystemClock.now().seconds };
+    /// Records durably that `operation` has to be done for `key`; `false` if that was recorded before.
+    pub(crate) fn add(&self, key: &ObjectKey, operation: MissedOperation) -> SysResult<bool> {
+        let entry = QueueEntry { operation, missed_at: SystemClock.now().seconds };
         // Many reads may miss the same object at once: only the first records it.
-        if self.known().insert(key.clone(), entry).is_some_and(|before| before.operation == task) {
+        if self.pending().insert(key.clone(), entry).is_some_and(|before| before.operation == operation) {
             return Ok(false);
         }
-        self.append(&entry.line(key)).map(|()| true)
+        self.append(&entry.journal_line(key)).map(|()| true)
     }
 
-    pub(crate) fn done(&self, key: &ObjectKey) -> SysResult<()> {
-        if self.known().remove(key).is_none() {
+    pub(crate) fn mark_done(&self, key: &ObjectKey) -> SysResult<()> {
+        if self.pending().remove(key).is_none() {
             return Ok(());
         }
         self.append(&format!("end 0 {key}"))
     }
 
     pub(crate) fn entries(&self) -> BTreeMap<ObjectKey, QueueEntry> {
-        self.known().clone()
+        self.pending().clone()
     }
 
     /// Whether the replica still has `key` although it was deleted.
     pub fn has_pending_delete(&self, key: &ObjectKey) -> bool {
-        self.known().get(key).is_some_and(|entry| entry.operation == MissedOperation::Delete)
+        self.pending().get(key).is_some_and(|entry| entry.operation == MissedOperation::Delete)
     }
 
     pub(crate) fn contains(&self, key: &ObjectKey) -> bool {
-        self.known().contains_key(key)
+        self.pending().contains_key(key)
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.known().len()
+        self.pending().len()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -114,12 +114,12 @@ impl ReplicaQueue {
             Err(error) if error.is_not_found() => Vec::new(),
             Err(error) => return Err(error),
         };
-        let (entries, lines) = parse(&text);
-        if lines > entries.len() * 2 + SLACK_LINES || (entries.is_empty() && lines > 0) {
-            let line = |(key, entry): (&ObjectKey, &QueueEntry)| format!("\n{} .", entry.line(key));
+        let (entries, line_count) = parse(&text);
+        if line_count > entries.len() * 2 + SLACK_LINES || (entries.is_empty() && line_count > 0) {
+            let line = |(key, entry): (&ObjectKey, &QueueEntry)| format!("\n{} .", entry.journal_line(key));
             atomic_write(path, entries.iter().map(line).collect::<String>().as_bytes())?;
         }
-        *self.known() = entries;
+        *self.pending() = entries;
         Ok(())
     }
 
@@ -152,29 +152,30 @@ impl ReplicaQueue {
         })
     }
 
-    fn known(&self) -> MutexGuard<'_, BTreeMap<ObjectKey, QueueEntry>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn pending(&self) -> MutexGuard<'_, BTreeMap<ObjectKey, QueueEntry>> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Replays a journal; returns the outstanding entries and the line count.
 fn parse(text: &[u8]) -> (BTreeMap<ObjectKey, QueueEntry>, usize) {
     let mut entries = BTreeMap::new();
-    let mut lines = 0;
+    let mut line_count = 0;
     for line in text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
-        lines += 1;
+        line_count += 1;
         let words: Vec<&str> =
             std::str::from_utf8(line).map(|line| line.split(' ').collect()).unwrap_or_default();
-        let [word, since, key, "."] = words[..] else { continue };
-        let (Ok(since), Ok(key)) = (since.parse(), ObjectKey::new(key)) else { continue };
-        match word {
-            "put" => drop(entries.insert(key, QueueEntry { operation: MissedOperation::Put, since })),
-            "del" => drop(entries.insert(key, QueueEntry { operation: MissedOperation::Delete, since })),
+        let [verb, missed_at, key, "."] = words[..] else { continue };
+        let (Ok(missed_at), Ok(key)) = (missed_at.parse(), ObjectKey::new(key)) else { continue };
+        let entry = |operation| QueueEntry { operation, missed_at };
+        match verb {
+            "put" => drop(entries.insert(key, entry(MissedOperation::Put))),
+            "del" => drop(entries.insert(key, entry(MissedOperation::Delete))),
             "end" => drop(entries.remove(&key)),
             _ => {}
         }
     }
-    (entries, lines)
+    (entries, line_count)
 }
 
 #[cfg(test)]
@@ -190,7 +191,7 @@ mod tests {
         one.add(&key("packs/00/a"), MissedOperation::Put).unwrap();
         two.add(&key("sessions/b"), MissedOperation::Delete).unwrap();
         one.add(&key("packs/00/c"), MissedOperation::Put).unwrap();
-        one.done(&key("packs/00/c")).unwrap();
+        one.mark_done(&key("packs/00/c")).unwrap();
         drop(one);
         let again = ReplicaQueue::open(dir.path(), "r").unwrap();
         assert_eq!(again.entries().into_keys().collect::<Vec<_>>(), [key("packs/00/a"), key("sessions/b")]);
@@ -224,7 +225,7 @@ mod tests {
         let queue = ReplicaQueue::open(dir.path(), "r").unwrap();
         for n in 0..20 {
             queue.add(&key(&format!("packs/00/{n}")), MissedOperation::Put).unwrap();
-            queue.done(&key(&format!("packs/00/{n}"))).unwrap();
+            queue.mark_done(&key(&format!("packs/00/{n}"))).unwrap();
         }
         queue.reload().unwrap();
         assert_eq!(std::fs::metadata(dir.path().join("r.queue")).unwrap().len(), 0);

@@ -23,9 +23,9 @@ use crate::store::replicas::{ReplicaSet, policy};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
 /// The assumed size of an object whose size is unknown.
-pub(super) const TYPICAL_BYTES: u64 = limits::PACK_TARGET_BYTES as u64;
+pub(super) const TYPICAL_OBJECT_BYTES: u64 = limits::PACK_TARGET_BYTES as u64;
 /// Maximum share of reads hedged to a second replica. Kept small in case all replicas are slow.
-const HEDGED_PERCENT: u64 = 3;
+const HEDGED_PERCENT_MAX: u64 = 3;
 
 /// A request that can be sent to any replica.
 type ReadFn<T> = Arc<dyn Fn(Arc<dyn Store>, ObjectKey) -> StoreFuture<'static, T> + Send + Sync>;
@@ -37,9 +37,9 @@ struct ReadState<T> {
     attempts: JoinSet<(usize, Result<T, StoreError>)>,
     /// The replicas still to ask, as a stack: the next is at the end.
     remaining: Vec<usize>,
-    lacking: Vec<usize>,
+    missing_on: Vec<usize>,
     failure: Option<StoreError>,
-    absent: usize,
+    missing_required_count: usize,
     reply_state: ReplyState,
 }
 
@@ -58,7 +58,7 @@ impl ReplicaSet {
     pub(super) async fn get_anywhere(&self, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
         let request: ReadFn<Bytes> =
             Arc::new(move |store, key| Box::pin(async move { store.get_bounded(&key, max_bytes).await }));
-        self.read_anywhere(key, TYPICAL_BYTES.min(max_bytes), request).await
+        self.read_anywhere(key, TYPICAL_OBJECT_BYTES.min(max_bytes), request).await
     }
 
     pub(super) async fn get_range_anywhere(
@@ -92,8 +92,8 @@ impl ReplicaSet {
     }
 
     /// How many reads were also sent to a second replica because the first was late.
-    pub(crate) fn hedged(&self) -> u64 {
-        self.hedged.load(Ordering::Relaxed)
+    pub(crate) fn hedged_read_count(&self) -> u64 {
+        self.hedged_read_count.load(Ordering::Relaxed)
     }
 
     async fn read_anywhere<T: Send + 'static>(
@@ -102,29 +102,29 @@ impl ReplicaSet {
         bytes: u64,
         request: ReadFn<T>,
     ) -> Result<T, StoreError> {
-        self.try_half_open(key);
-        let mut reading = ReadState {
+        self.probe_half_open(key);
+        let mut read_state = ReadState {
             key: key.clone(),
             bytes,
             request,
             attempts: JoinSet::new(),
-            remaining: self.order(key, bytes),
-            lacking: Vec::new(),
+            remaining: self.read_order(key, bytes),
+            missing_on: Vec::new(),
             failure: None,
-            absent: 0,
+            missing_required_count: 0,
             reply_state: ReplyState::OnTime,
         };
-        let mut current = self.start(&mut reading);
+        let mut current = self.start_next_attempt(&mut read_state);
         loop {
-            let joined = match self.hedge_delay(&reading, current) {
-                None => reading.attempts.join_next().await,
+            let joined = match self.hedge_delay(&read_state, current) {
+                None => read_state.attempts.join_next().await,
                 Some((wait, is_known)) => {
-                    match tokio::time::timeout(wait, reading.attempts.join_next()).await {
+                    match tokio::time::timeout(wait, read_state.attempts.join_next()).await {
                         Ok(joined) => joined,
                         // Without a measurement, just recompute the wait: there may be one by now.
                         Err(_) => {
                             if is_known {
-                                self.hedge(&mut reading);
+                                self.hedge(&mut read_state);
                             }
                             continue;
                         }
@@ -136,62 +136,67 @@ impl ReplicaSet {
                     // Do not queue snapshots or segments here: they must not arrive before their packs. A missed
                     // write has already queued them; otherwise `replica sync` copies them, packs first.
                     let is_record = [ObjectKind::Snapshot, ObjectKind::Segment].contains(&key.kind());
-                    for at in reading.lacking.into_iter().filter(|_| !is_record) {
-                        self.record_missed(&self.members[at], key, MissedOperation::Put);
+                    for index in read_state.missing_on.into_iter().filter(|_| !is_record) {
+                        self.record_missed(&self.members[index], key, MissedOperation::Put);
                     }
                     return Ok(found);
                 }
                 Some(Ok((at, Err(error)))) => {
-                    self.record_read_failure(&mut reading, at, error);
-                    if let Some(next) = self.start(&mut reading) {
-                        (current, reading.reply_state) = (Some(next), ReplyState::OnTime);
+                    self.record_read_failure(&mut read_state, at, error);
+                    if let Some(next) = self.start_next_attempt(&mut read_state) {
+                        (current, read_state.reply_state) = (Some(next), ReplyState::OnTime);
                     }
                 }
                 // The attempt's thread died; the others may still answer.
-                Some(Err(_)) => drop(self.start(&mut reading)),
-                None if reading.remaining.is_empty() => return Err(self.read_error(reading)),
-                None => current = self.start(&mut reading),
+                Some(Err(_)) => drop(self.start_next_attempt(&mut read_state)),
+                None if read_state.remaining.is_empty() => return Err(self.read_error(read_state)),
+                None => current = self.start_next_attempt(&mut read_state),
             }
         }
     }
 
     /// How long to wait before asking another replica, and whether that was measured; `None` if none is left.
-    fn hedge_delay<T>(&self, reading: &ReadState<T>, at: Option<usize>) -> Option<(Duration, bool)> {
-        let at = at.filter(|_| !reading.remaining.is_empty())?;
-        let late = self.late_after(at, reading.bytes);
-        let soon = self.options.timing.read_limit / 10;
-        match reading.reply_state {
-            ReplyState::OnTime => Some((late.unwrap_or(soon), late.is_some())),
-            ReplyState::Late => Some((self.members[at].failover_read_limit(reading.bytes, late), true)),
+    fn hedge_delay<T>(&self, read_state: &ReadState<T>, index: Option<usize>) -> Option<(Duration, bool)> {
+        let index = index.filter(|_| !read_state.remaining.is_empty())?;
+        let threshold = self.hedge_threshold(index, read_state.bytes);
+        let fallback_delay = self.options.timeouts.read_timeout / 10;
+        match read_state.reply_state {
+            ReplyState::OnTime => Some((threshold.unwrap_or(fallback_delay), threshold.is_some())),
+            ReplyState::Late => {
+                Some((self.members[index].failover_read_timeout(read_state.bytes, threshold), true))
+            }
             ReplyState::Hedged => None,
         }
     }
 
     /// Asks another replica as well, if the hedging budget allows or the first has timed out.
-    fn hedge<T: Send + 'static>(&self, reading: &mut ReadState<T>) {
-        if reading.reply_state == ReplyState::OnTime {
-            if (self.hedged() + 1) * 100 > self.reads.load(Ordering::Relaxed) * HEDGED_PERCENT {
-                reading.reply_state = ReplyState::Late;
+    fn hedge<T: Send + 'static>(&self, read_state: &mut ReadState<T>) {
+        if read_state.reply_state == ReplyState::OnTime {
+            if (self.hedged_read_count() + 1) * 100
+                > self.read_count.load(Ordering::Relaxed) * HEDGED_PERCENT_MAX
+            {
+                read_state.reply_state = ReplyState::Late;
                 return;
             }
-            self.hedged.fetch_add(1, Ordering::Relaxed);
+            self.hedged_read_count.fetch_add(1, Ordering::Relaxed);
         }
-        reading.reply_state = ReplyState::Hedged;
-        self.start(reading);
+        read_state.reply_state = ReplyState::Hedged;
+        self.start_next_attempt(read_state);
     }
 
     /// Time until a replica is late. An unmeasured replica may have stalled, so it gets the slowest one's
     /// time.
-    pub(super) fn late_after(&self, at: usize, bytes: u64) -> Option<Duration> {
-        let of = |member: &Arc<Replica>| member.late_after(bytes);
-        of(&self.members[at]).or_else(|| self.members.iter().filter_map(of).max())
+    pub(super) fn hedge_threshold(&self, index: usize, bytes: u64) -> Option<Duration> {
+        let threshold_of = |member: &Arc<Replica>| member.hedge_threshold(bytes);
+        threshold_of(&self.members[index]).or_else(|| self.members.iter().filter_map(threshold_of).max())
     }
 
     /// The replicas to ask, best last, skipping those where the object is queued for deletion.
-    fn order(&self, key: &ObjectKey, bytes: u64) -> Vec<usize> {
-        let candidates: Vec<_> = self.members.iter().map(|member| member.candidate()).collect();
-        let turn = self.reads.fetch_add(1, Ordering::Relaxed);
-        let mut order = policy::order(self.options.read_policy, &candidates, key.as_str(), bytes, turn);
+    fn read_order(&self, key: &ObjectKey, bytes: u64) -> Vec<usize> {
+        let candidates: Vec<_> = self.members.iter().map(|member| member.read_candidate()).collect();
+        let read_number = self.read_count.fetch_add(1, Ordering::Relaxed);
+        let mut order =
+            policy::read_order(self.options.read_policy, &candidates, key.as_str(), bytes, read_number);
         order.retain(|at| !self.members[*at].queue.has_pending_delete(key));
         // A replica that lacks the object is asked last, and one that has it in cold storage just before.
         order.sort_by_key(|at| {
@@ -202,77 +207,82 @@ impl ReplicaSet {
             let member = &self.members[**at];
             member.state() == BreakerState::Closed && !member.queue.contains(key) && !member.is_cold(key)
         };
-        let usable = order.iter().take_while(is_usable).count();
+        let usable_count = order.iter().take_while(is_usable).count();
         let failures = self.failed_verifications(key);
-        if failures > 0 && usable > 1 {
+        if failures > 0 && usable_count > 1 {
             // After a failed verification, rotate through the configured order, regardless of speed.
-            order[..usable].sort_unstable();
-            order[..usable].rotate_left(failures % usable);
+            order[..usable_count].sort_unstable();
+            order[..usable_count].rotate_left(failures % usable_count);
         }
         order.reverse();
         order
     }
 
     /// Asks the next replica, and returns its number.
-    fn start<T: Send + 'static>(&self, reading: &mut ReadState<T>) -> Option<usize> {
-        let at = reading.remaining.pop()?;
-        let (member, bytes) = (Arc::clone(&self.members[at]), reading.bytes);
-        let is_last = reading.remaining.iter().all(|at| self.members[*at].state() == BreakerState::Open);
-        let limit = if is_last {
-            member.read_limit(bytes)
+    fn start_next_attempt<T: Send + 'static>(&self, read_state: &mut ReadState<T>) -> Option<usize> {
+        let index = read_state.remaining.pop()?;
+        let (member, bytes) = (Arc::clone(&self.members[index]), read_state.bytes);
+        let is_last = read_state.remaining.iter().all(|at| self.members[*at].state() == BreakerState::Open);
+        let timeout = if is_last {
+            member.read_timeout(bytes)
         } else {
-            member.failover_read_limit(bytes, self.late_after(at, bytes))
+            member.failover_read_timeout(bytes, self.hedge_threshold(index, bytes))
         };
-        let (request, key) = (Arc::clone(&reading.request), reading.key.clone());
-        reading.attempts.spawn(async move {
-            (at, member.request(limit, Some(bytes), |store| request(store, key)).await)
+        let (request, key) = (Arc::clone(&read_state.request), read_state.key.clone());
+        read_state.attempts.spawn(async move {
+            (index, member.request(timeout, Some(bytes), |store| request(store, key)).await)
         });
-        Some(at)
+        Some(index)
     }
 
-    fn record_read_failure<T>(&self, reading: &mut ReadState<T>, at: usize, error: StoreError) {
-        let member = &self.members[at];
+    fn record_read_failure<T>(&self, read_state: &mut ReadState<T>, index: usize, error: StoreError) {
+        let member = &self.members[index];
         match error {
             StoreError::NotFound { .. } => {
-                reading.lacking.push(at);
-                reading.absent += usize::from(member.is_required());
+                read_state.missing_on.push(index);
+                read_state.missing_required_count += usize::from(member.is_required());
             }
             // A truncated or overlong copy: another one may be intact.
-            StoreError::ShortRead { .. } | StoreError::TooLarge { .. } => reading.failure = Some(error),
+            StoreError::ShortRead { .. } | StoreError::TooLarge { .. } => read_state.failure = Some(error),
             // Another replica may have a warm copy.
             StoreError::Cold { .. } => {
-                member.set_warm(&reading.key, false);
-                reading.failure = Some(error);
+                member.set_warm(&read_state.key, false);
+                read_state.failure = Some(error);
             }
-            error => drop(reading.failure.get_or_insert(error)),
+            error => drop(read_state.failure.get_or_insert(error)),
         }
     }
 
-    fn read_error<T>(&self, reading: ReadState<T>) -> StoreError {
-        let hidden = self.required().filter(|member| member.queue.has_pending_delete(&reading.key)).count();
-        let is_seen = |error: &StoreError| {
+    fn read_error<T>(&self, read_state: ReadState<T>) -> StoreError {
+        let pending_deletes =
+            self.required_members().filter(|member| member.queue.has_pending_delete(&read_state.key)).count();
+        let proves_existence = |error: &StoreError| {
             matches!(
                 error,
                 StoreError::ShortRead { .. } | StoreError::TooLarge { .. } | StoreError::Cold { .. }
             )
         };
-        let failure =
-            reading.failure.filter(|error| reading.absent + hidden < self.read_quorum() || is_seen(error));
+        let failure = read_state.failure.filter(|error| {
+            read_state.missing_required_count + pending_deletes < self.read_quorum()
+                || proves_existence(error)
+        });
         failure.unwrap_or_else(|| StoreError::NotFound {
             location: self.location(),
-            key: reading.key.to_string(),
+            key: read_state.key.to_string(),
         })
     }
 
     /// Tests with one small request whether a replica has recovered.
-    fn try_half_open(&self, key: &ObjectKey) {
+    fn probe_half_open(&self, key: &ObjectKey) {
         for member in self.members.iter().filter(|member| member.state() == BreakerState::HalfOpen) {
             if member.allow_request() {
                 let (member, key) = (Arc::clone(member), key.clone());
-                let limit = member.read_limit(0).max(Duration::from_millis(100));
+                let timeout = member.read_timeout(0).max(Duration::from_millis(100));
                 // The breaker records the outcome.
                 tokio::spawn(async move {
-                    drop(member.request(limit, Some(0), |store| async move { store.stat(&key).await }).await);
+                    drop(
+                        member.request(timeout, Some(0), |store| async move { store.stat(&key).await }).await,
+                    );
                 });
             }
         }

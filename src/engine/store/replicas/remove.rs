@@ -26,51 +26,51 @@ impl ReplicaSet {
                 "too few replicas responded, so the deletion may be based on outdated information".to_owned();
             return Err(self.quorum_error(key, "delete", why));
         }
-        let mut failed: Vec<(usize, StoreError)> = Vec::new();
-        let mut removed = 0;
+        let mut failures: Vec<(usize, StoreError)> = Vec::new();
+        let mut removed_count = 0;
         let mut deletes = JoinSet::new();
-        let mut late = BTreeSet::new();
-        for (at, member) in self.members.iter().enumerate() {
+        let mut outstanding = BTreeSet::new();
+        for (index, member) in self.members.iter().enumerate() {
             if member.is_participating() || member.is_required() {
                 let (member, key) = (Arc::clone(member), key.clone());
-                deletes.spawn(async move { (at, member.delete(&key).await) });
-                late.insert(at);
+                deletes.spawn(async move { (index, member.delete(&key).await) });
+                outstanding.insert(index);
             } else {
-                failed.push((at, member.excluded_error()));
+                failures.push((index, member.excluded_error()));
             }
         }
         // Wait longer for key slots: a revoked slot can still be opened on any replica that keeps it.
 
-        let grace = if is_slot { self.options.timing.read_limit } else { GRACE };
+        let grace = if is_slot { self.options.timeouts.read_timeout } else { GRACE };
         gather(deletes, grace, |at, result| {
-            late.remove(&at);
+            outstanding.remove(&at);
             match result {
                 Ok(()) => {
-                    removed += usize::from(self.members[at].is_required());
+                    removed_count += usize::from(self.members[at].is_required());
                     self.record_caught_up(&self.members[at], key);
                 }
-                Err(error) => failed.push((at, error)),
+                Err(error) => failures.push((at, error)),
             }
-            removed >= self.quorum()
+            removed_count >= self.write_quorum()
         })
         .await;
-        for at in late {
-            self.members[at].record_too_slow();
-            failed.push((at, self.members[at].excluded_error()));
+        for index in outstanding {
+            self.members[index].record_too_slow();
+            failures.push((index, self.members[index].excluded_error()));
         }
         // Queue session deletes even without a quorum: an ended session would only hold up `prune`.
-        let is_final = key.kind() == ObjectKind::Session;
-        if removed >= self.quorum() || is_final {
-            failed
+        let always_queues = key.kind() == ObjectKind::Session;
+        if removed_count >= self.write_quorum() || always_queues {
+            failures
                 .iter()
                 .for_each(|(at, _)| self.record_missed(&self.members[*at], key, MissedOperation::Delete));
         }
-        if removed < self.quorum() {
-            let errors: Vec<String> = failed
+        if removed_count < self.write_quorum() {
+            let errors: Vec<String> = failures
                 .iter()
                 .map(|(at, error)| format!("{}: {}", self.members[*at].spec.name, chain(error)))
                 .collect();
-            return Err(self.write_quorum_error(key, "delete", removed, errors));
+            return Err(self.write_quorum_error(key, "delete", removed_count, errors));
         }
         Ok(())
     }

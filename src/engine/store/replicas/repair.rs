@@ -17,88 +17,100 @@ use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::breaker::BreakerState;
 use crate::store::replicas::gather::gather;
 use crate::store::replicas::queue::MissedOperation;
-use crate::store::replicas::read::TYPICAL_BYTES;
+use crate::store::replicas::read::TYPICAL_OBJECT_BYTES;
 use crate::store::replicas::replica::{Replica, is_definite_response};
 
 /// Time limits assume no more bytes than this, even if the caller accepts larger objects.
-const LARGE_BYTES: u64 = 64 << 20;
+const TIMEOUT_SIZE_MAX_BYTES: u64 = 64 << 20;
 
 /// The shortest wait for the other copies once there is a good one.
 const GRACE: Duration = Duration::from_millis(500);
 
 impl ReplicaSet {
-    /// The copy of `key` on replica `at`; an error if that replica is unavailable.
-    pub async fn read_copy(&self, at: usize, key: &ObjectKey, max_bytes: u64) -> Result<Bytes, StoreError> {
-        let member = &self.members[at];
+    /// The copy of `key` on replica `index`; an error if that replica is unavailable.
+    pub async fn read_copy(
+        &self,
+        index: usize,
+        key: &ObjectKey,
+        max_bytes: u64,
+    ) -> Result<Bytes, StoreError> {
+        let member = &self.members[index];
         if member.queue.has_pending_delete(key) {
             return Err(StoreError::NotFound { location: member.spec.url.clone(), key: key.to_string() });
         }
         if member.state() == BreakerState::Open && !member.is_avoided_for_damage() {
             return Err(member.excluded_error());
         }
-        member.get(key, max_bytes, member.read_limit(max_bytes.min(LARGE_BYTES))).await
+        member.get(key, max_bytes, member.read_timeout(max_bytes.min(TIMEOUT_SIZE_MAX_BYTES))).await
     }
 
-    /// The copies of `key` on all replicas, requested at once. Once `is_enough` accepts a copy, the other
+    /// The copies of `key` on all replicas, requested at once. Once `accept_early` accepts a copy, the other
     /// replicas only get their usual time to answer; `None` stands for those that have not answered by then.
     pub(crate) async fn read_copies(
         self: &Arc<Self>,
         key: &ObjectKey,
         max_bytes: u64,
-        mut is_enough: Option<&mut dyn FnMut(&Bytes) -> bool>,
+        mut accept_early: Option<&mut dyn FnMut(&Bytes) -> bool>,
     ) -> Vec<Option<Result<Bytes, StoreError>>> {
-        let bytes = max_bytes.min(TYPICAL_BYTES);
-        let late = |at: usize| self.late_after(at, bytes);
-        let mut work = JoinSet::new();
-        for at in 0..self.members.len() {
+        let bytes = max_bytes.min(TYPICAL_OBJECT_BYTES);
+        let threshold_of = |at: usize| self.hedge_threshold(at, bytes);
+        let mut tasks = JoinSet::new();
+        for index in 0..self.members.len() {
             let (set, key) = (Arc::clone(self), key.clone());
-            // With `is_enough`, briefly try replicas with open breakers too: one may have the only good copy.
-            let short_limit =
-                is_enough.as_ref().map(|_| self.members[at].failover_read_limit(bytes, late(at)));
-            work.spawn(async move {
-                let copy = match short_limit {
-                    Some(limit) if !set.members[at].queue.has_pending_delete(&key) => {
-                        set.members[at].get(&key, max_bytes, limit).await
+            // With `accept_early`, briefly try replicas with open breakers too: one may have the only good copy.
+            let short_timeout = accept_early
+                .as_ref()
+                .map(|_| self.members[index].failover_read_timeout(bytes, threshold_of(index)));
+            tasks.spawn(async move {
+                let copy = match short_timeout {
+                    Some(limit) if !set.members[index].queue.has_pending_delete(&key) => {
+                        set.members[index].get(&key, max_bytes, limit).await
                     }
-                    _ => set.read_copy(at, &key, max_bytes).await,
+                    _ => set.read_copy(index, &key, max_bytes).await,
                 };
-                (at, copy)
+                (index, copy)
             });
         }
-        let usual = (0..self.members.len()).filter_map(late).max();
-        let mut found: Vec<Option<Result<Bytes, StoreError>>> = self.members.iter().map(|_| None).collect();
-        gather(work, usual.unwrap_or_default().max(GRACE), |at, answer| {
-            let is_it = answer.as_ref().is_ok_and(|body| is_enough.as_mut().is_some_and(|is| is(body)));
-            found[at] = Some(answer);
-            is_it
+        let longest_threshold = (0..self.members.len()).filter_map(threshold_of).max();
+        let mut copies: Vec<Option<Result<Bytes, StoreError>>> = self.members.iter().map(|_| None).collect();
+        gather(tasks, longest_threshold.unwrap_or_default().max(GRACE), |at, answer| {
+            let is_accepted =
+                answer.as_ref().is_ok_and(|body| accept_early.as_mut().is_some_and(|is| is(body)));
+            copies[at] = Some(answer);
+            is_accepted
         })
         .await;
-        found
+        copies
     }
 
     /// Records that a copy could not be checked during a repair because its replica did not answer. The copy
     /// is checked when the replica's queue is drained.
-    pub(crate) fn queue_unchecked(&self, at: usize, key: &ObjectKey) {
-        self.record_missed(&self.members[at], key, MissedOperation::Put);
-        let name = &self.members[at].spec.name;
+    pub(crate) fn queue_unchecked(&self, index: usize, key: &ObjectKey) {
+        self.record_missed(&self.members[index], key, MissedOperation::Put);
+        let name = &self.members[index].spec.name;
         self.warn(format!("the copy of {key} in replica {name} could not be read: queued for repair"));
     }
 
-    /// Replaces the copy of `key` on replica `at` with `good`, which the caller has verified. Returns whether
+    /// Replaces the copy of `key` on replica `index` with `valid_body`, which the caller has verified. Returns whether
     /// a write was needed. A failed repair is queued.
-    pub(crate) async fn replace(&self, at: usize, key: &ObjectKey, good: Bytes) -> Result<bool, StoreError> {
-        let member = &self.members[at];
-        let result = replace_at(member, key, good).await;
-        let copy = format!("the bad or missing copy of {key} in replica {}", member.spec.name);
+    pub(crate) async fn replace_copy(
+        &self,
+        index: usize,
+        key: &ObjectKey,
+        valid_body: Bytes,
+    ) -> Result<bool, StoreError> {
+        let member = &self.members[index];
+        let result = replace_if_different(member, key, valid_body).await;
+        let description = format!("the bad or missing copy of {key} in replica {}", member.spec.name);
         match &result {
             Ok(true) => {
-                member.repaired.fetch_add(1, Ordering::Relaxed);
-                self.warn(format!("{copy} was replaced"));
+                member.repaired_count.fetch_add(1, Ordering::Relaxed);
+                self.warn(format!("{description} was replaced"));
                 self.record_caught_up(member, key);
             }
             Ok(false) => self.record_caught_up(member, key),
             Err(error) => {
-                self.warn(format!("{copy} cannot be replaced: {}", chain(error)));
+                self.warn(format!("{description} cannot be replaced: {}", chain(error)));
                 self.record_missed(member, key, MissedOperation::Put);
             }
         }
@@ -106,11 +118,15 @@ impl ReplicaSet {
     }
 }
 
-async fn replace_at(member: &Replica, key: &ObjectKey, good: Bytes) -> Result<bool, StoreError> {
-    let room = (good.len() as u64).saturating_mul(2).max(1 << 20);
-    match member.get(key, room, member.read_limit(room.min(LARGE_BYTES))).await {
-        Ok(body) if body == good => Ok(false),
+async fn replace_if_different(
+    member: &Replica,
+    key: &ObjectKey,
+    valid_body: Bytes,
+) -> Result<bool, StoreError> {
+    let max_bytes = (valid_body.len() as u64).saturating_mul(2).max(1 << 20);
+    match member.get(key, max_bytes, member.read_timeout(max_bytes.min(TIMEOUT_SIZE_MAX_BYTES))).await {
+        Ok(body) if body == valid_body => Ok(false),
         Err(error) if !is_definite_response(&error) && !error.is_unreadable() => Err(error),
-        _ => member.write(key, good, true).await.map(|()| true),
+        _ => member.write(key, valid_body, true).await.map(|()| true),
     }
 }

@@ -32,13 +32,13 @@ pub struct Replica {
     /// Writes that continue after the quorum has acknowledged them.
     pub background_writes: AtomicUsize,
     /// Objects this replica has missed since the set was opened.
-    pub missed: AtomicU64,
+    pub missed_count: AtomicU64,
     /// Copies that were replaced since the set was opened.
-    pub repaired: AtomicU64,
+    pub repaired_count: AtomicU64,
     /// Objects that its last listing lacked, although they are not queued for it.
-    pub unqueued_missing: AtomicU64,
+    pub unqueued_missing_count: AtomicU64,
     /// Whether that listing lacked a snapshot or data that a snapshot may need, queued or not.
-    pub lacks_data: AtomicBool,
+    pub is_missing_data: AtomicBool,
     /// True while the replica is excluded pending its first response.
     pub is_awaited: AtomicBool,
     /// Set once the replica has refused a sidecar.
@@ -46,20 +46,20 @@ pub struct Replica {
     /// Number of damaged objects this replica has returned.
     damaged_reads: AtomicU32,
     store: RwLock<Result<Arc<dyn Store>, String>>,
-    cold: Mutex<HashSet<ObjectKey>>,
-    health: Mutex<ReplicaMetrics>,
-    requests: AtomicU64,
+    cold_keys: Mutex<HashSet<ObjectKey>>,
+    metrics: Mutex<ReplicaMetrics>,
+    in_flight_requests: AtomicU64,
     outstanding_bytes: AtomicU64,
-    epoch: Instant,
-    timing: ReplicaTimeouts,
+    created_at: Instant,
+    timeouts: ReplicaTimeouts,
 }
 
 #[derive(Debug, Default)]
 struct ReplicaMetrics {
     breaker: CircuitBreaker,
     speed: SpeedEstimate,
-    error: Option<String>,
-    answered: Option<Instant>,
+    last_error: Option<String>,
+    last_response_at: Option<Instant>,
     /// When a write to this replica was last moved to the background.
     backgrounded_at: Option<Instant>,
 }
@@ -70,28 +70,28 @@ impl Replica {
         spec: ReplicaSpec,
         store: Result<Arc<dyn Store>, String>,
         queue: ReplicaQueue,
-        timing: ReplicaTimeouts,
+        timeouts: ReplicaTimeouts,
         seed: u64,
     ) -> Self {
-        let health = ReplicaMetrics { breaker: CircuitBreaker::new(seed), ..ReplicaMetrics::default() };
+        let metrics = ReplicaMetrics { breaker: CircuitBreaker::new(seed), ..ReplicaMetrics::default() };
         Self {
             spec,
             queue,
             background_writes: AtomicUsize::new(0),
-            missed: AtomicU64::new(0),
-            repaired: AtomicU64::new(0),
-            lacks_data: AtomicBool::new(false),
-            unqueued_missing: AtomicU64::new(0),
+            missed_count: AtomicU64::new(0),
+            repaired_count: AtomicU64::new(0),
+            is_missing_data: AtomicBool::new(false),
+            unqueued_missing_count: AtomicU64::new(0),
             is_awaited: AtomicBool::new(false),
             refuses_sidecars: AtomicBool::new(false),
             damaged_reads: AtomicU32::new(0),
             store: RwLock::new(store),
-            cold: Mutex::default(),
-            health: Mutex::new(health),
-            requests: AtomicU64::new(0),
+            cold_keys: Mutex::default(),
+            metrics: Mutex::new(metrics),
+            in_flight_requests: AtomicU64::new(0),
             outstanding_bytes: AtomicU64::new(0),
-            epoch: Instant::now(),
-            timing,
+            created_at: Instant::now(),
+            timeouts,
         }
     }
 
@@ -105,16 +105,16 @@ impl Replica {
     }
 
     pub(crate) fn is_cold(&self, key: &ObjectKey) -> bool {
-        self.cold.lock().unwrap_or_else(PoisonError::into_inner).contains(key)
+        self.cold_keys.lock().unwrap_or_else(PoisonError::into_inner).contains(key)
     }
 
     /// Records whether this replica's copy of `key` is warm.
     pub(crate) fn set_warm(&self, key: &ObjectKey, is_warm: bool) {
-        let mut cold = self.cold.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cold_keys = self.cold_keys.lock().unwrap_or_else(PoisonError::into_inner);
         if is_warm {
-            cold.remove(key);
+            cold_keys.remove(key);
         } else {
-            cold.insert(key.clone());
+            cold_keys.insert(key.clone());
         }
     }
 
@@ -130,24 +130,24 @@ impl Replica {
     pub fn last_error(&self) -> Option<String> {
         match &*self.store.read().unwrap_or_else(PoisonError::into_inner) {
             Err(why) => Some(why.clone()),
-            Ok(_) => self.health().error.clone(),
+            Ok(_) => self.metrics().last_error.clone(),
         }
     }
 
     pub(crate) fn state(&self) -> BreakerState {
         match self.store() {
-            Some(_) => self.health().breaker.state(self.epoch.elapsed()),
+            Some(_) => self.metrics().breaker.state(self.created_at.elapsed()),
             None => BreakerState::Open,
         }
     }
 
     /// Whether the breaker opened because of damaged data rather than failed requests.
     pub(crate) fn is_avoided_for_damage(&self) -> bool {
-        self.store().is_some() && self.health().breaker.opened_by_damage
+        self.store().is_some() && self.metrics().breaker.opened_by_damage
     }
 
     pub(crate) fn allow_request(&self) -> bool {
-        self.store().is_some() && self.health().breaker.allow_request(self.epoch.elapsed())
+        self.store().is_some() && self.metrics().breaker.allow_request(self.created_at.elapsed())
     }
 
     /// Whether to include it in requests to all replicas. Returning damaged data does not exclude it.
@@ -155,114 +155,127 @@ impl Replica {
         self.allow_request() || self.is_avoided_for_damage()
     }
 
-    pub(crate) fn candidate(&self) -> ReadCandidate<'_> {
+    pub(crate) fn read_candidate(&self) -> ReadCandidate<'_> {
         let state = self.state();
         let outstanding_bytes = self.outstanding_bytes.load(Ordering::Relaxed);
         let (name, weight) = (self.spec.name.as_str(), self.spec.weight);
-        let requests = self.requests.load(Ordering::Relaxed);
-        ReadCandidate { name, weight, state, speed: self.health().speed, requests, outstanding_bytes }
+        let in_flight_requests = self.in_flight_requests.load(Ordering::Relaxed);
+        ReadCandidate {
+            name,
+            weight,
+            state,
+            speed: self.metrics().speed,
+            in_flight_requests,
+            outstanding_bytes,
+        }
     }
 
     /// How long a read of `bytes` may take if no other replica is left to ask.
-    pub(crate) fn read_limit(&self, bytes: u64) -> Duration {
-        self.timing.read_limit + Duration::from_secs(bytes / self.timing.slowest_bytes_per_second.max(1))
+    pub(crate) fn read_timeout(&self, bytes: u64) -> Duration {
+        self.timeouts.read_timeout
+            + Duration::from_secs(bytes / self.timeouts.slowest_bytes_per_second.max(1))
     }
 
     /// How long a read may take if another replica can be asked; `late` is when it counts as late.
-    pub(crate) fn failover_read_limit(&self, bytes: u64, late: Option<Duration>) -> Duration {
-        let longest = self.read_limit(bytes);
-        match late {
-            Some(late) => (late * 8).clamp(self.timing.read_limit / 10, longest),
-            None => {
-                longest.min(self.timing.read_limit + Duration::from_secs(bytes / UNMEASURED_BYTES_PER_SECOND))
-            }
+    pub(crate) fn failover_read_timeout(&self, bytes: u64, hedge_threshold: Option<Duration>) -> Duration {
+        let max_timeout = self.read_timeout(bytes);
+        match hedge_threshold {
+            Some(late) => (late * 8).clamp(self.timeouts.read_timeout / 10, max_timeout),
+            None => max_timeout
+                .min(self.timeouts.read_timeout + Duration::from_secs(bytes / UNMEASURED_BYTES_PER_SECOND)),
         }
     }
 
     /// How long a write of `bytes` may take.
-    fn write_limit(&self, bytes: u64) -> Duration {
-        self.timing.write_limit + Duration::from_secs(bytes / self.timing.slowest_bytes_per_second.max(1))
+    fn write_timeout(&self, bytes: u64) -> Duration {
+        self.timeouts.write_timeout
+            + Duration::from_secs(bytes / self.timeouts.slowest_bytes_per_second.max(1))
     }
 
     /// How long a read of `bytes` may take before it counts as late.
-    pub(crate) fn late_after(&self, bytes: u64) -> Option<Duration> {
-        self.health().speed.late_after(bytes, self.outstanding_bytes.load(Ordering::Relaxed))
+    pub(crate) fn hedge_threshold(&self, bytes: u64) -> Option<Duration> {
+        self.metrics().speed.hedge_threshold(bytes, self.outstanding_bytes.load(Ordering::Relaxed))
     }
 
-    /// Sends a request with timeout `limit`. If `bytes` is given, also measures the read speed.
+    /// Sends a request with timeout `timeout`. If `bytes` is given, also measures the read speed.
     pub(crate) async fn request<T, F: Future<Output = Result<T, StoreError>>>(
         &self,
-        limit: Duration,
+        timeout: Duration,
         bytes: Option<u64>,
         request: impl FnOnce(Arc<dyn Store>) -> F,
     ) -> Result<T, StoreError> {
         let store = self.store().ok_or_else(|| self.excluded_error())?;
         let location = store.location();
         let in_flight = InFlightGuard::new(self, bytes.unwrap_or(0));
-        let began = Instant::now();
-        let answered = tokio::time::timeout(limit, request(store)).await;
-        let took = began.elapsed();
+        let started_at = Instant::now();
+        let response = tokio::time::timeout(timeout, request(store)).await;
+        let elapsed = started_at.elapsed();
         drop(in_flight);
-        let result = answered.unwrap_or_else(|_| {
-            let why = format!("it did not respond within {:.1} s", limit.as_secs_f64());
+        let result = response.unwrap_or_else(|_| {
+            let why = format!("it did not respond within {:.1} s", timeout.as_secs_f64());
             let source = std::io::Error::new(std::io::ErrorKind::TimedOut, why);
             Err(StoreError::Io { location, key: "the replica".into(), action: "use", source })
         });
-        let mut health = self.health();
+        let mut metrics = self.metrics();
         match &result {
             Ok(_) => {
-                health.answered = Some(Instant::now());
-                health.breaker.record_success();
+                metrics.last_response_at = Some(Instant::now());
+                metrics.breaker.record_success();
                 if let Some(bytes) = bytes {
-                    health.speed.record(bytes, took);
+                    metrics.speed.record(bytes, elapsed);
                 }
-                health.error = None;
+                metrics.last_error = None;
             }
             Err(error)
                 if is_definite_response(error)
                     || error.is_unreadable()
                     || matches!(error, StoreError::Cold { .. }) =>
             {
-                health.answered = Some(Instant::now());
-                health.breaker.record_success();
+                metrics.last_response_at = Some(Instant::now());
+                metrics.breaker.record_success();
                 if bytes.is_some() {
-                    health.speed.record(0, took);
+                    metrics.speed.record(0, elapsed);
                 }
             }
             Err(error) => {
-                health.breaker.record_failure(self.epoch.elapsed());
-                health.error = Some(chain(error));
+                metrics.breaker.record_failure(self.created_at.elapsed());
+                metrics.last_error = Some(chain(error));
             }
         }
-        drop(health);
+        drop(metrics);
         result
     }
 
-    /// Reads this replica's copy of `key` within `limit`, without measuring its speed.
+    /// Reads this replica's copy of `key` within `timeout`, without measuring its speed.
     pub(crate) async fn get(
         &self,
         key: &ObjectKey,
         max_bytes: u64,
-        limit: Duration,
+        timeout: Duration,
     ) -> Result<Bytes, StoreError> {
-        self.request(limit, None, |store| async move { store.get_bounded(key, max_bytes).await }).await
+        self.request(timeout, None, |store| async move { store.get_bounded(key, max_bytes).await }).await
     }
 
-    /// Writes `body`; with `replaces`, it overwrites an existing object.
-    pub(crate) async fn write(&self, key: &ObjectKey, body: Bytes, replaces: bool) -> Result<(), StoreError> {
-        let limit = self.write_limit(body.len() as u64);
+    /// Writes `body`; with `overwrite`, it overwrites an existing object.
+    pub(crate) async fn write(
+        &self,
+        key: &ObjectKey,
+        body: Bytes,
+        overwrite: bool,
+    ) -> Result<(), StoreError> {
+        let timeout = self.write_timeout(body.len() as u64);
         let request = |store: Arc<dyn Store>| async move {
-            if replaces {
+            if overwrite {
                 store.put(key, body).await
             } else {
                 self.ignore_sidecar_refusal(key, store.create(key, body).await)
             }
         };
-        self.request(limit, None, request).await
+        self.request(timeout, None, request).await
     }
 
     pub(crate) async fn delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
-        self.request(self.read_limit(0), None, |store| async move {
+        self.request(self.read_timeout(0), None, |store| async move {
             self.ignore_sidecar_refusal(key, store.delete(key).await)
         })
         .await
@@ -284,35 +297,35 @@ impl Replica {
     }
 
     pub async fn list(&self, prefix: &str) -> ListResult {
-        self.request(self.timing.list_limit, None, |store| async move { store.list(prefix).await }).await
+        self.request(self.timeouts.list_timeout, None, |store| async move { store.list(prefix).await }).await
     }
 
     /// Records that a write to this replica continues in the background.
     pub(crate) fn record_background_write(&self) {
         self.background_writes.fetch_add(1, Ordering::SeqCst);
-        self.health().backgrounded_at = Some(Instant::now());
+        self.metrics().backgrounded_at = Some(Instant::now());
     }
 
     /// How long the replica has been silent while writes to it continue in the background.
-    pub(crate) fn silence(&self) -> Option<Duration> {
-        let health = self.health();
-        let since = health.backgrounded_at.filter(|_| self.background_writes.load(Ordering::SeqCst) > 0)?;
-        health.answered.is_none_or(|answered| answered < since).then(|| since.elapsed())
+    pub(crate) fn time_without_response(&self) -> Option<Duration> {
+        let metrics = self.metrics();
+        let since = metrics.backgrounded_at.filter(|_| self.background_writes.load(Ordering::SeqCst) > 0)?;
+        metrics.last_response_at.is_none_or(|answered| answered < since).then(|| since.elapsed())
     }
 
     /// Records that a request was abandoned because enough other replicas had answered much earlier.
     pub(crate) fn record_too_slow(&self) {
-        let mut health = self.health();
-        health.breaker.record_failure(self.epoch.elapsed());
-        health.error = Some("it was too slow".into());
+        let mut metrics = self.metrics();
+        metrics.breaker.record_failure(self.created_at.elapsed());
+        metrics.last_error = Some("it was too slow".into());
     }
 
     /// Records that this replica's copy of `key` is damaged, or was damaged in transit.
     pub(crate) fn record_damage(&self, key: &ObjectKey) {
-        let times = self.damaged_reads.fetch_add(1, Ordering::Relaxed).saturating_add(1);
-        let mut health = self.health();
-        health.breaker.record_damage(self.epoch.elapsed(), times);
-        health.error = Some(format!("it returned a damaged copy of {key}"));
+        let damage_count = self.damaged_reads.fetch_add(1, Ordering::Relaxed).saturating_add(1);
+        let mut metrics = self.metrics();
+        metrics.breaker.record_damage(self.created_at.elapsed(), damage_count);
+        metrics.last_error = Some(format!("it returned a damaged copy of {key}"));
     }
 
     pub(crate) fn excluded_error(&self) -> StoreError {
@@ -322,8 +335,8 @@ impl Replica {
         StoreError::Io { location, key: "the replica".into(), action: "use", source }
     }
 
-    fn health(&self) -> MutexGuard<'_, ReplicaMetrics> {
-        self.health.lock().unwrap_or_else(PoisonError::into_inner)
+    fn metrics(&self) -> MutexGuard<'_, ReplicaMetrics> {
+        self.metrics.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -348,7 +361,7 @@ struct InFlightGuard<'a> {
 
 impl<'a> InFlightGuard<'a> {
     fn new(member: &'a Replica, bytes: u64) -> Self {
-        member.requests.fetch_add(1, Ordering::Relaxed);
+        member.in_flight_requests.fetch_add(1, Ordering::Relaxed);
         member.outstanding_bytes.fetch_add(bytes, Ordering::Relaxed);
         Self { member, bytes }
     }
@@ -356,7 +369,7 @@ impl<'a> InFlightGuard<'a> {
 
 impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
-        self.member.requests.fetch_sub(1, Ordering::Relaxed);
+        self.member.in_flight_requests.fetch_sub(1, Ordering::Relaxed);
         self.member.outstanding_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 const REPLICAS_MAX: usize = 16;
 /// The name of the first replica if none is configured.
-pub const PRIMARY: &str = "primary";
+pub const PRIMARY_NAME: &str = "primary";
 const WEIGHT_MAX: u32 = 1000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,23 +52,23 @@ impl ReplicaSpec {
 pub struct ReplicaTimeouts {
     /// How long an acknowledged write waits for the other replicas, which then continue in the background.
     pub tail_grace: Duration,
-    pub write_limit: Duration,
+    pub write_timeout: Duration,
     /// The slowest transfer that is tolerated, in bytes per second.
     pub slowest_bytes_per_second: u64,
     /// Timeout for a read's first byte until speeds are measured. Adaptive timeouts never fall below a tenth
     /// of this.
-    pub read_limit: Duration,
-    pub list_limit: Duration,
+    pub read_timeout: Duration,
+    pub list_timeout: Duration,
 }
 
 impl Default for ReplicaTimeouts {
     fn default() -> Self {
         Self {
             tail_grace: Duration::from_secs(5),
-            write_limit: Duration::from_secs(60),
+            write_timeout: Duration::from_secs(60),
             slowest_bytes_per_second: 64 << 10,
-            read_limit: Duration::from_secs(20),
-            list_limit: Duration::from_secs(300),
+            read_timeout: Duration::from_secs(20),
+            list_timeout: Duration::from_secs(300),
         }
     }
 }
@@ -88,11 +88,11 @@ pub enum ReadPolicy {
 }
 
 impl ReadPolicy {
-    pub const WORDS: &[&str] = &["fastest", "round-robin", "least-connections", "hash"];
+    pub const NAMES: &[&str] = &["fastest", "round-robin", "least-connections", "hash"];
     const ALL: [Self; 4] = [Self::Fastest, Self::RoundRobin, Self::LeastConnections, Self::Hash];
 
     pub fn as_str(self) -> &'static str {
-        Self::WORDS[self as usize]
+        Self::NAMES[self as usize]
     }
 
     pub fn parse(word: &str) -> Option<Self> {
@@ -105,7 +105,7 @@ pub struct ReplicaSetOptions {
     /// How many required replicas must hold a write; a majority by default.
     pub write_quorum: Option<usize>,
     pub read_policy: ReadPolicy,
-    pub timing: ReplicaTimeouts,
+    pub timeouts: ReplicaTimeouts,
 }
 
 pub(crate) fn majority(count: usize) -> usize {
@@ -120,11 +120,11 @@ pub fn validation_error(specs: &[ReplicaSpec], write_quorum: Option<usize>) -> O
     if specs.len() > REPLICAS_MAX {
         return Some(format!("there are more than {REPLICAS_MAX} replicas"));
     }
-    let required = specs.iter().filter(|spec| spec.role == ReplicaRole::Required).count();
-    if required == 0 {
+    let required_count = specs.iter().filter(|spec| spec.role == ReplicaRole::Required).count();
+    if required_count == 0 {
         return Some("at least one replica must be `required`".into());
     }
-    quorum_error(required, write_quorum)
+    quorum_error(required_count, write_quorum)
 }
 
 /// Describes the first invalid or duplicate name, duplicate URL or excessive weight, if any.
@@ -149,25 +149,25 @@ pub fn spec_error(specs: &[ReplicaSpec]) -> Option<String> {
 }
 
 /// Why a quorum is invalid, if it is. Below a majority, hosts seeing different replicas could both win.
-fn quorum_error(required: usize, write_quorum: Option<usize>) -> Option<String> {
-    let (least, quorum) = (majority(required), write_quorum?);
-    let wrong = quorum < least || quorum > required;
-    wrong.then(|| {
+fn quorum_error(required_count: usize, write_quorum: Option<usize>) -> Option<String> {
+    let (min_quorum, quorum) = (majority(required_count), write_quorum?);
+    let is_invalid = quorum < min_quorum || quorum > required_count;
+    is_invalid.then(|| {
         format!(
-            "a write quorum of {quorum} is not possible with {required} required replicas: \
-             it must be from {least} to {required}"
+            "a write quorum of {quorum} is not possible with {required_count} required replicas: \
+             it must be from {min_quorum} to {required_count}"
         )
     })
 }
 
 /// Why `name` cannot be the name of a replica.
 pub fn name_error(name: &str) -> Option<&'static str> {
-    let right = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
     match name {
         "" => Some("it is empty"),
         _ if name.len() > 64 => Some("it is longer than 64 bytes"),
         _ if name.starts_with(['.', '-']) => Some("it begins with a dot or a dash"),
-        _ if !name.bytes().all(right) => Some("it may contain only A-Z a-z 0-9 . _ and -"),
+        _ if !name.bytes().all(is_allowed) => Some("it may contain only A-Z a-z 0-9 . _ and -"),
         _ => None,
     }
 }

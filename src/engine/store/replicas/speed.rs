@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 /// Reads up to this many bytes count as measurements of latency.
-const SMALL_BYTES: u64 = 64 << 10;
+const LATENCY_SAMPLE_MAX_BYTES: u64 = 64 << 10;
 /// The assumed throughput before anything is measured: high, so that every replica is tried.
 const ASSUMED_BYTES_PER_SECOND: f64 = 1e9;
 
@@ -19,9 +19,9 @@ pub(crate) struct SpeedEstimate {
 }
 
 impl SpeedEstimate {
-    pub(crate) fn record(&mut self, bytes: u64, took: Duration) {
-        let seconds = took.as_secs_f64();
-        if bytes <= SMALL_BYTES || self.latency_seconds.is_none() {
+    pub(crate) fn record(&mut self, bytes: u64, elapsed: Duration) {
+        let seconds = elapsed.as_secs_f64();
+        if bytes <= LATENCY_SAMPLE_MAX_BYTES || self.latency_seconds.is_none() {
             match self.latency_seconds {
                 None => (self.latency_seconds, self.deviation_seconds) = (Some(seconds), seconds / 2.0),
                 Some(average) => {
@@ -30,9 +30,10 @@ impl SpeedEstimate {
                 }
             }
         }
-        if bytes > SMALL_BYTES {
-            let transfer = (seconds - self.latency_seconds.unwrap_or(0.0)).max(seconds / 10.0).max(1e-9);
-            let rate = bytes as f64 / transfer;
+        if bytes > LATENCY_SAMPLE_MAX_BYTES {
+            let transfer_seconds =
+                (seconds - self.latency_seconds.unwrap_or(0.0)).max(seconds / 10.0).max(1e-9);
+            let rate = bytes as f64 / transfer_seconds;
             self.bytes_per_second = Some(self.bytes_per_second.map_or(rate, |old| old + (rate - old) / 4.0));
         }
     }
@@ -44,7 +45,7 @@ impl SpeedEstimate {
     }
 
     /// How long to wait for `bytes` before also asking another replica; `None` without measurements.
-    pub(crate) fn late_after(&self, bytes: u64, outstanding_bytes: u64) -> Option<Duration> {
+    pub(crate) fn hedge_threshold(&self, bytes: u64, outstanding_bytes: u64) -> Option<Duration> {
         self.latency_seconds?;
         let seconds = 2.0 * self.expected_seconds(bytes, outstanding_bytes) + 4.0 * self.deviation_seconds;
         Some(Duration::from_secs_f64(seconds.clamp(0.01, 3600.0)))
@@ -75,11 +76,11 @@ mod tests {
 
     #[test]
     fn what_is_late_follows_what_is_usual() {
-        assert_eq!(SpeedEstimate::default().late_after(10, 0), None);
+        assert_eq!(SpeedEstimate::default().hedge_threshold(10, 0), None);
         let usual = speed(20, 1 << 20, 120);
-        let late = usual.late_after(100, 0).unwrap();
+        let late = usual.hedge_threshold(100, 0).unwrap();
         assert!(late > Duration::from_millis(40) && late < Duration::from_millis(80), "{late:?}");
-        assert!(usual.late_after(10 << 20, 0).unwrap() > Duration::from_secs(2));
+        assert!(usual.hedge_threshold(10 << 20, 0).unwrap() > Duration::from_secs(2));
     }
 
     #[test]

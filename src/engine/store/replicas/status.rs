@@ -57,8 +57,9 @@ impl ReplicaSet {
             .iter()
             .map(|member| {
                 let entries = member.queue.entries();
-                let oldest = entries.values().map(|entry| entry.since).min();
-                let queued_objects = entries.len() as u64 + member.unqueued_missing.load(Ordering::Relaxed);
+                let oldest = entries.values().map(|entry| entry.missed_at).min();
+                let queued_objects =
+                    entries.len() as u64 + member.unqueued_missing_count.load(Ordering::Relaxed);
                 let error = member.last_error();
                 let is_down = member.store().is_none() || member.state() != BreakerState::Closed;
                 ReplicaState {
@@ -73,21 +74,21 @@ impl ReplicaSet {
                         (false, true) => "ok",
                     },
                     is_reachable: !is_down || member.is_avoided_for_damage(),
-                    missed_objects: member.missed.load(Ordering::Relaxed),
+                    missed_objects: member.missed_count.load(Ordering::Relaxed),
                     queued_objects,
                     lag_seconds: oldest.map_or(0, |since| now.saturating_sub(since).max(0) as u64),
-                    repaired_objects: member.repaired.load(Ordering::Relaxed),
+                    repaired_objects: member.repaired_count.load(Ordering::Relaxed),
                     error,
                 }
             })
             .collect();
-        let thin_snapshots = self.under_replicated.load(Ordering::Relaxed);
+        let thin_snapshots = self.under_replicated_snapshots.load(Ordering::Relaxed);
         let is_ok = thin_snapshots == 0 && replicas.iter().all(|replica| replica.state == "ok");
         ReplicaSetState {
             state: if is_ok { "ok" } else { "degraded" },
-            write_quorum: self.quorum(),
+            write_quorum: self.write_quorum(),
             thin_snapshots,
-            hedged_reads: self.hedged(),
+            hedged_reads: self.hedged_read_count(),
             replicas,
         }
     }

@@ -36,17 +36,17 @@ mod writes;
 
 /// Confirms what begins with "sound".
 const VOUCHING: SpareRules =
-    SpareRules { spare_of: |_| None, confirms: |_, body, _| body.starts_with(b"sound") };
+    SpareRules { spare_of: |_| None, is_confirmed: |_, body, _| body.starts_with(b"sound") };
 
 fn quick() -> ReplicaSetOptions {
     let timing = ReplicaTimeouts {
         tail_grace: Duration::from_millis(200),
-        write_limit: Duration::from_secs(3),
-        read_limit: Duration::from_secs(3),
-        list_limit: Duration::from_secs(2),
+        write_timeout: Duration::from_secs(3),
+        read_timeout: Duration::from_secs(3),
+        list_timeout: Duration::from_secs(2),
         ..ReplicaTimeouts::default()
     };
-    ReplicaSetOptions { timing, ..ReplicaSetOptions::default() }
+    ReplicaSetOptions { timeouts: timing, ..ReplicaSetOptions::default() }
 }
 
 fn spec(n: usize) -> ReplicaSpec {
@@ -88,15 +88,15 @@ fn slow_down(store: &mut Arc<dyn Store>, milliseconds: u64) -> DelayedStore {
 }
 
 fn filling(interrupt: &Interrupt) -> SyncContext<'_> {
-    SyncContext { spare_rules: VOUCHING, monitor: &NullMonitor, interrupt, until: None }
+    SyncContext { spare_rules: VOUCHING, monitor: &NullMonitor, interrupt, deadline: None }
 }
 
 fn drain(client: &Client) -> u64 {
     let (interrupt, mut left) = (Interrupt::default(), 0);
-    let count = client.store().replicas().unwrap().set().members().len();
+    let count = client.store().replicas().unwrap().replica_set().members().len();
     for at in 0..count {
         let filling = filling(&interrupt);
-        left += client.with_replicas(|set| set.drain(at, &filling)).unwrap().remaining_objects;
+        left += client.with_replicas(|set| set.drain_queue(at, &filling)).unwrap().remaining_objects;
     }
     left
 }
@@ -107,7 +107,7 @@ fn index_and_snapshots_wait_for_a_pack_that_could_not_be_copied() {
     let plan = FaultPlan::new(0).nth(0, Fault::Deny).under("packs/");
     stores[0] = Arc::new(FaultyStore::new(stores[0].clone(), plan));
     let client = client_of(stores);
-    let set = client.store().replicas().unwrap().set();
+    let set = client.store().replicas().unwrap().replica_set();
     for name in ["index/1", "packs/00/1", "snapshots/h/1"] {
         memories[0].blocking_create(&key(name), &body("sound")).unwrap();
         set.record_missed(&set.members()[1], &key(name), MissedOperation::Put);
@@ -227,7 +227,7 @@ fn an_empty_replica_is_filled_and_a_filling_goes_on_where_it_ended() {
     let three = client_of(stores);
     let interrupt = Interrupt::default();
     let fill = |until| {
-        let filling = SyncContext { until, ..filling(&interrupt) };
+        let filling = SyncContext { deadline: until, ..filling(&interrupt) };
         three.with_replicas(|set| set.sync(&[2], NO_MORE, &filling)).unwrap().remove(0)
     };
     assert_eq!(fill(Some(Instant::now())).copied_objects, 0);
@@ -258,7 +258,7 @@ fn a_sync_never_spreads_damage() {
         let client = client_of(stores);
         let interrupt = Interrupt::default();
         let filling = filling(&interrupt);
-        let set = client.store().replicas().unwrap().set();
+        let set = client.store().replicas().unwrap().replica_set();
         if name.starts_with("keys/") {
             set.record_missed(&set.members()[2], &key(name), MissedOperation::Put);
         }
@@ -295,7 +295,7 @@ fn a_sync_copies_what_was_acknowledged_and_not_what_the_others_deleted() {
         client.with_replicas(|set| set.compare(CompareDepth::Listings, &NullMonitor, &interrupt)).unwrap();
     assert!(compared.is_in_sync(), "{compared:?}");
     assert_eq!(compared.replicas[2].extra, ["snapshots/h/forgotten"]);
-    assert_eq!(sync(compared.extra()), [3, 3, 3], "unless somebody says that it was lost");
+    assert_eq!(sync(compared.extra_keys()), [3, 3, 3], "unless somebody says that it was lost");
 }
 
 #[test]
@@ -324,9 +324,9 @@ fn replicas_that_refuse_or_hold_something_else_are_left_out_and_slow_ones_come_b
     slow.set_round_trip(2500);
     let client = client_of(stores);
     let identity = |body: &Bytes| Some(String::from_utf8_lossy(body).into_owned());
-    let token = IdentityObject { key: key("config"), max_bytes: 100, identity };
+    let token = IdentityObject { key: key("config"), max_bytes: 100, parse_id: identity };
     client.with_replicas(|set| set.handshake(&token, &[])).unwrap();
-    let members = client.store().replicas().unwrap().set().members();
+    let members = client.store().replicas().unwrap().replica_set().members();
     let is_in = || members.iter().map(|member| member.store().is_some()).collect::<Vec<_>>();
     assert_eq!(is_in(), [true, false, false, false], "the slow one is not waited for");
     let troubles: Vec<String> = members[1..3].iter().map(|member| member.last_error().unwrap()).collect();
@@ -370,7 +370,7 @@ fn a_damaged_copy_is_never_carried_over_good_ones() {
             client.create(&key(name), body("good")).unwrap();
             memories[0].overwrite(&key(name), body("evil"));
             for at in 0..count {
-                let set = client.store().replicas().unwrap().set();
+                let set = client.store().replicas().unwrap().replica_set();
                 set.members()[at].queue.add(&key(name), MissedOperation::Put).unwrap();
             }
             client.get(&key(name)).unwrap();

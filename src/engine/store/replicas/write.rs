@@ -28,7 +28,7 @@ const GRACE_MIN: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PutOutcome {
-    New,
+    Created,
     Exists,
     Failed,
     /// The write failed without a definite response, so the object may still have arrived.
@@ -44,17 +44,17 @@ struct PutProgress {
 }
 
 impl ReplicaSet {
-    /// Writes `body` to every replica that can be reached; with `replaces`, it overwrites an existing object.
+    /// Writes `body` to every replica that can be reached; with `overwrite`, it overwrites an existing object.
     pub(super) async fn write_everywhere(
         self: &Arc<Self>,
         key: &ObjectKey,
         body: Bytes,
-        replaces: bool,
+        overwrite: bool,
     ) -> Result<(), StoreError> {
-        self.await_replicas(self.quorum()).await;
-        let began = Instant::now();
-        let targets = self.writable();
-        let mut puts = PutProgress {
+        self.await_replicas(self.write_quorum()).await;
+        let started_at = Instant::now();
+        let targets = self.write_targets();
+        let mut progress = PutProgress {
             outcomes: targets
                 .iter()
                 .map(|selected| if *selected { None } else { Some(PutOutcome::Failed) })
@@ -62,65 +62,70 @@ impl ReplicaSet {
             queued: targets.iter().map(|_| Arc::default()).collect(),
             errors: Vec::new(),
         };
-        let (sender, mut answers) = mpsc::unbounded_channel();
-        for at in (0..targets.len()).filter(|at| targets[*at]) {
-            let (set, queued, sender) = (Arc::clone(self), Arc::clone(&puts.queued[at]), sender.clone());
+        let (sender, mut responses) = mpsc::unbounded_channel();
+        for index in (0..targets.len()).filter(|at| targets[*at]) {
+            let (set, queued, sender) =
+                (Arc::clone(self), Arc::clone(&progress.queued[index]), sender.clone());
             let (key, body) = (key.clone(), body.clone());
             tokio::spawn(async move {
-                let member = &set.members[at];
-                let is_hidden = member.queue.has_pending_delete(&key);
-                if is_hidden {
+                let member = &set.members[index];
+                let has_pending_delete = member.queue.has_pending_delete(&key);
+                if has_pending_delete {
                     // If the delete fails, the write below reports the problem.
                     let _ = member.delete(&key).await;
                 }
-                let result = member.write(&key, body, replaces).await;
-                if is_hidden && result.is_ok() {
+                let result = member.write(&key, body, overwrite).await;
+                if has_pending_delete && result.is_ok() {
                     set.record_caught_up(member, &key);
                 }
                 let has_arrived = matches!(result, Ok(()) | Err(StoreError::AlreadyExists { .. }));
                 // There is no receiver once the quorum has been reached and the grace period is over.
-                let _ = sender.send((at, result));
-                set.finish_background_write(at, &queued, &key, has_arrived);
+                let _ = sender.send((index, result));
+                set.finish_background_write(index, &queued, &key, has_arrived);
             });
         }
         drop(sender);
         let mut deadline: Option<Instant> = None;
-        while self.should_wait(&puts.outcomes, deadline.is_some()) {
-            let left =
+        while self.should_wait(&progress.outcomes, deadline.is_some()) {
+            let time_left =
                 deadline.map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(Instant::now()));
-            let Ok(Some((at, result))) = tokio::time::timeout(left, answers.recv()).await else { break };
-            puts.outcomes[at] = Some(self.outcome(at, result, &mut puts.errors));
-            if deadline.is_none() && self.count(&puts.outcomes, &[PutOutcome::New]) >= self.quorum() {
-                let grace = (began.elapsed() * 4).max(GRACE_MIN).min(self.options.timing.tail_grace);
+            let Ok(Some((index, result))) = tokio::time::timeout(time_left, responses.recv()).await else {
+                break;
+            };
+            progress.outcomes[index] = Some(self.classify_result(index, result, &mut progress.errors));
+            if deadline.is_none()
+                && self.count_required_with(&progress.outcomes, &[PutOutcome::Created]) >= self.write_quorum()
+            {
+                let grace = (started_at.elapsed() * 4).max(GRACE_MIN).min(self.options.timeouts.tail_grace);
                 deadline = Some(Instant::now() + grace);
             }
         }
-        self.move_to_background(key, &mut puts, &mut answers);
-        if puts.outcomes.contains(&Some(PutOutcome::New)) {
+        self.move_to_background(key, &mut progress, &mut responses);
+        if progress.outcomes.contains(&Some(PutOutcome::Created)) {
             // Another machine may have found the object on one replica, and copied it ahead of this write.
             for (at, put) in
-                puts.outcomes.iter_mut().enumerate().filter(|(_, put)| **put == Some(PutOutcome::Exists))
+                progress.outcomes.iter_mut().enumerate().filter(|(_, put)| **put == Some(PutOutcome::Exists))
             {
                 if self.read_copy(at, key, body.len() as u64).await.is_ok_and(|found| found == body) {
-                    *put = Some(PutOutcome::New);
+                    *put = Some(PutOutcome::Created);
                 }
             }
         }
-        self.finish_write(key, puts, replaces).await
+        self.finish_write(key, progress, overwrite).await
     }
 
     /// Deletes `key` from every replica that may have received it. Failed deletes are queued.
-    async fn roll_back(&self, key: &ObjectKey, ended: &[Option<PutOutcome>]) {
-        for (member, put) in self.members.iter().zip(ended) {
-            let has_it = matches!(put, Some(PutOutcome::New | PutOutcome::Ambiguous));
-            if has_it && member.delete(key).await.is_err() {
+    async fn roll_back(&self, key: &ObjectKey, outcomes: &[Option<PutOutcome>]) {
+        for (member, outcome) in self.members.iter().zip(outcomes) {
+            let may_have_object = matches!(outcome, Some(PutOutcome::Created | PutOutcome::Ambiguous));
+            if may_have_object && member.delete(key).await.is_err() {
                 self.record_missed(member, key, MissedOperation::Delete);
             }
         }
     }
 
     /// Which replicas to write to: all but those whose requests fail, unless the quorum needs them.
-    fn writable(&self) -> Vec<bool> {
+    fn write_targets(&self) -> Vec<bool> {
         let mut selected: Vec<bool> = self
             .members
             .iter()
@@ -130,8 +135,8 @@ impl ReplicaSet {
             })
             .collect();
         let is_required = |at: &usize| self.members[*at].is_required();
-        let reached = (0..selected.len()).filter(is_required).filter(|at| selected[*at]).count();
-        if reached < self.quorum() {
+        let selected_required = (0..selected.len()).filter(is_required).filter(|at| selected[*at]).count();
+        if selected_required < self.write_quorum() {
             (0..selected.len())
                 .filter(is_required)
                 .for_each(|at| selected[at] = self.members[at].store().is_some());
@@ -141,63 +146,76 @@ impl ReplicaSet {
 
     /// Whether to keep waiting for a write. Once the quorum has the object, replicas that have not answered
     /// since an earlier write was left in the background are not waited for.
-    fn should_wait(&self, puts: &[Option<PutOutcome>], has_quorum: bool) -> bool {
-        let mut open = self.members.iter().zip(puts).filter(|(_, put)| put.is_none());
-        open.any(|(member, _)| !has_quorum || member.silence().is_none())
+    fn should_wait(&self, outcomes: &[Option<PutOutcome>], has_quorum: bool) -> bool {
+        let mut unfinished = self.members.iter().zip(outcomes).filter(|(_, put)| put.is_none());
+        unfinished.any(|(member, _)| !has_quorum || member.time_without_response().is_none())
     }
 
-    fn outcome(&self, at: usize, result: Result<(), StoreError>, why: &mut Vec<String>) -> PutOutcome {
+    fn classify_result(
+        &self,
+        index: usize,
+        result: Result<(), StoreError>,
+        errors: &mut Vec<String>,
+    ) -> PutOutcome {
         match result {
-            Ok(()) => PutOutcome::New,
+            Ok(()) => PutOutcome::Created,
             Err(StoreError::AlreadyExists { .. }) => PutOutcome::Exists,
             Err(error) => {
-                why.push(format!("{}: {}", self.members[at].spec.name, chain(&error)));
+                errors.push(format!("{}: {}", self.members[index].spec.name, chain(&error)));
                 if is_definite_response(&error) { PutOutcome::Failed } else { PutOutcome::Ambiguous }
             }
         }
     }
 
-    fn count(&self, puts: &[Option<PutOutcome>], wanted: &[PutOutcome]) -> usize {
-        let counts = |(member, put): (&Arc<Replica>, &Option<PutOutcome>)| {
+    fn count_required_with(&self, outcomes: &[Option<PutOutcome>], wanted: &[PutOutcome]) -> usize {
+        let is_match = |(member, put): (&Arc<Replica>, &Option<PutOutcome>)| {
             member.is_required() && put.is_some_and(|put| wanted.contains(&put))
         };
-        self.members.iter().zip(puts).filter(|pair| counts(*pair)).count()
+        self.members.iter().zip(outcomes).filter(|pair| is_match(*pair)).count()
     }
 
     /// Queues writes that are still in progress, so that they can continue in the background.
     fn move_to_background(
         &self,
         key: &ObjectKey,
-        puts: &mut PutProgress,
-        answers: &mut mpsc::UnboundedReceiver<(usize, Result<(), StoreError>)>,
+        progress: &mut PutProgress,
+        responses: &mut mpsc::UnboundedReceiver<(usize, Result<(), StoreError>)>,
     ) {
-        for (at, member) in self.members.iter().enumerate().filter(|(at, _)| puts.outcomes[*at].is_none()) {
+        for (index, member) in
+            self.members.iter().enumerate().filter(|(at, _)| progress.outcomes[*at].is_none())
+        {
             self.record_missed(member, key, MissedOperation::Put);
             member.record_background_write();
-            puts.queued[at].store(true, Ordering::SeqCst);
-            puts.errors.push(format!("{}: it is slow", member.spec.name));
+            progress.queued[index].store(true, Ordering::SeqCst);
+            progress.errors.push(format!("{}: it is slow", member.spec.name));
         }
         // A write that finished while it was being queued may not have cleared its entry.
-        while let Ok((at, result)) = answers.try_recv() {
-            if puts.outcomes[at].is_none() {
-                let outcome = self.outcome(at, result, &mut puts.errors);
-                puts.outcomes[at] = Some(outcome);
+        while let Ok((index, result)) = responses.try_recv() {
+            if progress.outcomes[index].is_none() {
+                let outcome = self.classify_result(index, result, &mut progress.errors);
+                progress.outcomes[index] = Some(outcome);
                 self.finish_background_write(
-                    at,
-                    &puts.queued[at],
+                    index,
+                    &progress.queued[index],
                     key,
-                    matches!(outcome, PutOutcome::New | PutOutcome::Exists),
+                    matches!(outcome, PutOutcome::Created | PutOutcome::Exists),
                 );
             }
         }
     }
 
     /// Finishes a background write, and removes its queue entry if the object `has_arrived`.
-    fn finish_background_write(&self, at: usize, is_queued: &AtomicBool, key: &ObjectKey, has_arrived: bool) {
+    fn finish_background_write(
+        &self,
+        index: usize,
+        is_queued: &AtomicBool,
+        key: &ObjectKey,
+        has_arrived: bool,
+    ) {
         if is_queued.swap(false, Ordering::SeqCst) {
-            self.members[at].background_writes.fetch_sub(1, Ordering::SeqCst);
+            self.members[index].background_writes.fetch_sub(1, Ordering::SeqCst);
             if has_arrived {
-                self.record_caught_up(&self.members[at], key);
+                self.record_caught_up(&self.members[index], key);
             }
         }
     }
@@ -205,28 +223,28 @@ impl ReplicaSet {
     async fn finish_write(
         &self,
         key: &ObjectKey,
-        puts: PutProgress,
-        replaces: bool,
+        progress: PutProgress,
+        overwrite: bool,
     ) -> Result<(), StoreError> {
-        let ended = &puts.outcomes;
-        let (new, there) = (
-            self.count(ended, &[PutOutcome::New]),
-            self.count(ended, &[PutOutcome::New, PutOutcome::Exists]),
+        let outcomes = &progress.outcomes;
+        let (created_count, present_count) = (
+            self.count_required_with(outcomes, &[PutOutcome::Created]),
+            self.count_required_with(outcomes, &[PutOutcome::Created, PutOutcome::Exists]),
         );
-        if new >= self.quorum() {
+        if created_count >= self.write_quorum() {
             // An existing object may have a different body, so queue it for replacement too.
             let has_missed = |put: &Option<PutOutcome>| {
                 matches!(put, Some(PutOutcome::Failed | PutOutcome::Ambiguous | PutOutcome::Exists))
             };
-            for (member, _) in self.members.iter().zip(ended).filter(|(_, put)| has_missed(put)) {
+            for (member, _) in self.members.iter().zip(outcomes).filter(|(_, put)| has_missed(put)) {
                 self.record_missed(member, key, MissedOperation::Put);
             }
             return Ok(());
         }
-        if there >= self.quorum() {
+        if present_count >= self.write_quorum() {
             // The key is taken. Remove the copies just written, which may differ from the existing object.
             for (member, _) in
-                self.members.iter().zip(ended).filter(|(_, put)| **put == Some(PutOutcome::New))
+                self.members.iter().zip(outcomes).filter(|(_, put)| **put == Some(PutOutcome::Created))
             {
                 // If that fails, the queue replaces the object later.
                 let _ = member.delete(key).await;
@@ -235,20 +253,20 @@ impl ReplicaSet {
             return Err(StoreError::AlreadyExists { location: self.location(), key: key.to_string() });
         }
         // Only roll back a new decision. One being rewritten was already in force and must stay.
-        if !replaces && key.kind() == ObjectKind::Decision {
-            self.roll_back(key, ended).await;
+        if !overwrite && key.kind() == ObjectKind::Decision {
+            self.roll_back(key, outcomes).await;
         }
-        Err(self.write_quorum_error(key, "write", new, puts.errors))
+        Err(self.write_quorum_error(key, "write", created_count, progress.errors))
     }
 
-    /// Waits up to `limit` for background writes, but not for replicas silent for half that time.
-    pub(crate) async fn await_background_writes(&self, limit: Duration) {
-        let deadline = Instant::now() + limit;
-        let may_end = |member: &Arc<Replica>| {
-            let is_silent = member.silence().is_some_and(|silence| silence >= limit / 2);
+    /// Waits up to `timeout` for background writes, but not for replicas silent for half that time.
+    pub(crate) async fn await_background_writes(&self, timeout: Duration) {
+        let deadline = Instant::now() + timeout;
+        let is_worth_awaiting = |member: &Arc<Replica>| {
+            let is_silent = member.time_without_response().is_some_and(|silence| silence >= timeout / 2);
             member.background_writes.load(Ordering::SeqCst) > 0 && !is_silent
         };
-        while Instant::now() < deadline && self.members.iter().any(may_end) {
+        while Instant::now() < deadline && self.members.iter().any(is_worth_awaiting) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }

@@ -25,37 +25,37 @@ use crate::store::s3::S3Store;
 pub(super) struct WarmKeys(Mutex<BTreeSet<String>>);
 
 impl WarmKeys {
-    fn warm(&self) -> MutexGuard<'_, BTreeSet<String>> {
+    fn lock_keys(&self) -> MutexGuard<'_, BTreeSet<String>> {
         // The set stays valid even if a thread panicked while holding the lock.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records which objects a listing of `prefix` showed to be warm.
     pub(super) fn record_listing(&self, prefix: &str, warm: Vec<String>) {
-        let mut known = self.warm();
-        let earlier = known.range(prefix.to_owned()..).take_while(|key| key.starts_with(prefix));
-        for key in Vec::from_iter(earlier.cloned()) {
-            known.remove(&key);
+        let mut warm_keys = self.lock_keys();
+        let stale_keys = warm_keys.range(prefix.to_owned()..).take_while(|key| key.starts_with(prefix));
+        for key in Vec::from_iter(stale_keys.cloned()) {
+            warm_keys.remove(&key);
         }
-        known.extend(warm);
+        warm_keys.extend(warm);
     }
 
     /// Records the class of a single object.
     pub(super) fn record_head(&self, key: &ObjectKey, head: &HeadObjectOutput) {
         if head.storage_class().is_some_and(|class| may_need_warm_up(class.as_str())) {
-            self.warm().remove(key.as_str());
+            self.lock_keys().remove(key.as_str());
         } else {
-            self.warm().insert(key.as_str().to_owned());
+            self.lock_keys().insert(key.as_str().to_owned());
         }
     }
 
     /// Records that an object was written in a class that may be cold.
     pub(super) fn record_write(&self, key: &ObjectKey) {
-        self.warm().remove(key.as_str());
+        self.lock_keys().remove(key.as_str());
     }
 
     fn may_be_cold(&self, key: &ObjectKey) -> bool {
-        !self.warm().contains(key.as_str())
+        !self.lock_keys().contains(key.as_str())
     }
 }
 
@@ -83,17 +83,17 @@ impl ColdStorage for S3Store {
     }
 
     fn billing_terms(&self, key: &ObjectKey) -> Option<BillingTerms> {
-        self.billed.lock().unwrap_or_else(PoisonError::into_inner).get(key).copied()
+        self.billing_by_key.lock().unwrap_or_else(PoisonError::into_inner).get(key).copied()
     }
 
     fn archive_status<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ArchiveStatus> {
         Box::pin(async move { self.head(key).await.map(|head| archive_status_of(&head)) })
     }
 
-    fn warm_up<'a>(&'a self, key: &'a ObjectKey, how: WarmUpRequest) -> StoreFuture<'a, ()> {
+    fn warm_up<'a>(&'a self, key: &'a ObjectKey, request: WarmUpRequest) -> StoreFuture<'a, ()> {
         Box::pin(async move {
             match self.archive_status(key).await? {
-                ArchiveStatus::Cold(class) => self.request_copy(key, class, how).await,
+                ArchiveStatus::Cold(class) => self.request_restore(key, class, request).await,
                 ArchiveStatus::Warm | ArchiveStatus::Warming(_) => Ok(()),
             }
         })
@@ -103,22 +103,25 @@ impl ColdStorage for S3Store {
 impl S3Store {
     /// Notes how a listed pack of this `class` is billed. Some servers list no class.
     pub(super) fn record_billing_terms(&self, meta: &ObjectMeta, class: Option<&str>) {
-        let bill = self.options.billing_terms(
-            class.or(self.options.class_of(&meta.key)),
+        let terms = self.options.billing_terms(
+            class.or(self.options.storage_class_for(&meta.key)),
             meta.modified.unwrap_or_else(|| self.clock.now()),
         );
-        if let Some(bill) = bill.filter(|_| meta.key.kind() == ObjectKind::Pack) {
-            self.billed.lock().unwrap_or_else(PoisonError::into_inner).insert(meta.key.clone(), bill);
+        if let Some(terms) = terms.filter(|_| meta.key.kind() == ObjectKind::Pack) {
+            self.billing_by_key
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .insert(meta.key.clone(), terms);
         }
     }
 
-    async fn request_copy(
+    async fn request_restore(
         &self,
         key: &ObjectKey,
         class: ArchiveClass,
-        how: WarmUpRequest,
+        warm_up: WarmUpRequest,
     ) -> Result<(), StoreError> {
-        let tier = match how.speed {
+        let tier = match warm_up.speed {
             WarmUpSpeed::Expedited => Tier::Expedited,
             WarmUpSpeed::Standard => Tier::Standard,
             WarmUpSpeed::Bulk => Tier::Bulk,
@@ -126,9 +129,10 @@ impl S3Store {
         let context = self.context(key.as_str(), "warm up");
         // The tier is set, so no required field is missing.
         let parameters = GlacierJobParameters::builder().tier(tier).build().ok();
-        let days = class.has_expiry().then_some(i32::try_from(how.days).unwrap_or(i32::MAX));
-        let wanted = RestoreRequest::builder().set_days(days).set_glacier_job_parameters(parameters).build();
-        let request = request!(self, restore_object, key).restore_request(wanted);
+        let days = class.has_expiry().then_some(i32::try_from(warm_up.days).unwrap_or(i32::MAX));
+        let restore_request =
+            RestoreRequest::builder().set_days(days).set_glacier_job_parameters(parameters).build();
+        let request = request!(self, restore_object, key).restore_request(restore_request);
         let error = match self.await_response(context, request.send()).await {
             Ok(_) => return Ok(()),
             Err(error) => error,

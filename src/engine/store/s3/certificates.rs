@@ -37,11 +37,11 @@ pub fn custom_ca_pem(options: &S3Options) -> String {
     };
     let mut text = String::new();
     for pem in files.iter().flat_map(|file| read_pem(file, FILE_MAX_BYTES)) {
-        for one in CertificateDer::pem_slice_iter(&pem)
+        for certificate in CertificateDer::pem_slice_iter(&pem)
             .flatten()
             .filter(|one| RootCertStore::empty().add(one.clone()).is_ok())
         {
-            let lines: String = one.chunks(48).map(|line| STANDARD.encode(line) + "\n").collect();
+            let lines: String = certificate.chunks(48).map(|line| STANDARD.encode(line) + "\n").collect();
             text += &format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n");
         }
     }

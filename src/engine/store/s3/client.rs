@@ -43,9 +43,9 @@ const BUNDLE_MAX_BYTES: u64 = 4 << 20;
 /// The region for signing requests if a self-hosted server names none.
 const REGION_DEFAULT: &str = "us-east-1";
 /// How long a credential helper may take: it may wait for a vault, or for somebody to touch a hardware token.
-const CREDENTIALS_WAIT_MAX: Duration = Duration::from_secs(120);
+const CREDENTIALS_TIMEOUT: Duration = Duration::from_secs(120);
 /// Idle connection timeout. Shorter than the servers' own, to avoid reusing a closed connection.
-const IDLE_MAX: Duration = Duration::from_secs(20);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A client for `options`, and the time at which its credentials expire. Sends no request to the store, but
 /// requests credentials if the caller has none.
@@ -54,21 +54,28 @@ pub(crate) async fn connect(
     location: &str,
     credentials: Option<Credentials>,
 ) -> Result<(Client, Option<SystemTime>), StoreError> {
-    let shared = load_sdk_config(options, location, credentials).await?;
-    let found = credentials_of(&shared).await.map_err(|error| StoreError::Credentials {
-        location: location.to_owned(),
-        why: errors::describe_provider_error(&error),
-    })?;
+    let sdk_config = load_sdk_config(options, location, credentials).await?;
+    let resolved_credentials =
+        resolve_credentials(&sdk_config).await.map_err(|error| StoreError::Credentials {
+            location: location.to_owned(),
+            why: errors::describe_provider_error(&error),
+        })?;
     // Without their expiry, so that the SDK leaves renewals to `lease`.
-    let token = found.session_token().map(str::to_owned);
-    let fixed = Credentials::new(found.access_key_id(), found.secret_access_key(), token, None, "lease");
+    let token = resolved_credentials.session_token().map(str::to_owned);
+    let static_credentials = Credentials::new(
+        resolved_credentials.access_key_id(),
+        resolved_credentials.secret_access_key(),
+        token,
+        None,
+        "lease",
+    );
     let validation = match options.checksum {
         Some(_) => ResponseChecksumValidation::WhenSupported,
         None => ResponseChecksumValidation::WhenRequired,
     };
     let connect_timeout = options.connect_timeout.unwrap_or(options.timeout);
-    let mut config = aws_sdk_s3::config::Builder::from(&shared)
-        .credentials_provider(fixed)
+    let mut config = aws_sdk_s3::config::Builder::from(&sdk_config)
+        .credentials_provider(static_credentials)
         .force_path_style(options.path_style)
         // One call is one attempt; `watch` detects stalled transfers by this store's own limits.
         .retry_config(RetryConfig::disabled())
@@ -84,13 +91,13 @@ pub(crate) async fn connect(
     if options.request_payer {
         config = config.interceptor(RequesterPays);
     }
-    Ok((Client::from_conf(config.build()), found.expiry()))
+    Ok((Client::from_conf(config.build()), resolved_credentials.expiry()))
 }
 
-async fn credentials_of(shared: &SdkConfig) -> Result<Credentials, CredentialsError> {
-    let provider = shared.credentials_provider().ok_or_else(CredentialsError::not_loaded_no_source)?;
-    let asking = tokio::time::timeout(CREDENTIALS_WAIT_MAX, provider.provide_credentials()).await;
-    asking.unwrap_or_else(|_| Err(CredentialsError::provider_timed_out(CREDENTIALS_WAIT_MAX)))
+async fn resolve_credentials(sdk_config: &SdkConfig) -> Result<Credentials, CredentialsError> {
+    let provider = sdk_config.credentials_provider().ok_or_else(CredentialsError::not_loaded_no_source)?;
+    let result = tokio::time::timeout(CREDENTIALS_TIMEOUT, provider.provide_credentials()).await;
+    result.unwrap_or_else(|_| Err(CredentialsError::provider_timed_out(CREDENTIALS_TIMEOUT)))
 }
 
 /// Adds the requester-pays header to every request. S3 refuses any other request to such a bucket, and not every
@@ -119,14 +126,14 @@ pub(crate) async fn long_term_key(
     options: &S3Options,
     location: &str,
 ) -> Result<Option<SecretText>, StoreError> {
-    let shared = load_sdk_config(options, location, None).await?;
-    let Some(provider) = shared.credentials_provider() else { return Ok(None) };
-    let found = provider.provide_credentials().await.ok();
-    let lasting = found.filter(|found| found.session_token().is_none() && found.expiry().is_none());
-    let region = shared.region().map(|region| format!("region = {region}\n")).unwrap_or_default();
-    let endpoint = shared.endpoint_url().filter(|_| options.endpoint.is_none());
+    let sdk_config = load_sdk_config(options, location, None).await?;
+    let Some(provider) = sdk_config.credentials_provider() else { return Ok(None) };
+    let credentials = provider.provide_credentials().await.ok();
+    let long_term = credentials.filter(|found| found.session_token().is_none() && found.expiry().is_none());
+    let region = sdk_config.region().map(|region| format!("region = {region}\n")).unwrap_or_default();
+    let endpoint = sdk_config.endpoint_url().filter(|_| options.endpoint.is_none());
     let endpoint = endpoint.map(|url| format!("endpoint_url = {url}\n")).unwrap_or_default();
-    Ok(lasting.map(|found| {
+    Ok(long_term.map(|found| {
         let (id, secret) = (found.access_key_id(), found.secret_access_key());
         SecretText::new(format!(
             "aws_access_key_id = {id}\naws_secret_access_key = {secret}\n{region}{endpoint}"
@@ -141,17 +148,17 @@ async fn load_sdk_config(
     credentials: Option<Credentials>,
 ) -> Result<SdkConfig, StoreError> {
     let http = http_client(options, location)?;
-    let region = region(options, location).await?;
+    let region = resolve_region(options, location).await?;
     let mut loader = aws_config::defaults(BehaviorVersion::latest()).http_client(http.clone());
     match (credentials, &options.profile) {
         (Some(credentials), _) => loader = loader.credentials_provider(credentials),
         // The default chain would try the environment first, ignoring the profile named for this bucket.
         (None, Some(profile)) => {
             let provider = ProviderConfig::without_region().with_http_client(http);
-            let named = ProfileFileCredentialsProvider::builder()
+            let profile_provider = ProfileFileCredentialsProvider::builder()
                 .configure(&provider.with_region(Some(region.clone())))
                 .profile_name(profile);
-            loader = loader.profile_name(profile).credentials_provider(named.build());
+            loader = loader.profile_name(profile).credentials_provider(profile_provider.build());
         }
         (None, None) => {}
     }
@@ -159,7 +166,7 @@ async fn load_sdk_config(
 }
 
 /// The region: from the options, the environment, the profile, or the machine.
-async fn region(options: &S3Options, location: &str) -> Result<Region, StoreError> {
+async fn resolve_region(options: &S3Options, location: &str) -> Result<Region, StoreError> {
     if let Some(region) = &options.region {
         return Ok(Region::new(region.clone()));
     }
@@ -170,11 +177,11 @@ async fn region(options: &S3Options, location: &str) -> Result<Region, StoreErro
     let chain =
         RegionProviderChain::first_try(EnvironmentVariableRegionProvider::new()).or_else(profile.build());
     // Only AWS provides the region through instance metadata; elsewhere the query wastes seconds.
-    let found = match &options.endpoint {
+    let resolved = match &options.endpoint {
         Some(_) => chain.or_else(Region::from_static(REGION_DEFAULT)).region().await,
         None => chain.or_default_provider().region().await,
     };
-    found.ok_or_else(|| StoreError::Unsupported {
+    resolved.ok_or_else(|| StoreError::Unsupported {
         location: location.to_owned(),
         why: "the bucket's region is not known; set region=… in the URL, or AWS_REGION".into(),
     })
@@ -188,16 +195,16 @@ fn is_loopback(endpoint: &str) -> bool {
 
 fn http_client(options: &S3Options, location: &str) -> Result<SharedHttpClient, StoreError> {
     let unsupported = |why| StoreError::Unsupported { location: location.to_owned(), why };
-    let mut trusted = TrustStore::default();
+    let mut trust_store = TrustStore::default();
     if let Some(path) = &options.ca_bundle {
-        let wrong = |why: &dyn std::fmt::Display| {
+        let bundle_error = |why: &dyn std::fmt::Display| {
             unsupported(format!("cannot load the certificates in {}: {why}", path.display()))
         };
-        let pem = read_pem(path, BUNDLE_MAX_BYTES).map_err(|error| wrong(&error))?;
-        check_bundle(&pem).map_err(|why| wrong(&why))?;
-        trusted = trusted.with_pem_certificate(pem);
+        let pem = read_pem(path, BUNDLE_MAX_BYTES).map_err(|error| bundle_error(&error))?;
+        check_bundle(&pem).map_err(|why| bundle_error(&why))?;
+        trust_store = trust_store.with_pem_certificate(pem);
     }
-    let tls = TlsContext::builder().with_trust_store(trusted).build();
+    let tls = TlsContext::builder().with_trust_store(trust_store).build();
     let tls = tls.map_err(|error| unsupported(format!("cannot set up TLS: {error}")))?;
     let is_local = options.endpoint.as_deref().is_some_and(is_loopback);
     let proxy = match &options.proxy {
@@ -207,8 +214,8 @@ fn http_client(options: &S3Options, location: &str) -> Result<SharedHttpClient, 
         None if options.uses_proxy && !is_local => ProxyConfig::from_env(),
         None => ProxyConfig::disabled(),
     };
-    Ok(Builder::new().pool_idle_timeout(IDLE_MAX).build_with_connector_fn(move |settings, components| {
-        let mut connector = Connector::builder().proxy_config(proxy.clone()).pool_idle_timeout(IDLE_MAX);
+    Ok(Builder::new().pool_idle_timeout(IDLE_TIMEOUT).build_with_connector_fn(move |settings, components| {
+        let mut connector = Connector::builder().proxy_config(proxy.clone()).pool_idle_timeout(IDLE_TIMEOUT);
         connector.set_connector_settings(settings.cloned());
         connector.set_sleep_impl(components.and_then(|components| components.sleep_impl()));
         connector.tls_provider(Provider::Rustls(CryptoMode::Ring)).tls_context(tls.clone()).build()
@@ -220,7 +227,9 @@ fn check_bundle(pem: &[u8]) -> Result<(), String> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(pem) {
         let certificate = certificate.map_err(|error| format!("the file is not valid PEM: {error}"))?;
-        roots.add(certificate).map_err(|error| format!("the file contains an unusable certificate: {error}"))?;
+        roots
+            .add(certificate)
+            .map_err(|error| format!("the file contains an unusable certificate: {error}"))?;
     }
     if roots.is_empty() { Err("the file contains no certificate".into()) } else { Ok(()) }
 }

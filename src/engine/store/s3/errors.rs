@@ -34,22 +34,22 @@ struct ErrorResponse {
 }
 
 /// Throttling codes used by AWS and compatible servers.
-const THROTTLING: &str = "SlowDown SlowDownRead SlowDownWrite Throttling ThrottlingException \
+const THROTTLING_CODES: &str = "SlowDown SlowDownRead SlowDownWrite Throttling ThrottlingException \
     ThrottledException RequestThrottled RequestThrottledException RequestLimitExceeded \
     BandwidthLimitExceeded TooManyRequests TooManyRequestsException LimitExceededException \
     PriorRequestNotComplete";
 
 /// Codes for expired credentials.
-const EXPIRED: &str = "ExpiredToken TokenRefreshRequired ExpiredTokenException";
+const EXPIRED_CODES: &str = "ExpiredToken TokenRefreshRequired ExpiredTokenException";
 
 /// Codes for a full store.
-const FULL: &str = "QuotaExceeded InsufficientStorage InsufficientCapacity StorageFull XMinioStorageFull \
+const FULL_CODES: &str = "QuotaExceeded InsufficientStorage InsufficientCapacity StorageFull XMinioStorageFull \
     XMinioAdminBucketQuotaExceeded";
 /// Garage and B2 deny access instead, with these words.
-const FULL_WORDS: [&str; 2] = ["quota is reached", "storage cap exceeded"];
+const FULL_MESSAGES: [&str; 2] = ["quota is reached", "storage cap exceeded"];
 
 /// Codes of transient errors, whatever the status.
-const TRANSIENT: &str = "InternalError InternalFailure ServiceUnavailable ServiceFailure Busy RequestTimeout \
+const TRANSIENT_CODES: &str = "InternalError InternalFailure ServiceUnavailable ServiceFailure Busy RequestTimeout \
     RequestTimeoutException IncompleteBody OperationAborted ConditionalRequestConflict BadDigest \
     InvalidDigest XAmzContentChecksumMismatch XAmzContentSHA256Mismatch XMinioServerNotInitialized \
     XMinioReadQuorum XMinioWriteQuorum";
@@ -72,67 +72,70 @@ where
         let text = chain(error);
         // Minimal servers ignore the versions query and list objects instead. Retrying would not help.
         if text.contains("expected ListVersionsResult") && text.contains("ListBucketResult") {
-            let why = "the server does not support versioning: it listed objects instead of versions".to_owned();
+            let why =
+                "the server does not support versioning: it listed objects instead of versions".to_owned();
             return StoreError::Unsupported { location: context.location.to_owned(), why };
         }
         if header("content-type").is_some_and(|kind| kind.starts_with("text/html")) {
-            return no_s3_server(context.location);
+            return not_s3_server_error(context.location);
         }
         // Any other unreadable success response was truncated or garbled in transit.
-        return transient(context, "a malformed response", &text);
+        return transient_error(context, "a malformed response", &text);
     }
     from_response(context, reply)
 }
 
 fn from_response(context: RequestContext<'_>, reply: ErrorResponse) -> StoreError {
     let (location, key) = (context.location.to_owned(), context.key.to_owned());
-    let is = |codes: &str| codes.split(' ').any(|code| code == reply.code);
+    let has_code_in = |codes: &str| codes.split(' ').any(|code| code == reply.code);
     match (reply.code.as_str(), reply.status) {
         ("NoSuchBucket", _) => StoreError::NoStore { location },
         ("PreconditionFailed", _) | ("", 412) => StoreError::AlreadyExists { location, key },
-        _ if is(THROTTLING) || reply.status == 429 => {
-            let after = reply.retry_after.map(|after| after.min(RETRY_AFTER_MAX));
-            StoreError::Throttled { location, key, action: context.action, with_partial_body: after }
+        _ if has_code_in(THROTTLING_CODES) || reply.status == 429 => {
+            let retry_after = reply.retry_after.map(|after| after.min(RETRY_AFTER_MAX));
+            StoreError::Throttled { location, key, action: context.action, retry_after }
         }
         ("InvalidObjectState", _) => StoreError::Cold { location, key, class: "an archive class".into() },
-        _ if is(FULL)
+        _ if has_code_in(FULL_CODES)
             || reply.status == 507
-            || FULL_WORDS.iter().any(|words| reply.message.contains(words)) =>
+            || FULL_MESSAGES.iter().any(|words| reply.message.contains(words)) =>
         {
             StoreError::Full { location, key }
         }
-        _ if is(TRANSIENT) => service(context, reply, true),
+        _ if has_code_in(TRANSIENT_CODES) => service_error(context, reply, true),
         // On real S3, a listing returns 404 only for a missing bucket, and then with an error code.
-        ("", 404) if context.action == "list" => no_s3_server(&location),
+        ("", 404) if context.action == "list" => not_s3_server_error(&location),
         ("NoSuchKey" | "NotFound", _) | ("", 404) => StoreError::NotFound { location, key },
         ("AuthorizationHeaderMalformed" | "IllegalLocationConstraintException" | "IncorrectEndpoint", _)
-        | (_, 301 | 307 | 308) => wrong_region(context, &reply),
+        | (_, 301 | 307 | 308) => wrong_region_error(context, &reply),
         ("RequestTimeTooSkewed" | "RequestExpired", _) => StoreError::Unsupported {
             location,
-            why: "this machine's clock differs too much from the server's clock; set the clock and run again".into(),
+            why: "this machine's clock differs too much from the server's clock; set the clock and run again"
+                .into(),
         },
         _ => match credentials_hint(&reply) {
-            Some(why) if is(EXPIRED) => StoreError::Expired { location, why },
+            Some(why) if has_code_in(EXPIRED_CODES) => StoreError::Expired { location, why },
             Some(why) => StoreError::Credentials { location, why },
-            None if is("AccessDenied AllAccessDisabled AccessForbidden") || reply.status == 403 => {
-                let is_plain = reply.message.trim_end_matches('.').eq_ignore_ascii_case("access denied");
-                let said = if is_plain { "".into() } else { reply.message.into() };
-                StoreError::Denied { location, key, action: context.action, server_message: said }
+            None if has_code_in("AccessDenied AllAccessDisabled AccessForbidden") || reply.status == 403 => {
+                let is_generic_message =
+                    reply.message.trim_end_matches('.').eq_ignore_ascii_case("access denied");
+                let server_message = if is_generic_message { "".into() } else { reply.message.into() };
+                StoreError::Denied { location, key, action: context.action, server_message }
             }
             None if reply.status == 503 && reply.retry_after.is_some() => {
-                let after = reply.retry_after.map(|after| after.min(RETRY_AFTER_MAX));
-                StoreError::Throttled { location, key, action: context.action, with_partial_body: after }
+                let retry_after = reply.retry_after.map(|after| after.min(RETRY_AFTER_MAX));
+                StoreError::Throttled { location, key, action: context.action, retry_after }
             }
             // Proxies have statuses of their own above 511: Cloudflare 520 to 530, others 598 and 599.
             None if matches!(reply.status, 408 | 425 | 499 | 500 | 502..=504 | 509 | 512..=599) => {
-                service(context, reply, true)
+                service_error(context, reply, true)
             }
-            None => service(context, reply, false),
+            None => service_error(context, reply, false),
         },
     }
 }
 
-fn service(context: RequestContext<'_>, reply: ErrorResponse, is_transient: bool) -> StoreError {
+fn service_error(context: RequestContext<'_>, reply: ErrorResponse, is_transient: bool) -> StoreError {
     let status = reply.status;
     let code = if reply.code.is_empty() { format!("HTTP {status}") } else { shortened(&reply.code) };
     let message = if reply.message.is_empty() { format!("HTTP status {status}") } else { reply.message };
@@ -148,13 +151,15 @@ fn service(context: RequestContext<'_>, reply: ErrorResponse, is_transient: bool
 
 /// Describes the problem and its fix, if the credentials caused the error.
 fn credentials_hint(reply: &ErrorResponse) -> Option<String> {
-    let (what, todo) = match reply.code.as_str() {
-        "InvalidAccessKeyId" => ("does not recognise the access key", "check AWS_ACCESS_KEY_ID or the profile"),
+    let (problem, advice) = match reply.code.as_str() {
+        "InvalidAccessKeyId" => {
+            ("does not recognise the access key", "check AWS_ACCESS_KEY_ID or the profile")
+        }
         "SignatureDoesNotMatch" => (
             "does not accept the signature",
             "check AWS_SECRET_ACCESS_KEY or the profile, and that no proxy alters requests",
         ),
-        code if EXPIRED.split(' ').any(|expired| expired == code) => {
+        code if EXPIRED_CODES.split(' ').any(|expired| expired == code) => {
             ("reports that the credentials have expired", "renew them (`aws sso login`, or a new session)")
         }
         "InvalidToken" | "InvalidClientTokenId" | "UnrecognizedClientException" => {
@@ -169,14 +174,17 @@ fn credentials_hint(reply: &ErrorResponse) -> Option<String> {
         _ if reply.status == 401 => ("does not accept this kind of credentials", "check the credentials"),
         _ => return None,
     };
-    Some(format!("the server {what}; {todo}"))
+    Some(format!("the server {problem}; {advice}"))
 }
 
-fn wrong_region(context: RequestContext<'_>, reply: &ErrorResponse) -> StoreError {
+fn wrong_region_error(context: RequestContext<'_>, reply: &ErrorResponse) -> StoreError {
     let why = match (&reply.region, reply.message.is_empty()) {
         (Some(region), _) => format!("the bucket is in another region; set region={}", shortened(region)),
         (None, false) => {
-            format!("the region or the endpoint is wrong for this bucket; set region or endpoint ({})", reply.message)
+            format!(
+                "the region or the endpoint is wrong for this bucket; set region or endpoint ({})",
+                reply.message
+            )
         }
         (None, true) => "the region or the endpoint is wrong for this bucket; set region or endpoint".into(),
     };
@@ -192,7 +200,7 @@ where
         SdkError::TimeoutError(_) => io::ErrorKind::TimedOut,
         SdkError::DispatchFailure(failure) if failure.is_timeout() => io::ErrorKind::TimedOut,
         SdkError::DispatchFailure(failure) if failure.is_user() => io::ErrorKind::InvalidInput,
-        SdkError::DispatchFailure(_) => kind_of_connection(error),
+        SdkError::DispatchFailure(_) => connection_error_kind(error),
         _ => io::ErrorKind::Other,
     };
     let why = match kind {
@@ -203,7 +211,7 @@ where
         io::ErrorKind::ConnectionReset | io::ErrorKind::ConnectionAborted => {
             "the server closed the connection".into()
         }
-        _ => innermost(error),
+        _ => root_cause_message(error),
     };
     let is_unreachable = matches!(error, SdkError::DispatchFailure(failure) if failure.is_io());
     let context = if is_unreachable {
@@ -215,7 +223,7 @@ where
 }
 
 /// The text of the innermost error, which says what happened; the outer ones only name layers.
-fn innermost(error: &(dyn Error + 'static)) -> String {
+fn root_cause_message(error: &(dyn Error + 'static)) -> String {
     let mut error = error;
     while let Some(source) = error.source() {
         error = source;
@@ -224,20 +232,20 @@ fn innermost(error: &(dyn Error + 'static)) -> String {
 }
 
 /// The kind of failure, according to the innermost error.
-fn kind_of_connection(error: &(dyn Error + 'static)) -> io::ErrorKind {
+fn connection_error_kind(error: &(dyn Error + 'static)) -> io::ErrorKind {
     let text = chain(error);
-    let certificate =
+    let tls_keywords =
         ["certificate", "InvalidCertificate", "UnknownIssuer", "HandshakeFailure", "corrupt message"];
-    if certificate.iter().any(|word| text.contains(word)) {
+    if tls_keywords.iter().any(|word| text.contains(word)) {
         return io::ErrorKind::InvalidData;
     }
     let mut source: Option<&(dyn Error + 'static)> = Some(error);
-    let mut found = None;
+    let mut io_kind = None;
     while let Some(error) = source {
-        found = error.downcast_ref::<io::Error>().map(io::Error::kind).or(found);
+        io_kind = error.downcast_ref::<io::Error>().map(io::Error::kind).or(io_kind);
         source = error.source();
     }
-    match found {
+    match io_kind {
         // A failed DNS lookup is worth retrying only if the resolver itself is down.
         _ if text.contains("Temporary failure in name resolution") => io::ErrorKind::TimedOut,
         _ if text.contains("failed to lookup address") || text.contains("dns error") => {
@@ -263,7 +271,7 @@ pub(crate) fn describe_provider_error(error: &CredentialsError) -> String {
 /// Explains why a credential provider failed, and what to do about it.
 fn explain_credentials_failure(why: &str) -> String {
     let lower = why.to_ascii_lowercase();
-    let todo = match () {
+    let advice = match () {
         () if lower.contains("sso") => "start a new session with `aws sso login --profile NAME`",
         () if lower.contains("login") => "start a new session with `aws login`",
         () if lower.contains("assume") || lower.contains("web identity") => {
@@ -272,7 +280,7 @@ fn explain_credentials_failure(why: &str) -> String {
         () if lower.contains("process") => "run the profile's `credential_process` manually",
         () => "check the profile in ~/.aws, or the machine's role",
     };
-    format!("cannot get credentials: {}; {todo}", shortened(why))
+    format!("cannot get credentials: {}; {advice}", shortened(why))
 }
 
 /// The store error for a failed body transfer.
@@ -294,32 +302,35 @@ pub(crate) fn from_transfer_error(
         }
         TransferError::Truncated(got, announced) => {
             let text = format!("the response ended after {got} of {announced} bytes");
-            transient(context, "a truncated response", &text)
+            transient_error(context, "a truncated response", &text)
         }
         TransferError::Failed(error) => {
-            let text = format!("the connection broke: {}", innermost(error.as_ref()));
+            let text = format!("the connection broke: {}", root_cause_message(error.as_ref()));
             io_error(context, io::ErrorKind::ConnectionAborted, text)
         }
     }
 }
 
 /// A transient network error.
-fn transient(context: RequestContext<'_>, code: &str, message: &str) -> StoreError {
+fn transient_error(context: RequestContext<'_>, code: &str, message: &str) -> StoreError {
     let reply = ErrorResponse { code: code.into(), message: shortened(message), ..ErrorResponse::default() };
-    service(context, reply, true)
+    service_error(context, reply, true)
 }
 
 /// The error for a response that no S3 server would send.
-pub(crate) fn no_s3_server(location: &str) -> StoreError {
+pub(crate) fn not_s3_server_error(location: &str) -> StoreError {
     let why = "the server does not respond like an S3 server; check the endpoint (a web console uses a different port)";
     StoreError::Unsupported { location: location.to_owned(), why: why.to_owned() }
 }
 
 /// A permanent fault of the server itself: it does not behave like S3.
-pub(crate) fn protocol_violation(context: RequestContext<'_>, what: &str) -> StoreError {
-    let reply =
-        ErrorResponse { code: "an unexpected response".into(), message: what.into(), ..ErrorResponse::default() };
-    service(context, reply, false)
+pub(crate) fn protocol_violation(context: RequestContext<'_>, message: &str) -> StoreError {
+    let reply = ErrorResponse {
+        code: "an unexpected response".into(),
+        message: message.into(),
+        ..ErrorResponse::default()
+    };
+    service_error(context, reply, false)
 }
 
 fn io_error(context: RequestContext<'_>, kind: io::ErrorKind, text: String) -> StoreError {
@@ -333,8 +344,8 @@ fn io_error(context: RequestContext<'_>, kind: io::ErrorKind, text: String) -> S
 
 /// Text from the server, shortened and without control characters.
 fn shortened(text: &str) -> String {
-    let harmless = |c: char| if c.is_control() { ' ' } else { c };
-    let mut short: String = text.chars().map(harmless).take(MESSAGE_MAX_CHARS).collect();
+    let replace_control = |c: char| if c.is_control() { ' ' } else { c };
+    let mut short: String = text.chars().map(replace_control).take(MESSAGE_MAX_CHARS).collect();
     if text.chars().nth(MESSAGE_MAX_CHARS).is_some() {
         short.push('…');
     }

@@ -66,8 +66,8 @@ pub(super) fn is_refusal(error: &StoreError) -> bool {
 }
 
 impl FeatureSupport {
-    fn of(tried: Result<bool, StoreError>) -> Self {
-        match tried {
+    fn from_probe(result: Result<bool, StoreError>) -> Self {
+        match result {
             Ok(true) => FeatureSupport::Yes,
             Err(error) if matches!(error, StoreError::Denied { .. }) || !is_refusal(&error) => {
                 FeatureSupport::Unknown
@@ -79,35 +79,35 @@ impl FeatureSupport {
 
 impl S3Store {
     /// Finds the optional features. Keys beginning with the given key must be unused; objects may remain there.
-    pub fn features(&self, scratch: &ObjectKey) -> StoreFuture<'_, S3Features> {
-        let scratch = scratch.clone();
+    pub fn probe_features(&self, scratch_key: &ObjectKey) -> StoreFuture<'_, S3Features> {
+        let scratch_key = scratch_key.clone();
         Box::pin(async move {
-            let guard = self.protection().await?;
-            let known = |answer: Option<bool>| match answer {
+            let protection = self.protection().await?;
+            let to_support = |is_enabled: Option<bool>| match is_enabled {
                 Some(true) => FeatureSupport::Yes,
                 Some(false) => FeatureSupport::No,
                 None => FeatureSupport::Unknown,
             };
-            let retention = match guard.object_lock {
+            let retention = match protection.object_lock {
                 Some(true) => {
-                    Some(self.probe_retention(&ObjectKey::new(format!("{scratch}-locked"))?).await?)
+                    Some(self.probe_retention(&ObjectKey::new(format!("{scratch_key}-locked"))?).await?)
                 }
                 _ => None,
             };
             Ok(S3Features {
-                checksums: self.probe_checksums(&scratch).await,
-                batch_deletes: FeatureSupport::of(
-                    self.probe_batch_delete(&ObjectKey::new(format!("{scratch}-batch"))?).await,
+                checksums: self.probe_checksums(&scratch_key).await,
+                batch_deletes: FeatureSupport::from_probe(
+                    self.probe_batch_delete(&ObjectKey::new(format!("{scratch_key}-batch"))?).await,
                 ),
-                undeletes: match known(guard.versioning) {
-                    FeatureSupport::Yes => FeatureSupport::of(
-                        self.probe_undelete(&ObjectKey::new(format!("{scratch}-hidden"))?).await,
+                undeletes: match to_support(protection.versioning) {
+                    FeatureSupport::Yes => FeatureSupport::from_probe(
+                        self.probe_undelete(&ObjectKey::new(format!("{scratch_key}-hidden"))?).await,
                     ),
                     other => other,
                 },
-                versioning: known(guard.versioning),
-                object_lock: known(guard.object_lock),
-                default_retention: guard.default_retention,
+                versioning: to_support(protection.versioning),
+                object_lock: to_support(protection.object_lock),
+                default_retention: protection.default_retention,
                 retention,
             })
         })
@@ -127,27 +127,27 @@ impl S3Store {
         self.create_object(key, body.clone()).await?;
         self.delete_object(key).await?;
         let [marker, version] = &self.versions(key.as_str()).await?[..] else { return Ok(false) };
-        let is_read = self.get_version(key, &version.id, 100).await? == body;
+        let is_version_readable = self.get_version(key, &version.id, 100).await? == body;
         self.delete_version(key, &marker.id).await?;
-        let is_back = self.stat_object(key).await.is_ok();
+        let is_restored = self.stat_object(key).await.is_ok();
         match self.delete_version(key, &version.id).await {
             Ok(()) => {}
             // Locked by the bucket's default retention.
             Err(StoreError::Locked { .. }) => self.delete_object(key).await?,
             Err(error) => self.delete_object(key).await.and(Err(error))?,
         }
-        Ok(is_read && is_back)
+        Ok(is_version_readable && is_restored)
     }
 
-    /// Describes the problem if the server does not report the `wanted` retention.
+    /// Describes the problem if the server does not report the `expected` retention.
     async fn check_retention(
         &self,
         key: &ObjectKey,
         id: &VersionId,
-        wanted: ObjectRetention,
+        expected: ObjectRetention,
     ) -> Result<Option<String>, StoreError> {
         Ok(match self.retention(key, Some(id)).await {
-            Ok(Some(found)) if found.until.seconds >= wanted.until.seconds => None,
+            Ok(Some(found)) if found.until.seconds >= expected.until.seconds => None,
             Ok(_) => Some("the server does not keep the retention set on an object".to_owned()),
             Err(error) if error.is_transient() => return Err(error),
             Err(error) => Some(format!("cannot read the test object's retention: {error}")),
@@ -181,24 +181,24 @@ impl S3Store {
         });
         probe.failure = self.check_retention(key, &id, retention).await?;
         // Only a refusal shows that the lock holds. Any other error proves nothing.
-        let mut unanswered = None;
+        let mut inconclusive_error = None;
         if probe.failure.is_none() {
-            match self.retain(key, longer).await {
+            match self.set_retention(key, longer).await {
                 Ok(()) => probe.failure = self.check_retention(key, &id, longer).await?,
                 Err(error) if is_refusal(&error) => {
                     probe.failure = Some(format!("cannot renew a lock: {error}"))
                 }
-                Err(error) => unanswered = Some(error),
+                Err(error) => inconclusive_error = Some(error),
             }
         }
         let mut succeeds = |result: Result<(), StoreError>| {
             let Err(error) = result else { return true };
             if !is_refusal(&error) {
-                unanswered = Some(error);
+                inconclusive_error = Some(error);
             }
             false
         };
-        if probe.failure.is_none() && succeeds(self.retain(key, shorter).await) {
+        if probe.failure.is_none() && succeeds(self.set_retention(key, shorter).await) {
             probe.failure = Some("the server allowed a retention period to be shortened".to_owned());
         }
         if probe.failure.is_none() && succeeds(self.delete_version(key, &id).await) {
@@ -210,7 +210,7 @@ impl S3Store {
             self.delete_object(key).await?;
             probe.leftover = Some(key.clone());
         }
-        if let Some(error) = unanswered.filter(|_| probe.honoured == FeatureSupport::Yes) {
+        if let Some(error) = inconclusive_error.filter(|_| probe.honoured == FeatureSupport::Yes) {
             probe.honoured = FeatureSupport::Unknown;
             probe.failure = Some(format!("the lock could not be tested: {error}"));
         }
@@ -247,15 +247,15 @@ impl S3Store {
             checksum: checksum.map(Into::into),
             retention,
         };
-        match self.send(key, put(true)).await {
-            Err(error) if errors::is_not_implemented(&error) => self.send(key, put(false)).await,
+        match self.send_put(key, put(true)).await {
+            Err(error) if errors::is_not_implemented(&error) => self.send_put(key, put(false)).await,
             sent => sent,
         }
     }
 
     /// Tests whether the server rejects a body with a deliberately wrong checksum.
-    async fn probe_checksums(&self, scratch: &ObjectKey) -> FeatureSupport {
-        match self.put_sample(scratch, Some("AAAAAA=="), None).await {
+    async fn probe_checksums(&self, scratch_key: &ObjectKey) -> FeatureSupport {
+        match self.put_sample(scratch_key, Some("AAAAAA=="), None).await {
             Ok(_) => FeatureSupport::No,
             Err(StoreError::Service { code, .. }) if code.contains("Digest") || code.contains("Checksum") => {
                 FeatureSupport::Yes

@@ -20,31 +20,31 @@ const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
 /// A value that expires and is renewed on demand.
 pub(crate) struct Lease<T> {
-    held: Mutex<Option<LeasedValue<T>>>,
-    is_refused: AtomicBool,
+    current: Mutex<Option<LeasedValue<T>>>,
+    is_reported_expired: AtomicBool,
     /// The time, location and reason of the last failure to obtain initial credentials.
-    failure: std::sync::Mutex<Option<(Instant, String, String)>>,
+    last_failure: std::sync::Mutex<Option<(Instant, String, String)>>,
 }
 
 struct LeasedValue<T> {
     value: T,
     /// Wall-clock times, because credentials also age while the machine sleeps.
-    expires: Option<SystemTime>,
+    expires_at: Option<SystemTime>,
     renew_at: Option<SystemTime>,
 }
 
 impl<T: Clone> Lease<T> {
     pub(crate) fn new() -> Self {
         Self {
-            held: Mutex::new(None),
-            is_refused: AtomicBool::new(false),
-            failure: std::sync::Mutex::default(),
+            current: Mutex::new(None),
+            is_reported_expired: AtomicBool::new(false),
+            last_failure: std::sync::Mutex::default(),
         }
     }
 
     /// Notes that the server has reported the credentials as expired.
     pub(crate) fn mark_expired(&self) {
-        self.is_refused.store(true, Ordering::Relaxed);
+        self.is_reported_expired.store(true, Ordering::Relaxed);
     }
 
     /// The value, from `obtain` if there is none or renewal is due. Only failing to get the first value is fatal.
@@ -53,31 +53,33 @@ impl<T: Clone> Lease<T> {
         now: SystemTime,
         obtain: impl Future<Output = Result<(T, Option<SystemTime>), StoreError>>,
     ) -> Result<T, StoreError> {
-        let asked = Instant::now();
-        let mut held = self.held.lock().await;
-        let failure = || self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let requested_at = Instant::now();
+        let mut current = self.current.lock().await;
+        let failure = || self.last_failure.lock().unwrap_or_else(PoisonError::into_inner);
         // Callers that waited for an attempt share its failure, so a user who declined is not prompted again.
-        if let Some((_, location, why)) = failure().clone().filter(|(at, ..)| *at > asked && held.is_none()) {
+        if let Some((_, location, why)) =
+            failure().clone().filter(|(at, ..)| *at > requested_at && current.is_none())
+        {
             return Err(StoreError::Credentials { location, why });
         }
-        if let Some(old) = held.as_mut() {
-            if self.is_refused.swap(false, Ordering::Relaxed) {
-                (old.expires, old.renew_at) = (Some(now), Some(now));
+        if let Some(old) = current.as_mut() {
+            if self.is_reported_expired.swap(false, Ordering::Relaxed) {
+                (old.expires_at, old.renew_at) = (Some(now), Some(now));
             }
             if old.renew_at.is_none_or(|due| now < due) {
                 return Ok(old.value.clone());
             }
         }
-        match (obtain.await, held.as_mut()) {
+        match (obtain.await, current.as_mut()) {
             (Ok((value, expires)), _) => {
-                let life = expires.map(|end| end.duration_since(now).unwrap_or_default());
-                let due =
-                    life.map(|life| now + (life - RENEWAL_MARGIN.min(life / 2)).max(RENEWAL_INTERVAL_MIN));
-                *held = Some(LeasedValue { value: value.clone(), expires, renew_at: due });
+                let lifetime = expires.map(|end| end.duration_since(now).unwrap_or_default());
+                let renew_at = lifetime
+                    .map(|life| now + (life - RENEWAL_MARGIN.min(life / 2)).max(RENEWAL_INTERVAL_MIN));
+                *current = Some(LeasedValue { value: value.clone(), expires_at: expires, renew_at });
                 Ok(value)
             }
-            (Err(_), Some(old)) if old.expires.is_some_and(|end| now < end) => {
-                old.renew_at = old.expires.min(Some(now + RENEWAL_INTERVAL_MIN));
+            (Err(_), Some(old)) if old.expires_at.is_some_and(|end| now < end) => {
+                old.renew_at = old.expires_at.min(Some(now + RENEWAL_INTERVAL_MIN));
                 Ok(old.value.clone())
             }
             (Err(StoreError::Credentials { location, why }), Some(_)) => {

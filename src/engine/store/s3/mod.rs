@@ -61,7 +61,7 @@ use crate::store::s3::errors::RequestContext;
 use crate::store::s3::lease::Lease;
 use crate::store::s3::options::{S3Options, decode};
 use crate::store::s3::pagination::{PaginationGuard, sort_and_dedup};
-use crate::store::s3::transfer::{read_all, until_response};
+use crate::store::s3::transfer::{await_response_start, read_all};
 use crate::store::vault::{LockPolicy, ObjectRetention, Vault, VersionId};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 use crate::sys::clock::SystemClock;
@@ -79,16 +79,16 @@ pub struct S3Store {
     /// Set once the server has shown that the bucket exists.
     bucket_exists: AtomicBool,
     /// Set once the server has shown that it does not support conditional writes.
-    refuses_conditions: AtomicBool,
+    rejects_conditional_writes: AtomicBool,
     /// The lock policy in the repository's config. Applies if the URL's policy is absent or weaker.
     recorded_lock: Mutex<Option<LockPolicy>>,
     /// The clock used to calculate retention dates.
     clock: Arc<dyn Clock>,
     /// Objects written with a lock that has not been verified yet.
-    granted: Mutex<Vec<(ObjectKey, ObjectRetention)>>,
+    new_retentions: Mutex<Vec<(ObjectKey, ObjectRetention)>>,
     warm_keys: WarmKeys,
     /// The listed packs that are billed for a minimum time.
-    billed: Mutex<HashMap<ObjectKey, BillingTerms>>,
+    billing_by_key: Mutex<HashMap<ObjectKey, BillingTerms>>,
     counters: Arc<StoreCounters>,
 }
 
@@ -109,12 +109,12 @@ impl S3Store {
             create_bucket,
             bucket_created: OnceCell::new(),
             bucket_exists: AtomicBool::new(false),
-            refuses_conditions: AtomicBool::new(false),
+            rejects_conditional_writes: AtomicBool::new(false),
             recorded_lock: Mutex::default(),
             clock: Arc::new(SystemClock),
-            granted: Mutex::default(),
+            new_retentions: Mutex::default(),
             warm_keys: WarmKeys::default(),
-            billed: Mutex::default(),
+            billing_by_key: Mutex::default(),
             counters: Arc::default(),
         }
     }
@@ -148,7 +148,7 @@ impl S3Store {
     async fn client(&self) -> Result<Client, StoreError> {
         let client = self.authenticated_client().await?;
         if self.create_bucket {
-            self.bucket_created.get_or_try_init(|| self.make_bucket(&client)).await?;
+            self.bucket_created.get_or_try_init(|| self.ensure_bucket(&client)).await?;
         }
         Ok(client)
     }
@@ -162,7 +162,7 @@ impl S3Store {
     }
 
     /// The store error for a request that failed.
-    fn failure<E>(&self, context: RequestContext<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
+    fn convert_error<E>(&self, context: RequestContext<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
     {
@@ -182,12 +182,12 @@ impl S3Store {
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
     {
-        match until_response(request, self.options.response_timeout()).await {
+        match await_response_start(request, self.options.response_timeout()).await {
             Ok(Ok(answer)) => {
                 self.bucket_exists.store(true, Ordering::Relaxed);
                 Ok(answer)
             }
-            Ok(Err(error)) => Err(self.failure(context, &error)),
+            Ok(Err(error)) => Err(self.convert_error(context, &error)),
             Err(broken) => Err(errors::from_transfer_error(context, broken, u64::MAX)),
         }
     }
@@ -204,7 +204,7 @@ impl S3Store {
             .set_range(range);
         match self.await_response(self.context(key.as_str(), "read"), request.send()).await {
             // Objects always have an ETag on S3.
-            Ok(object) if object.e_tag().is_none() => Err(errors::no_s3_server(&self.location)),
+            Ok(object) if object.e_tag().is_none() => Err(errors::not_s3_server_error(&self.location)),
             answer => answer,
         }
     }
@@ -217,21 +217,21 @@ impl S3Store {
         max_bytes: u64,
     ) -> Result<Bytes, StoreError> {
         let object = self.open_object(key, id, None).await?;
-        let announced = length(&object);
-        self.body(key, object, announced, max_bytes).await
+        let content_length = content_length(&object);
+        self.read_body(key, object, content_length, max_bytes).await
     }
 
-    async fn body(
+    async fn read_body(
         &self,
         key: &ObjectKey,
         object: GetObjectOutput,
-        announced: Option<u64>,
+        content_length: Option<u64>,
         max_bytes: u64,
     ) -> Result<Bytes, StoreError> {
-        let read = read_all(object.body, announced, max_bytes, self.options.transfer_timeout()).await;
+        let read = read_all(object.body, content_length, max_bytes, self.options.transfer_timeout()).await;
         read.map_err(|(broken, received)| {
             let error = errors::from_transfer_error(self.context(key.as_str(), "read"), broken, max_bytes);
-            error.with_partial_body(received, announced.unwrap_or(0))
+            error.with_partial_body(received, content_length.unwrap_or(0))
         })
     }
 
@@ -242,40 +242,42 @@ impl S3Store {
         range: Range<u64>,
     ) -> Result<Bytes, StoreError> {
         let context = self.context(key.as_str(), "read");
-        let wanted = range.end.checked_sub(range.start);
+        let requested_bytes = range.end.checked_sub(range.start);
         // Send no GET for an empty range, or for one beyond S3's maximum size, which servers misread.
-        let Some(wanted) = wanted.filter(|bytes| *bytes > 0 && range.end <= OBJECT_MAX_BYTES) else {
+        let Some(requested_bytes) =
+            requested_bytes.filter(|bytes| *bytes > 0 && range.end <= OBJECT_MAX_BYTES)
+        else {
             let size = self.stat_object(key).await?.size;
             let is_empty = range.start == range.end && range.end <= size;
-            return if is_empty { Ok(Bytes::new()) } else { Err(self.short_read(key, range, size)) };
+            return if is_empty { Ok(Bytes::new()) } else { Err(self.short_read_error(key, range, size)) };
         };
         let header = format!("bytes={}-{}", range.start, range.end - 1);
         let object = match self.open_object(key, id, Some(header)).await {
             Err(StoreError::Service { code, .. }) if matches!(&*code, "InvalidRange" | "HTTP 416") => {
                 let size = if id.is_some() { range.start } else { self.stat_object(key).await?.size };
-                return Err(self.short_read(key, range, size));
+                return Err(self.short_read_error(key, range, size));
             }
             opened => opened?,
         };
-        match (object.content_range().and_then(parse_content_range), length(&object)) {
+        match (object.content_range().and_then(parse_content_range), content_length(&object)) {
             (Some((first, last, _)), _) if first == range.start && last == range.end - 1 => {}
             (Some((first, last, total)), _) if first == range.start && last < range.end => {
-                return Err(self.short_read(key, range, total.unwrap_or(last.saturating_add(1))));
+                return Err(self.short_read_error(key, range, total.unwrap_or(last.saturating_add(1))));
             }
             (Some(_), _) => {
                 return Err(errors::protocol_violation(context, "a different range from the one requested"));
             }
             // The whole object is exactly the requested range.
             (None, Some(size)) if range.start == 0 && size == range.end => {}
-            (None, Some(size)) if size < range.end => return Err(self.short_read(key, range, size)),
+            (None, Some(size)) if size < range.end => return Err(self.short_read_error(key, range, size)),
             (None, _) => {
                 return Err(errors::protocol_violation(context, "the whole object instead of a range"));
             }
         }
-        self.body(key, object, Some(wanted), wanted).await
+        self.read_body(key, object, Some(requested_bytes), requested_bytes).await
     }
 
-    fn short_read(&self, key: &ObjectKey, range: Range<u64>, size: u64) -> StoreError {
+    fn short_read_error(&self, key: &ObjectKey, range: Range<u64>, size: u64) -> StoreError {
         StoreError::ShortRead { location: self.location.clone(), key: key.to_string(), range, size }
     }
 
@@ -283,14 +285,14 @@ impl S3Store {
         let client = self.client().await?;
         let request = client.head_object().bucket(&self.options.bucket).key(self.path(key));
         match self.await_response(self.context(key.as_str(), "stat"), request.send()).await {
-            Ok(head) if head.e_tag().is_none() => Err(errors::no_s3_server(&self.location)),
+            Ok(head) if head.e_tag().is_none() => Err(errors::not_s3_server_error(&self.location)),
             // A HEAD response has no body to say whether the object or the whole bucket is missing.
             Err(error @ StoreError::NotFound { .. }) => {
                 self.check_bucket(&client).await?;
                 Err(error)
             }
             // Use a GET to learn whether the cause was the clock, the credentials or a missing permission.
-            Err(error) if is_unexplained(&error) => {
+            Err(error) if needs_response_body(&error) => {
                 Err(self.open_object(key, None, Some("bytes=0-0".into())).await.err().unwrap_or(error))
             }
             answer => answer,
@@ -327,11 +329,11 @@ impl S3Store {
 
     async fn list_objects(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         check_prefix(prefix)?;
-        let below = format!("{}{prefix}", self.options.prefix);
+        let full_prefix = format!("{}{prefix}", self.options.prefix);
         let context = self.context(if prefix.is_empty() { "objects" } else { prefix }, "list");
-        let mut found: Vec<ObjectMeta> = Vec::new();
-        let mut warm = Vec::new();
-        let mut pages = PaginationGuard::default();
+        let mut objects: Vec<ObjectMeta> = Vec::new();
+        let mut warm_keys = Vec::new();
+        let mut pagination = PaginationGuard::default();
         let mut token = None;
         loop {
             let request = self
@@ -339,37 +341,37 @@ impl S3Store {
                 .await?
                 .list_objects_v2()
                 .bucket(&self.options.bucket)
-                .prefix(&below)
+                .prefix(&full_prefix)
                 .encoding_type(EncodingType::Url)
                 .set_continuation_token(token);
             let page = self.await_response(context, request.send()).await?;
             let is_encoded = page.encoding_type() == Some(&EncodingType::Url);
             for object in page.contents() {
-                let Some(meta) = self.meta(object, prefix, is_encoded) else { continue };
+                let Some(meta) = self.object_meta(object, prefix, is_encoded) else { continue };
                 if !object.storage_class().is_some_and(|class| may_need_warm_up(class.as_str())) {
-                    warm.push(meta.key.as_str().to_owned());
+                    warm_keys.push(meta.key.as_str().to_owned());
                 }
                 self.record_billing_terms(&meta, object.storage_class().map(|class| class.as_str()));
-                found.push(meta);
+                objects.push(meta);
             }
             if !page.is_truncated().unwrap_or(false) {
                 break;
             }
             token = page.next_continuation_token().map(str::to_owned);
-            if pages.is_dedup_due(found.len()) {
-                sort_and_dedup(&mut found);
+            if pagination.is_dedup_due(objects.len()) {
+                sort_and_dedup(&mut objects);
             }
-            pages
-                .next_page(token.as_deref(), found.len())
+            pagination
+                .next_page(token.as_deref(), objects.len())
                 .map_err(|why| errors::protocol_violation(context, why))?;
         }
-        self.warm_keys.record_listing(prefix, warm);
-        sort_and_dedup(&mut found);
-        Ok(found)
+        self.warm_keys.record_listing(prefix, warm_keys);
+        sort_and_dedup(&mut objects);
+        Ok(objects)
     }
 
     /// The first page of names below the prefix, including those that are not valid repository keys.
-    pub fn first_names(&self) -> StoreFuture<'_, Vec<String>> {
+    pub fn list_first_page(&self) -> StoreFuture<'_, Vec<String>> {
         Box::pin(async move {
             let request = self.client().await?.list_objects_v2().bucket(&self.options.bucket);
             let request = request.prefix(&self.options.prefix).encoding_type(EncodingType::Url);
@@ -383,7 +385,7 @@ impl S3Store {
     }
 
     /// An object from a listing, if its name is a valid repository key.
-    fn meta(&self, object: &Object, prefix: &str, is_encoded: bool) -> Option<ObjectMeta> {
+    fn object_meta(&self, object: &Object, prefix: &str, is_encoded: bool) -> Option<ObjectMeta> {
         Some(ObjectMeta {
             key: self.key_of(object.key()?, prefix, is_encoded)?,
             size: u64::try_from(object.size()?).ok()?,
@@ -396,8 +398,9 @@ impl S3Store {
         let decoded = if is_encoded { decode(text)? } else { text.to_owned() };
         let key = ObjectKey::new(decoded.strip_prefix(&self.options.prefix)?).ok()?;
         let is_folder = prefix.is_empty() || prefix.ends_with('/');
-        let fits = if is_folder { key.as_str().starts_with(prefix) } else { key.as_str() == prefix };
-        (fits && !key.is_junk()).then_some(key)
+        let matches_prefix =
+            if is_folder { key.as_str().starts_with(prefix) } else { key.as_str() == prefix };
+        (matches_prefix && !key.is_junk()).then_some(key)
     }
 
     async fn delete_object(&self, key: &ObjectKey) -> Result<(), StoreError> {
@@ -410,7 +413,7 @@ impl S3Store {
 }
 
 /// Whether the cause of this error is given only in the response body.
-fn is_unexplained(error: &StoreError) -> bool {
+fn needs_response_body(error: &StoreError) -> bool {
     match error {
         StoreError::Service { code, .. } => &**code == "HTTP 400",
         error => matches!(error, StoreError::Denied { .. }),
@@ -428,7 +431,7 @@ fn parse_content_range(text: &str) -> Option<(u64, u64, Option<u64>)> {
     Some((first.parse().ok()?, last.parse().ok()?, total))
 }
 
-fn length(object: &GetObjectOutput) -> Option<u64> {
+fn content_length(object: &GetObjectOutput) -> Option<u64> {
     object.content_length().and_then(|bytes| u64::try_from(bytes).ok())
 }
 
@@ -449,7 +452,7 @@ impl Store for S3Store {
         Some(self)
     }
 
-    fn archive(&self) -> Option<&dyn ColdStorage> {
+    fn cold_storage(&self) -> Option<&dyn ColdStorage> {
         Some(self)
     }
 
@@ -477,7 +480,7 @@ impl Store for S3Store {
         Box::pin(self.list_objects(prefix))
     }
 
-    fn folders<'a>(&'a self, prefix: &'a str) -> Option<StoreFuture<'a, BTreeSet<String>>> {
+    fn list_folders<'a>(&'a self, prefix: &'a str) -> Option<StoreFuture<'a, BTreeSet<String>>> {
         Some(Box::pin(self.list_folders(prefix)))
     }
 
@@ -497,9 +500,9 @@ impl S3Store {
         self
     }
 
-    /// Renews locks once less than `left` remains.
-    pub(crate) fn renewed_below(mut self, left: std::time::Duration) -> Self {
-        self.options.lock.iter_mut().for_each(|lock| lock.renew_below = left);
+    /// Renews locks once less than `remaining` remains.
+    pub(crate) fn with_renew_below(mut self, remaining: std::time::Duration) -> Self {
+        self.options.lock.iter_mut().for_each(|lock| lock.renew_below = remaining);
         self
     }
 

@@ -41,9 +41,9 @@ const PREFIX_MAX_BYTES: usize = 512;
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 /// Maximum value of the separate connect, response and transfer timeouts.
-const SINGLE_TIMEOUT_MAX: Duration = Duration::from_secs(86_400);
+const PHASE_TIMEOUT_MAX: Duration = Duration::from_secs(86_400);
 /// How long objects are locked by default.
-const LOCK_DEFAULT: Duration = Duration::from_secs(30 * 86_400);
+const LOCK_DURATION_DEFAULT: Duration = Duration::from_secs(30 * 86_400);
 
 /// The location of a bucket, and how to access it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -66,8 +66,8 @@ pub struct S3Options {
     /// The storage class of packs of file contents.
     pub storage_class: Option<String>,
     /// The storage class of all other objects.
-    pub other_class: Option<String>,
-    pub billed_for: Option<Duration>,
+    pub other_storage_class: Option<String>,
+    pub min_billed_duration: Option<Duration>,
     pub checksum: Option<ChecksumAlgorithm>,
     /// How long the server may be silent: before a connection, a response, or the next piece of a body.
     pub timeout: Duration,
@@ -96,17 +96,17 @@ struct DependentOptions {
     path_style: Option<bool>,
     packs_class: Option<String>,
     lock: Option<LockMode>,
-    lock_for: Option<Duration>,
+    lock_duration: Option<Duration>,
     lock_renew: Option<Duration>,
 }
 
 impl S3Options {
     /// Parses `rest`, the part after `s3://`; the error says what is wrong with it.
     pub fn parse(rest: &str) -> Result<Self, String> {
-        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-        let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
+        let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
+        let (bucket, prefix) = path.split_once('/').unwrap_or((path, ""));
         if bucket.contains('@') {
-            return Err(no_credentials("the URL"));
+            return Err(no_credentials_message("the URL"));
         }
         let mut options = Self {
             bucket: checked_bucket(bucket)?,
@@ -115,7 +115,7 @@ impl S3Options {
             timeout: TIMEOUT_DEFAULT,
             ..Self::default()
         };
-        let mut seen: Vec<&str> = Vec::new();
+        let mut seen_names: Vec<&str> = Vec::new();
         let mut dependent = DependentOptions::default();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
@@ -123,10 +123,10 @@ impl S3Options {
             if value.is_empty() {
                 return Err(format!("the option `{name}` has no value"));
             }
-            if seen.contains(&name) {
+            if seen_names.contains(&name) {
                 return Err(format!("the option `{name}` is specified twice"));
             }
-            seen.push(name);
+            seen_names.push(name);
             options.set(name, value, &mut dependent)?;
         }
         options.apply_dependent(dependent)?;
@@ -134,7 +134,7 @@ impl S3Options {
     }
 
     fn set(&mut self, name: &str, value: String, dependent: &mut DependentOptions) -> Result<(), String> {
-        let single_timeout = || parse_legacy_timeout(name, &value).map(Some);
+        let phase_timeout = || parse_legacy_timeout(name, &value).map(Some);
         match name {
             "endpoint" => self.endpoint = Some(checked_url(name, value)?),
             "region" => self.region = Some(checked_word(name, value)?),
@@ -153,24 +153,26 @@ impl S3Options {
             "request-payer" => self.request_payer = parse_choice(name, &value, ["true", "false"])?,
             "storage-class" => self.storage_class = Some(checked_word(name, value)?),
             "billed-for" => {
-                self.billed_for = Some(duration::parse(&value).map_err(|why| format!("`{name}`: {why}"))?)
+                self.min_billed_duration =
+                    Some(duration::parse(&value).map_err(|why| format!("`{name}`: {why}"))?)
             }
-            "checksum" => self.checksum = checksum(&value)?,
+            "checksum" => self.checksum = parse_checksum(&value)?,
             "timeout" => self.timeout = parse_duration(name, &value, TIMEOUT_MAX)?,
             "lock" => {
-                dependent.lock = Some(LockMode::parse(&value).ok_or("`lock` must be governance or compliance")?)
+                dependent.lock =
+                    Some(LockMode::parse(&value).ok_or("`lock` must be governance or compliance")?)
             }
-            "lock-for" => dependent.lock_for = Some(parse_duration(name, &value, Duration::MAX)?),
+            "lock-for" => dependent.lock_duration = Some(parse_duration(name, &value, Duration::MAX)?),
             // The rest are former options: see `settings::former`.
             "storage-class-packs" => dependent.packs_class = Some(checked_word(name, value)?),
-            "connect-timeout" => self.connect_timeout = single_timeout()?,
-            "first-byte-timeout" => self.first_byte_timeout = single_timeout()?,
-            "stall-timeout" => self.stall_timeout = single_timeout()?,
+            "connect-timeout" => self.connect_timeout = phase_timeout()?,
+            "first-byte-timeout" => self.first_byte_timeout = phase_timeout()?,
+            "stall-timeout" => self.stall_timeout = phase_timeout()?,
             "lock-renew" => dependent.lock_renew = Some(parse_duration(name, &value, Duration::MAX)?),
             "conditional" if ["auto", "server", "single-writer", "time-based"].contains(&value.as_str()) => {}
             "conditional" => return Err("`conditional` must be server, time-based or single-writer".into()),
-            "settle" => _ = single_timeout()?,
-            _ => return Err(unknown_option(name)),
+            "settle" => _ = phase_timeout()?,
+            _ => return Err(unknown_option_message(name)),
         }
         Ok(())
     }
@@ -181,9 +183,10 @@ impl S3Options {
             return Err("`sse-kms-key` requires sse=aws:kms or sse=aws:kms:dsse".into());
         }
         if let Some(class) = dependent.packs_class {
-            self.other_class = self.storage_class.replace(class);
+            self.other_storage_class = self.storage_class.replace(class);
         }
-        if let Some(class) = self.other_class.as_deref().filter(|class| ArchiveClass::parse(class).is_some())
+        if let Some(class) =
+            self.other_storage_class.as_deref().filter(|class| ArchiveClass::parse(class).is_some())
         {
             return Err(format!(
                 "with `storage-class-packs`, `storage-class` cannot be {class}: every command reads those \
@@ -191,13 +194,16 @@ impl S3Options {
             ));
         }
         let Some(mode) = dependent.lock else {
-            return match dependent.lock_for.map(|_| "lock-for").or(dependent.lock_renew.map(|_| "lock-renew"))
+            return match dependent
+                .lock_duration
+                .map(|_| "lock-for")
+                .or(dependent.lock_renew.map(|_| "lock-renew"))
             {
                 Some(name) => Err(format!("`{name}` requires lock=governance or lock=compliance")),
                 None => Ok(()),
             };
         };
-        let mut policy = LockPolicy::new(mode, dependent.lock_for.unwrap_or(LOCK_DEFAULT))?;
+        let mut policy = LockPolicy::new(mode, dependent.lock_duration.unwrap_or(LOCK_DURATION_DEFAULT))?;
         policy.renew_below = dependent.lock_renew.unwrap_or(policy.renew_below);
         if policy.renew_below >= policy.duration {
             return Err("`lock-renew` must be shorter than `lock-for`".into());
@@ -233,7 +239,7 @@ impl S3Options {
 
     /// The minimum storage duration and retrieval fees of this class, from the price lists of Amazon, Google and
     /// Wasabi.
-    pub(crate) fn billing_terms(&self, class: Option<&str>, written: Timestamp) -> Option<BillingTerms> {
+    pub(crate) fn billing_terms(&self, class: Option<&str>, written_at: Timestamp) -> Option<BillingTerms> {
         let (days, charges_reads) = match class {
             Some("STANDARD_IA" | "ONEZONE_IA" | "NEARLINE") => (30, true),
             Some("GLACIER_IR" | "GLACIER" | "COLDLINE") => (90, true),
@@ -242,17 +248,18 @@ impl S3Options {
             _ if self.is_in_domain("wasabisys.com") => (90, false),
             _ => (0, false),
         };
-        let time = self.billed_for.unwrap_or(Duration::from_secs(days * 86_400));
-        (!time.is_zero()).then(|| BillingTerms { until: written.plus(time), charges_reads })
+        let min_duration = self.min_billed_duration.unwrap_or(Duration::from_secs(days * 86_400));
+        (!min_duration.is_zero())
+            .then(|| BillingTerms { billed_until: written_at.plus(min_duration), charges_reads })
     }
 
     /// The storage class for `key`, if not the default. Only data packs may get a cold one.
-    pub(crate) fn class_of(&self, key: &ObjectKey) -> Option<&str> {
-        let is_content = key
+    pub(crate) fn storage_class_for(&self, key: &ObjectKey) -> Option<&str> {
+        let is_data_pack = key
             .as_str()
             .strip_prefix(ObjectKind::Pack.prefix())
             .is_some_and(|name| !name.starts_with(META_PACK_DIGIT));
-        if is_content { &self.storage_class } else { &self.other_class }.as_deref()
+        if is_data_pack { &self.storage_class } else { &self.other_storage_class }.as_deref()
     }
 
     /// How long the server may take to begin its response.
@@ -272,40 +279,44 @@ pub fn with_option(url: &str, name: &str, value: &str) -> String {
     format!("{url}{}{name}={value}", if url.contains('?') { '&' } else { '?' })
 }
 
-fn no_credentials(place: &str) -> String {
+fn no_credentials_message(context: &str) -> String {
     format!(
-        "credentials are not allowed in {place}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, \
+        "credentials are not allowed in {context}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, \
         or use a profile in ~/.aws"
     )
 }
 
-fn unknown_option(name: &str) -> String {
-    let secret = ["key-id", "access-key", "secret", "token", "password", "user"];
-    if secret.iter().any(|word| name.to_ascii_lowercase().replace('_', "-").contains(word)) {
-        return no_credentials("a URL");
+fn unknown_option_message(name: &str) -> String {
+    let secret_keywords = ["key-id", "access-key", "secret", "token", "password", "user"];
+    if secret_keywords.iter().any(|word| name.to_ascii_lowercase().replace('_', "-").contains(word)) {
+        return no_credentials_message("a URL");
     }
-    let shown: String = name.chars().take(40).flat_map(char::escape_default).collect();
+    let display_name: String = name.chars().take(40).flat_map(char::escape_default).collect();
     let closest = OPTIONS
         .iter()
         .map(|(known, _)| (strsim::jaro_winkler(name, known), *known))
         .max_by(|left, right| left.0.total_cmp(&right.0));
     match closest {
         Some((similarity, known)) if similarity > 0.8 => {
-            format!("unknown option `{shown}`; did you mean `{known}`?")
+            format!("unknown option `{display_name}`; did you mean `{known}`?")
         }
         _ => {
             let names: Vec<&str> = OPTIONS.iter().map(|(name, _)| *name).collect();
-            format!("unknown option `{shown}`; valid options are {}", names.join(", "))
+            format!("unknown option `{display_name}`; valid options are {}", names.join(", "))
         }
     }
 }
 
 fn checked_bucket(bucket: &str) -> Result<String, String> {
-    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
-    let edges = |c: char| c.is_ascii_alphanumeric();
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
+    let is_valid_edge = |c: char| c.is_ascii_alphanumeric();
     match bucket.len() {
         0 => Err("an S3 URL must have the form s3://BUCKET/PREFIX".into()),
-        3..=63 if bucket.bytes().all(allowed) && bucket.starts_with(edges) && bucket.ends_with(edges) => {
+        3..=63
+            if bucket.bytes().all(is_allowed)
+                && bucket.starts_with(is_valid_edge)
+                && bucket.ends_with(is_valid_edge) =>
+        {
             Ok(bucket.to_owned())
         }
         _ => Err("a bucket name must consist of 3 to 63 letters, digits, dots and dashes".into()),
@@ -318,9 +329,11 @@ fn checked_prefix(prefix: &str) -> Result<String, String> {
         return Ok(String::new());
     }
     // Validate below a dummy folder, because `tmp` is a valid prefix but not a valid key.
-    let fault = ObjectKey::new(format!("p/{prefix}")).err();
-    match fault {
-        Some(_) => Err("a prefix may contain only letters, digits and . _ @ : + - between single slashes".into()),
+    let key_error = ObjectKey::new(format!("p/{prefix}")).err();
+    match key_error {
+        Some(_) => {
+            Err("a prefix may contain only letters, digits and . _ @ : + - between single slashes".into())
+        }
         None if prefix.len() > PREFIX_MAX_BYTES => {
             Err(format!("a prefix must not exceed {PREFIX_MAX_BYTES} bytes"))
         }
@@ -332,10 +345,10 @@ fn checked_url(name: &str, value: String) -> Result<String, String> {
     let rest = value.strip_prefix("http://").or_else(|| value.strip_prefix("https://"));
     let host = rest.map(|rest| rest.trim_end_matches('/')).unwrap_or_default();
     if host.contains('@') {
-        return Err(no_credentials(&format!("the value of `{name}`")));
+        return Err(no_credentials_message(&format!("the value of `{name}`")));
     }
-    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:[]%".contains(&byte);
-    if host.is_empty() || !host.bytes().all(allowed) {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:[]%".contains(&byte);
+    if host.is_empty() || !host.bytes().all(is_allowed) {
         return Err(format!("`{name}` must have the form http://HOST:PORT or https://HOST:PORT"));
     }
     Ok(value.trim_end_matches('/').to_owned())
@@ -349,14 +362,14 @@ fn checked_word(name: &str, value: String) -> Result<String, String> {
 }
 
 /// True for the first of the two words, false for the second.
-fn parse_choice(name: &str, value: &str, words: [&str; 2]) -> Result<bool, String> {
-    match words.iter().position(|word| *word == value) {
+fn parse_choice(name: &str, value: &str, choices: [&str; 2]) -> Result<bool, String> {
+    match choices.iter().position(|word| *word == value) {
         Some(at) => Ok(at == 0),
-        None => Err(format!("`{name}` must be {} or {}", words[0], words[1])),
+        None => Err(format!("`{name}` must be {} or {}", choices[0], choices[1])),
     }
 }
 
-fn checksum(value: &str) -> Result<Option<ChecksumAlgorithm>, String> {
+fn parse_checksum(value: &str) -> Result<Option<ChecksumAlgorithm>, String> {
     match value {
         "on" | "auto" | "crc32" => Ok(Some(ChecksumAlgorithm::Crc32)),
         "crc32c" => Ok(Some(ChecksumAlgorithm::Crc32c)),
@@ -366,20 +379,21 @@ fn checksum(value: &str) -> Result<Option<ChecksumAlgorithm>, String> {
     }
 }
 
-fn parse_duration(name: &str, value: &str, most: Duration) -> Result<Duration, String> {
+fn parse_duration(name: &str, value: &str, max: Duration) -> Result<Duration, String> {
     let time = duration::parse(value).map_err(|why| format!("`{name}`: {why}"))?;
-    if time.is_zero() || time > most {
-        return Err(format!("`{name}` must be more than 0 and at most {}", duration::format_duration(most)));
+    if time.is_zero() || time > max {
+        return Err(format!("`{name}` must be more than 0 and at most {}", duration::format_duration(max)));
     }
     Ok(time)
 }
 
 /// A time limit of a former option, which may be in milliseconds.
 fn parse_legacy_timeout(name: &str, value: &str) -> Result<Duration, String> {
-    let exact = value.strip_suffix("ms").and_then(|count| count.parse().ok()).map(Duration::from_millis);
-    match exact.filter(|exact| !exact.is_zero() && *exact <= SINGLE_TIMEOUT_MAX) {
+    let from_millis =
+        value.strip_suffix("ms").and_then(|count| count.parse().ok()).map(Duration::from_millis);
+    match from_millis.filter(|exact| !exact.is_zero() && *exact <= PHASE_TIMEOUT_MAX) {
         Some(exact) => Ok(exact),
-        None => parse_duration(name, value, SINGLE_TIMEOUT_MAX),
+        None => parse_duration(name, value, PHASE_TIMEOUT_MAX),
     }
 }
 

@@ -52,8 +52,8 @@ impl Intercept for ResponseLimit {
         let has_object = config.load::<HasObject>().is_some_and(|has_object| has_object.0);
         let response = context.response_mut();
         if !(has_object && response.status().is_success()) {
-            let rest = std::mem::replace(response.body_mut(), SdkBody::taken());
-            *response.body_mut() = SdkBody::from_body_1_x(Limited::new(rest, RESPONSE_MAX_BYTES as usize));
+            let body = std::mem::replace(response.body_mut(), SdkBody::taken());
+            *response.body_mut() = SdkBody::from_body_1_x(Limited::new(body, RESPONSE_MAX_BYTES as usize));
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ use crate::store::vault::{
 };
 
 /// Error codes that mean "no retention" on various servers and buckets.
-const NO_RETENTION: &[&str] = &[
+const NO_RETENTION_CODES: &[&str] = &[
     "NoSuchObjectLockConfiguration",
     "ObjectLockConfigurationNotFoundError",
     "ObjectLockConfigurationNotFound",
@@ -36,15 +36,15 @@ const NO_RETENTION: &[&str] = &[
 impl S3Store {
     /// The retention for a new object `key`, if it gets one.
     pub(super) fn retention_of(&self, key: &ObjectKey) -> Option<ObjectRetention> {
-        let policy = self.policy().filter(|_| is_locked_kind(key))?;
+        let policy = self.lock_policy().filter(|_| is_locked_kind(key))?;
         Some(policy.retention_at(self.clock.now()))
     }
 
     /// Records that an object was written with a retention.
     pub(super) fn record_retention(&self, key: &ObjectKey, retention: Option<ObjectRetention>) {
         if let Some(retention) = retention {
-            let mut granted = self.granted.lock().unwrap_or_else(PoisonError::into_inner);
-            granted.push((key.clone(), retention));
+            let mut retentions = self.new_retentions.lock().unwrap_or_else(PoisonError::into_inner);
+            retentions.push((key.clone(), retention));
         }
     }
 
@@ -78,8 +78,8 @@ impl S3Store {
                 Err(error) => support_from_error(error)?,
             };
         let request = client.get_object_lock_configuration().bucket(bucket).send();
-        let answer = self.await_response(self.context("the bucket's Object Lock", "query"), request).await;
-        let (object_lock, default_retention) = match answer {
+        let response = self.await_response(self.context("the bucket's Object Lock", "query"), request).await;
+        let (object_lock, default_retention) = match response {
             Ok(answer) => {
                 let lock = answer.object_lock_configuration();
                 let enabled = lock.and_then(|lock| lock.object_lock_enabled());
@@ -97,11 +97,11 @@ impl S3Store {
     }
 
     async fn list_versions(&self, prefix: &str) -> Result<Vec<ObjectVersion>, StoreError> {
-        let below = format!("{}{prefix}", self.options.prefix);
+        let full_prefix = format!("{}{prefix}", self.options.prefix);
         let context =
             self.context(if prefix.is_empty() { "objects" } else { prefix }, "list the versions of");
-        let mut found: Vec<ObjectVersion> = Vec::new();
-        let mut pages = PaginationGuard::default();
+        let mut versions: Vec<ObjectVersion> = Vec::new();
+        let mut pagination = PaginationGuard::default();
         let (mut key_marker, mut id_marker) = (None, None);
         loop {
             let request = self
@@ -109,7 +109,7 @@ impl S3Store {
                 .await?
                 .list_object_versions()
                 .bucket(&self.options.bucket)
-                .prefix(&below)
+                .prefix(&full_prefix)
                 .encoding_type(EncodingType::Url)
                 .set_key_marker(key_marker)
                 .set_version_id_marker(id_marker);
@@ -120,28 +120,28 @@ impl S3Store {
                 let text = text.filter(|text| is_safe_token(text, VERSION_ID_MAX_BYTES))?;
                 Some(VersionId(text.to_owned()))
             };
-            found.extend(page.versions().iter().filter_map(|version| {
+            versions.extend(page.versions().iter().filter_map(|version| {
                 Some(ObjectVersion {
                     key: key(version.key())?,
                     id: id(version.version_id())?,
                     size: u64::try_from(version.size()?).ok()?,
                     modified: timestamp(version.last_modified()?),
                     is_latest: version.is_latest().unwrap_or(false),
-                    is_marker: false,
+                    is_delete_marker: false,
                     etag: version
                         .e_tag()
                         .filter(|etag| is_safe_token(etag, ETAG_MAX_BYTES))
                         .map(|etag| etag.trim_matches('"').to_owned()),
                 })
             }));
-            found.extend(page.delete_markers().iter().filter_map(|marker| {
+            versions.extend(page.delete_markers().iter().filter_map(|marker| {
                 Some(ObjectVersion {
                     key: key(marker.key())?,
                     id: id(marker.version_id())?,
                     size: 0,
                     modified: timestamp(marker.last_modified()?),
                     is_latest: marker.is_latest().unwrap_or(false),
-                    is_marker: true,
+                    is_delete_marker: true,
                     etag: None,
                 })
             }));
@@ -151,27 +151,27 @@ impl S3Store {
             let marker = page.next_key_marker().map(str::to_owned);
             key_marker = if is_encoded { marker.as_deref().and_then(decode) } else { marker };
             id_marker = page.next_version_id_marker().map(str::to_owned);
-            let place =
+            let page_token =
                 key_marker.as_ref().map(|key| format!("{key}\n{}", id_marker.as_deref().unwrap_or_default()));
-            if pages.is_dedup_due(found.len()) {
-                found.sort_by(|left, right| (&left.key, &left.id.0).cmp(&(&right.key, &right.id.0)));
-                found.dedup_by(|left, right| left.key == right.key && left.id == right.id);
+            if pagination.is_dedup_due(versions.len()) {
+                versions.sort_by(|left, right| (&left.key, &left.id.0).cmp(&(&right.key, &right.id.0)));
+                versions.dedup_by(|left, right| left.key == right.key && left.id == right.id);
             }
-            pages
-                .next_page(place.as_deref(), found.len())
+            pagination
+                .next_page(page_token.as_deref(), versions.len())
                 .map_err(|why| errors::protocol_violation(context, why))?;
         }
         let now = self.clock.now();
-        for version in &mut found {
+        for version in &mut versions {
             version.modified = ulid_time(&version.id, now).unwrap_or(version.modified);
         }
         // A random id may look like a SeaweedFS id by chance, so require all ids to match.
-        let times: Option<Vec<Timestamp>> = found.iter().map(seaweed_time).collect();
-        found.iter_mut().zip(times.iter().flatten()).for_each(|(version, time)| version.modified = *time);
-        newest_first(&mut found);
+        let times: Option<Vec<Timestamp>> = versions.iter().map(seaweed_time).collect();
+        versions.iter_mut().zip(times.iter().flatten()).for_each(|(version, time)| version.modified = *time);
+        sort_newest_first(&mut versions);
         // Users give times in whole seconds, and mean the whole second.
-        found.iter_mut().filter(|_| times.is_some()).for_each(|version| version.modified.nanos = 0);
-        Ok(found)
+        versions.iter_mut().filter(|_| times.is_some()).for_each(|version| version.modified.nanos = 0);
+        Ok(versions)
     }
 
     async fn get_retention(
@@ -181,13 +181,13 @@ impl S3Store {
     ) -> Result<Option<ObjectRetention>, StoreError> {
         let request = request!(self, get_object_retention, key).set_version_id(id.map(|id| id.0.clone()));
         let context = self.context(key.as_str(), "read the retention of");
-        let sent = async {
+        let response_future = async {
             match request.send().await {
-                Err(error) if error.raw_response().is_some_and(has_wrong_root) => Ok(None),
+                Err(error) if error.raw_response().is_some_and(has_wrong_xml_root) => Ok(None),
                 answer => answer.map(Some),
             }
         };
-        let answer = match self.await_response(context, sent).await {
+        let response = match self.await_response(context, response_future).await {
             Ok(Some(answer)) => answer,
             Ok(None) => {
                 let request = request!(self, head_object, key).set_version_id(id.map(|id| id.0.clone()));
@@ -196,18 +196,18 @@ impl S3Store {
                 let until = head.object_lock_retain_until_date().map(timestamp);
                 return Ok(mode.zip(until).map(|(mode, until)| ObjectRetention { mode, until }));
             }
-            Err(StoreError::Service { code, .. }) if NO_RETENTION.contains(&&*code) => return Ok(None),
+            Err(StoreError::Service { code, .. }) if NO_RETENTION_CODES.contains(&&*code) => return Ok(None),
             Err(error) => return Err(error),
         };
-        let retention = answer.retention();
+        let retention = response.retention();
         let mode = retention.and_then(|retention| LockMode::parse(retention.mode()?.as_str()));
         let until = retention.and_then(|retention| retention.retain_until_date()).map(timestamp);
         Ok(mode.zip(until).map(|(mode, until)| ObjectRetention { mode, until }))
     }
 
     async fn put_retention(&self, key: &ObjectKey, retention: ObjectRetention) -> Result<(), StoreError> {
-        let mode = ObjectLockRetentionMode::from(mode_of(retention.mode).as_str());
-        let until = date_of(retention.until);
+        let mode = ObjectLockRetentionMode::from(to_sdk_mode(retention.mode).as_str());
+        let until = to_sdk_date(retention.until);
         let request = request!(self, put_object_retention, key)
             .retention(ObjectLockRetention::builder().mode(mode).retain_until_date(until).build())
             .customize()
@@ -221,16 +221,16 @@ impl S3Store {
         }
     }
 
-    /// Deletes a version. `bypasses` overrides governance mode, if the credentials permit it.
+    /// Deletes a version. `bypass_governance` overrides governance mode, if the credentials permit it.
     pub(super) async fn delete_object_version(
         &self,
         key: &ObjectKey,
         id: &VersionId,
-        bypasses: bool,
+        bypass_governance: bool,
     ) -> Result<(), StoreError> {
         let request = request!(self, delete_object, key)
             .version_id(&id.0)
-            .set_bypass_governance_retention(bypasses.then_some(true));
+            .set_bypass_governance_retention(bypass_governance.then_some(true));
         match self.await_response(self.context(key.as_str(), "delete a version of"), request.send()).await {
             Ok(_) | Err(StoreError::NotFound { .. }) => Ok(()),
             Err(error) => Err(self.classify_refusal(error, key, Some(id), self.clock.now()).await),
@@ -251,11 +251,11 @@ impl S3Store {
         }
         match self.get_retention(key, id).await {
             Ok(Some(ObjectRetention { mode, until })) if until >= time => {
-                let shown = date_of(until).fmt(DateTimeFormat::DateTime);
+                let until_text = to_sdk_date(until).fmt(DateTimeFormat::DateTime);
                 StoreError::Locked {
                     location: self.location.clone(),
                     key: key.to_string(),
-                    until: shown.unwrap_or_else(|_| format!("@{}", until.seconds)).into(),
+                    until: until_text.unwrap_or_else(|_| format!("@{}", until.seconds)).into(),
                     mode: mode.as_str(),
                 }
             }
@@ -265,7 +265,7 @@ impl S3Store {
 }
 
 /// True for a retention as Versity's gateway sends it, with a root element that the SDK rejects.
-fn has_wrong_root(response: &HttpResponse) -> bool {
+fn has_wrong_xml_root(response: &HttpResponse) -> bool {
     let body = String::from_utf8_lossy(response.body().bytes().unwrap_or_default());
     response.status().is_success() && body.contains("<ObjectLockRetention")
 }
@@ -300,9 +300,11 @@ fn seaweed_time(version: &ObjectVersion) -> Option<Timestamp> {
 ///
 /// Delete markers come in a separate list, so their order among versions from the same second is unknown,
 /// except for the latest. In a tie, data counts as newer than a marker.
-fn newest_first(found: &mut [ObjectVersion]) {
-    found.sort_by(|left, right| {
-        let rank = |one: &ObjectVersion| (Reverse(one.is_latest), Reverse(one.modified), one.is_marker);
+fn sort_newest_first(versions: &mut [ObjectVersion]) {
+    versions.sort_by(|left, right| {
+        let rank = |version: &ObjectVersion| {
+            (Reverse(version.is_latest), Reverse(version.modified), version.is_delete_marker)
+        };
         left.key.cmp(&right.key).then_with(|| rank(left).cmp(&rank(right)))
     });
 }
@@ -319,19 +321,19 @@ fn support_from_error(error: StoreError) -> Result<Option<bool>, StoreError> {
     }
 }
 
-pub(super) fn mode_of(mode: LockMode) -> ObjectLockMode {
+pub(super) fn to_sdk_mode(mode: LockMode) -> ObjectLockMode {
     match mode {
         LockMode::Governance => ObjectLockMode::Governance,
         LockMode::Compliance => ObjectLockMode::Compliance,
     }
 }
 
-pub(super) fn date_of(time: Timestamp) -> DateTime {
+pub(super) fn to_sdk_date(time: Timestamp) -> DateTime {
     DateTime::from_secs(time.seconds)
 }
 
 impl Vault for S3Store {
-    fn policy(&self) -> Option<LockPolicy> {
+    fn lock_policy(&self) -> Option<LockPolicy> {
         let recorded = *self.recorded_lock.lock().unwrap_or_else(PoisonError::into_inner);
         recorded.map_or(self.options.lock, |recorded| Some(recorded.or_stronger(self.options.lock)))
     }
@@ -374,7 +376,7 @@ impl Vault for S3Store {
         Box::pin(self.get_retention(key, id))
     }
 
-    fn retain<'a>(&'a self, key: &'a ObjectKey, retention: ObjectRetention) -> StoreFuture<'a, ()> {
+    fn set_retention<'a>(&'a self, key: &'a ObjectKey, retention: ObjectRetention) -> StoreFuture<'a, ()> {
         Box::pin(self.put_retention(key, retention))
     }
 
@@ -383,6 +385,6 @@ impl Vault for S3Store {
     }
 
     fn take_new_retentions(&self) -> Vec<(ObjectKey, ObjectRetention)> {
-        std::mem::take(&mut *self.granted.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.new_retentions.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }

@@ -6,7 +6,7 @@ use crate::store::StoreFuture;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
-use crate::store::s3::transfer::until_response;
+use crate::store::s3::transfer::await_response_start;
 use crate::store::s3::{S3Store, errors};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,18 +29,22 @@ const DOMAINS: [(&str, S3Vendor); 4] = [
 
 /// Detects the vendor from the response for a missing object. A proxy replaces the `Server` header, but not the
 /// request id headers.
-fn from_response(answer: &HttpResponse) -> Option<S3Vendor> {
-    let header = |name: &str| answer.headers().get(name).unwrap_or_default();
-    let (server, request, host) = (header("server"), header("x-amz-request-id"), header("x-amz-id-2"));
+fn from_response(response: &HttpResponse) -> Option<S3Vendor> {
+    let header = |name: &str| response.headers().get(name).unwrap_or_default();
+    let (server, request_id, host_id) = (header("server"), header("x-amz-request-id"), header("x-amz-id-2"));
     let is_hex =
         |text: &str, digits: usize| text.len() == digits && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let body = String::from_utf8_lossy(answer.body().bytes().unwrap_or_default());
+    let body = String::from_utf8_lossy(response.body().bytes().unwrap_or_default());
     match () {
-        () if server.starts_with("MinIO") || is_hex(request, 16) && is_hex(host, 64) => Some(S3Vendor::Minio),
-        () if server.starts_with("Ceph") || request.starts_with("tx0") && request.split('-').count() >= 4 => {
+        () if server.starts_with("MinIO") || is_hex(request_id, 16) && is_hex(host_id, 64) => {
+            Some(S3Vendor::Minio)
+        }
+        () if server.starts_with("Ceph")
+            || request_id.starts_with("tx0") && request_id.split('-').count() >= 4 =>
+        {
             Some(S3Vendor::Ceph)
         }
-        () if request.is_empty() && body.contains("</Resource><Region>") => Some(S3Vendor::Garage),
+        () if request_id.is_empty() && body.contains("</Resource><Region>") => Some(S3Vendor::Garage),
         () => None,
     }
 }
@@ -49,20 +53,23 @@ impl S3Store {
     /// `None` for any other server. Sends a request only if the endpoint does not identify the vendor.
     pub fn vendor(&self) -> StoreFuture<'_, Option<S3Vendor>> {
         Box::pin(async move {
-            let named = DOMAINS
+            let by_domain = DOMAINS
                 .iter()
                 .find(|(domain, _)| self.options.endpoint.is_none() || self.options.is_in_domain(domain));
-            if let Some((_, vendor)) = named {
+            if let Some((_, vendor)) = by_domain {
                 return Ok(Some(*vendor));
             }
             let key = ObjectKey::new(format!("{}none", ObjectKind::Probe.prefix()))?;
             let context = self.context(key.as_str(), "read");
-            match until_response(request!(self, get_object, &key).send(), self.options.response_timeout())
-                .await
+            match await_response_start(
+                request!(self, get_object, &key).send(),
+                self.options.response_timeout(),
+            )
+            .await
             {
                 Ok(Ok(_)) => Ok(None),
                 Ok(Err(error)) => {
-                    error.raw_response().map(from_response).ok_or_else(|| self.failure(context, &error))
+                    error.raw_response().map(from_response).ok_or_else(|| self.convert_error(context, &error))
                 }
                 Err(broken) => Err(errors::from_transfer_error(context, broken, u64::MAX)),
             }

@@ -31,8 +31,8 @@ use crate::store::kind::LockCoverage;
 use crate::store::s3::archive::may_need_warm_up;
 use crate::store::s3::client::add_md5;
 use crate::store::s3::options::ChecksumAlgorithm;
-use crate::store::s3::transfer::{upload, while_progressing};
-use crate::store::s3::vault::{date_of, mode_of};
+use crate::store::s3::transfer::{await_while_progressing, upload_stream};
+use crate::store::s3::vault::{to_sdk_date, to_sdk_mode};
 use crate::store::s3::{S3Store, errors};
 use crate::store::vault::ObjectRetention;
 use crate::sys::file::{remove_if_present, write_json};
@@ -40,7 +40,7 @@ use crate::sys::file::{remove_if_present, write_json};
 /// The largest object that a single request may write: 5 GiB.
 const PUT_MAX_BYTES: u64 = 5 << 30;
 /// Maximum retries after a write collides with another at the server.
-const CONFLICTS_MAX: u32 = 6;
+const CONFLICT_RETRIES_MAX: u32 = 6;
 
 pub(super) struct PutRequest {
     pub body: Bytes,
@@ -53,24 +53,24 @@ pub(super) struct PutRequest {
 
 impl S3Store {
     pub(super) async fn create_object(&self, key: &ObjectKey, body: Bytes) -> Result<(), StoreError> {
-        let mut pause = Duration::from_millis(20);
+        let mut backoff = Duration::from_millis(20);
         let mut conflicts = 0;
         let marker = self.options.no_conditional_marker.as_deref();
         let was_refused = marker.is_some_and(|file| file.exists());
         let mut omits_condition = was_refused && !key.is_contested();
         loop {
-            let is_conditional = !omits_condition && !self.refuses_conditions.load(Ordering::Relaxed);
+            let is_conditional = !omits_condition && !self.rejects_conditional_writes.load(Ordering::Relaxed);
             match self.write(key, body.clone(), is_conditional).await {
                 Err(error) if is_conditional && errors::is_not_implemented(&error) => {
-                    self.refuses_conditions.store(true, Ordering::Relaxed);
+                    self.rejects_conditional_writes.store(true, Ordering::Relaxed);
                 }
                 Err(StoreError::Service { code, .. })
-                    if conflicts < CONFLICTS_MAX
+                    if conflicts < CONFLICT_RETRIES_MAX
                         && matches!(&*code, "ConditionalRequestConflict" | "OperationAborted") =>
                 {
                     conflicts += 1;
-                    tokio::time::sleep(pause).await;
-                    pause *= 2;
+                    tokio::time::sleep(backoff).await;
+                    backoff *= 2;
                 }
                 // The bucket policy may have changed to require the condition.
                 Err(StoreError::Denied { .. }) if omits_condition => omits_condition = false,
@@ -103,35 +103,39 @@ impl S3Store {
         }
         let mut retention = self.retention_of(key);
         let upload = |retention| PutRequest { body: body.clone(), is_conditional, checksum: None, retention };
-        let mut written = self.send(key, upload(retention)).await;
+        let mut written = self.send_put(key, upload(retention)).await;
         if matches!(written, Err(StoreError::Denied { .. }))
             && retention.take_if(|_| key.kind().properties().locking == LockCoverage::IfAllowed).is_some()
         {
             // The next renewal of locks reports it.
-            written = self.send(key, upload(None)).await;
+            written = self.send_put(key, upload(None)).await;
         }
         written.map_err(|error| self.explain_refusal(error, retention))?;
         self.record_retention(key, retention);
-        if self.options.class_of(key).is_some_and(may_need_warm_up) {
+        if self.options.storage_class_for(key).is_some_and(may_need_warm_up) {
             self.warm_keys.record_write(key);
         }
         Ok(())
     }
 
-    pub(super) async fn send(&self, key: &ObjectKey, put: PutRequest) -> Result<PutObjectOutput, StoreError> {
+    pub(super) async fn send_put(
+        &self,
+        key: &ObjectKey,
+        put: PutRequest,
+    ) -> Result<PutObjectOutput, StoreError> {
         let context = self.context(key.as_str(), "write");
         // S3 requires a checksum for locked objects.
         let kind = self.options.checksum.or(put.retention.map(|_| ChecksumAlgorithm::Crc32));
-        let given = put.checksum.map(|sum| (ChecksumAlgorithm::Crc32, sum));
-        let checksum = given.or_else(|| kind.map(|kind| (kind, checksum_of(kind, &put.body))));
+        let explicit_checksum = put.checksum.map(|sum| (ChecksumAlgorithm::Crc32, sum));
+        let checksum = explicit_checksum.or_else(|| kind.map(|kind| (kind, checksum_of(kind, &put.body))));
         let request = request!(self, put_object, key)
             // At most 5 GiB, so it fits in an `i64`.
             .content_length(put.body.len() as i64)
-            .set_storage_class(self.options.class_of(key).map(StorageClass::from))
+            .set_storage_class(self.options.storage_class_for(key).map(StorageClass::from))
             .set_server_side_encryption(self.options.sse.as_deref().map(ServerSideEncryption::from))
             .set_ssekms_key_id(self.options.sse_kms_key.clone())
-            .set_object_lock_mode(put.retention.map(|retention| mode_of(retention.mode)))
-            .set_object_lock_retain_until_date(put.retention.map(|retention| date_of(retention.until)))
+            .set_object_lock_mode(put.retention.map(|retention| to_sdk_mode(retention.mode)))
+            .set_object_lock_retain_until_date(put.retention.map(|retention| to_sdk_date(retention.until)))
             .set_if_none_match(put.is_conditional.then(|| "*".to_owned()));
         let (request, algorithm) = match checksum {
             Some((ChecksumAlgorithm::Crc32, sum)) => (request.checksum_crc32(sum), Some("CRC32")),
@@ -141,7 +145,7 @@ impl S3Store {
             }
             None => (request, None),
         };
-        let (stream, progress) = upload(put.body, &self.counters);
+        let (stream, progress) = upload_stream(put.body, &self.counters);
         let request =
             request.body(stream).customize().disable_payload_signing().mutate_request(move |request| {
                 if let Some(algorithm) = algorithm {
@@ -150,10 +154,10 @@ impl S3Store {
                 }
             });
         // An upload also makes no progress while the server prepares its response.
-        let limit = self.options.transfer_timeout().max(self.options.response_timeout());
-        match while_progressing(request.send(), &progress, limit).await {
+        let stall_timeout = self.options.transfer_timeout().max(self.options.response_timeout());
+        match await_while_progressing(request.send(), &progress, stall_timeout).await {
             Ok(Ok(done)) => Ok(done),
-            Ok(Err(error)) => Err(self.failure(context, &error)),
+            Ok(Err(error)) => Err(self.convert_error(context, &error)),
             Err(broken) => Err(errors::from_transfer_error(context, broken, u64::MAX)),
         }
     }
@@ -164,13 +168,14 @@ impl S3Store {
         let objects = keys.iter().flat_map(|key| ObjectIdentifier::builder().key(self.path(key)).build());
         let delete = Delete::builder().set_objects(Some(objects.collect())).build().ok();
         let request = self.client().await?.delete_objects().bucket(&self.options.bucket).set_delete(delete);
-        let answer = self.await_response(context, request.customize().mutate_request(add_md5).send()).await?;
-        let is_complete = answer.errors().is_empty() && answer.deleted().len() == keys.len();
+        let response =
+            self.await_response(context, request.customize().mutate_request(add_md5).send()).await?;
+        let is_complete = response.errors().is_empty() && response.deleted().len() == keys.len();
         if is_complete { Ok(()) } else { Err(errors::protocol_violation(context, "an incomplete deletion")) }
     }
 
     /// Creates the bucket unless it exists.
-    pub(super) async fn make_bucket(&self, client: &Client) -> Result<(), StoreError> {
+    pub(super) async fn ensure_bucket(&self, client: &Client) -> Result<(), StoreError> {
         let bucket = &self.options.bucket;
         let context = self.context(bucket, "access the bucket");
         match self.await_response(context, client.head_bucket().bucket(bucket).send()).await {
@@ -180,17 +185,17 @@ impl S3Store {
             Err(error) => return Err(error),
         }
         let region = client.config().region().map(|region| region.as_ref().to_owned());
-        let elsewhere = region.filter(|region| region != "us-east-1");
-        let location = elsewhere.map(|region| {
+        let non_default_region = region.filter(|region| region != "us-east-1");
+        let location = non_default_region.map(|region| {
             let constraint = BucketLocationConstraint::from(region.as_str());
             CreateBucketConfiguration::builder().location_constraint(constraint).build()
         });
         // A bucket for locked objects is created with locking: not every server can enable it later.
-        let locks = self.options.lock.map(|_| true);
+        let object_lock_enabled = self.options.lock.map(|_| true);
         let request = client
             .create_bucket()
             .bucket(bucket)
-            .set_object_lock_enabled_for_bucket(locks)
+            .set_object_lock_enabled_for_bucket(object_lock_enabled)
             .set_create_bucket_configuration(location);
         match self.await_response(self.context(bucket, "create the bucket"), request.send()).await {
             Ok(_) => Ok(()),

@@ -53,32 +53,36 @@ impl AccessPolicy {
             ));
         }
         let key = || ObjectKey::new(request.key.as_str()).map_err(RemoteError::from);
-        let key_to = |action: ObjectAction| {
-            key().and_then(|key| if self.allows(action, key.as_str()) { Ok(key) } else { Err(self.denial()) })
+        let authorized_key = |action: ObjectAction| {
+            key().and_then(
+                |key| if self.allows(action, key.as_str()) { Ok(key) } else { Err(self.denied_error()) },
+            )
         };
         Ok(match request.op {
             ServeOp::Create => {
-                AuthorizedRequest::Create(self.check_key_layout(key_to(ObjectAction::Create)?)?)
+                AuthorizedRequest::Create(self.check_key_layout(authorized_key(ObjectAction::Create)?)?)
             }
             ServeOp::Put if self.roles.is_none() => AuthorizedRequest::Put(key()?),
-            ServeOp::Put => return Err(self.denial()),
-            ServeOp::Get => AuthorizedRequest::Get(key_to(ObjectAction::Read)?, request.end),
+            ServeOp::Put => return Err(self.denied_error()),
+            ServeOp::Get => AuthorizedRequest::Get(authorized_key(ObjectAction::Read)?, request.end),
             ServeOp::Range => {
-                AuthorizedRequest::Range(key_to(ObjectAction::Read)?, request.start..request.end)
+                AuthorizedRequest::Range(authorized_key(ObjectAction::Read)?, request.start..request.end)
             }
             // This reveals no more than a listing, which every role may request.
             ServeOp::Stat => AuthorizedRequest::Stat(key()?),
             ServeOp::List => {
                 check_prefix(&request.key).map(|()| AuthorizedRequest::List(request.key.clone()))?
             }
-            ServeOp::Delete => AuthorizedRequest::Delete(key_to(ObjectAction::Delete)?),
+            ServeOp::Delete => AuthorizedRequest::Delete(authorized_key(ObjectAction::Delete)?),
             ServeOp::Unknown => {
-                return invalid("the server does not support this request; update Lifeboat on the server".into());
+                return invalid(
+                    "the server does not support this request; update Lifeboat on the server".into(),
+                );
             }
         })
     }
 
-    fn denial(&self) -> RemoteError {
+    fn denied_error(&self) -> RemoteError {
         let roles: Vec<&str> = self.roles.iter().flatten().map(|role| role.as_str()).collect();
         RemoteError::Denied { why: format!("this key has the permissions of a {}", roles.join(" and a ")) }
     }
@@ -89,7 +93,7 @@ impl AccessPolicy {
     fn check_key_layout(&self, key: ObjectKey) -> Result<ObjectKey, RemoteError> {
         let object = sidecar::object_of(&key).unwrap_or_else(|| key.clone());
         let names: Vec<&str> = object.as_str().split('/').collect();
-        let fits = match object.kind() {
+        let is_valid_layout = match object.kind() {
             ObjectKind::Segment => names.len() == 2,
             ObjectKind::Pack => names.len() == 3 && names[1].len() == 2,
             ObjectKind::Snapshot | ObjectKind::Session | ObjectKind::HostNote => names.len() == 3,
@@ -112,7 +116,7 @@ impl AccessPolicy {
         };
         let is_writer =
             self.roles.as_ref().is_some_and(|roles| roles.iter().all(|role| *role == Role::Writer));
-        if is_writer && (!fits || key.is_junk()) {
+        if is_writer && (!is_valid_layout || key.is_junk()) {
             return Err(RemoteError::Denied { why: "this name is not valid in a repository".into() });
         }
         Ok(key)

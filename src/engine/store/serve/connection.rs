@@ -21,8 +21,8 @@ use crate::store::ssh::error::RemoteError;
 use crate::store::ssh::pool::SshSession;
 
 /// Maximum memory preallocated for a size that the server announces.
-const RESERVED_MAX_BYTES: u64 = 64 << 20;
-const ENDED: &str = "the connection has ended";
+const PREALLOCATE_MAX_BYTES: u64 = 64 << 20;
+const CONNECTION_ENDED_MESSAGE: &str = "the connection has ended";
 
 type ServeResult = Result<(ServeReply, Bytes), RemoteError>;
 
@@ -41,7 +41,7 @@ impl PendingReplies {
 pub(crate) struct ServeConnection {
     pub roles: Option<Vec<Role>>,
     outgoing: mpsc::UnboundedSender<(Vec<u8>, Bytes)>,
-    waiting: PendingReplies,
+    pending: PendingReplies,
     next_id: AtomicU64,
 }
 
@@ -53,13 +53,16 @@ impl SshSession for ServeConnection {
         create: bool,
     ) -> Result<Self, RemoteError> {
         let hello = ClientHello { lifeboat: vec![VERSION], path: address.path.clone(), create };
-        output.write_all(&wire::encode(&hello)).await.map_err(|_| RemoteError::lost(ENDED))?;
+        output
+            .write_all(&wire::encode(&hello))
+            .await
+            .map_err(|_| RemoteError::lost(CONNECTION_ENDED_MESSAGE))?;
         let mut input = BufReader::new(input);
-        let line = read_line(&mut input).await.map_err(|_| RemoteError::lost(ENDED))?;
-        let welcome = match wire::decode::<ServerHello>(&line) {
+        let line = read_line(&mut input).await.map_err(|_| RemoteError::lost(CONNECTION_ENDED_MESSAGE))?;
+        let server_hello = match wire::decode::<ServerHello>(&line) {
             Ok(welcome) => welcome,
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                return Err(RemoteError::lost(ENDED));
+                return Err(RemoteError::lost(CONNECTION_ENDED_MESSAGE));
             }
             Err(_) => {
                 let received = String::from_utf8_lossy(&line[..line.len().min(200)]);
@@ -67,21 +70,21 @@ impl SshSession for ServeConnection {
                 return Err(RemoteError::Login { why });
             }
         };
-        if let Some(fault) = welcome.fault {
+        if let Some(fault) = server_hello.fault {
             return Err(fault);
         }
-        if welcome.lifeboat != VERSION {
+        if server_hello.lifeboat != VERSION {
             let why = format!(
                 "the server uses protocol version {}; update Lifeboat on this machine",
-                welcome.lifeboat
+                server_hello.lifeboat
             );
             return Err(RemoteError::Invalid { why });
         }
         let (outgoing, queue) = mpsc::unbounded_channel();
-        let waiting = PendingReplies(Arc::new(Mutex::new(Some(HashMap::new()))));
-        tokio::spawn(write_all(output, queue));
-        tokio::spawn(read_all(input, waiting.clone()));
-        Ok(Self { roles: welcome.roles, outgoing, waiting, next_id: AtomicU64::new(1) })
+        let pending = PendingReplies(Arc::new(Mutex::new(Some(HashMap::new()))));
+        tokio::spawn(write_requests(output, queue));
+        tokio::spawn(read_replies(input, pending.clone()));
+        Ok(Self { roles: server_hello.roles, outgoing, pending, next_id: AtomicU64::new(1) })
     }
 }
 
@@ -94,18 +97,20 @@ impl ServeConnection {
         max_bytes: u64,
     ) -> ServeResult {
         (request.id, request.bytes) = (self.next_id.fetch_add(1, Ordering::Relaxed), body.len() as u64);
-        let (sender, answer) = oneshot::channel();
-        if let Some(waiters) = self.waiting.lock().as_mut() {
+        let (sender, receiver) = oneshot::channel();
+        if let Some(waiters) = self.pending.lock().as_mut() {
             waiters.insert(request.id, (max_bytes, sender));
         } else {
-            return Err(RemoteError::lost(ENDED));
+            return Err(RemoteError::lost(CONNECTION_ENDED_MESSAGE));
         }
-        self.outgoing.send((wire::encode(&request), body)).map_err(|_| RemoteError::lost(ENDED))?;
-        answer.await.unwrap_or_else(|_| Err(RemoteError::lost(ENDED)))
+        self.outgoing
+            .send((wire::encode(&request), body))
+            .map_err(|_| RemoteError::lost(CONNECTION_ENDED_MESSAGE))?;
+        receiver.await.unwrap_or_else(|_| Err(RemoteError::lost(CONNECTION_ENDED_MESSAGE)))
     }
 }
 
-async fn write_all(mut output: ChildStdin, mut queue: mpsc::UnboundedReceiver<(Vec<u8>, Bytes)>) {
+async fn write_requests(mut output: ChildStdin, mut queue: mpsc::UnboundedReceiver<(Vec<u8>, Bytes)>) {
     while let Some((line, body)) = queue.recv().await {
         if output.write_all(&line).await.is_err() || output.write_all(&body).await.is_err() {
             return;
@@ -119,28 +124,28 @@ async fn read_line(input: &mut BufReader<ChildStdout>) -> io::Result<Vec<u8>> {
     Ok(line)
 }
 
-async fn read_all(mut input: BufReader<ChildStdout>, waiting: PendingReplies) {
-    while read_reply(&mut input, &waiting).await.is_some() {}
+async fn read_replies(mut input: BufReader<ChildStdout>, pending: PendingReplies) {
+    while read_reply(&mut input, &pending).await.is_some() {}
     // Dropping the senders wakes all waiters.
-    *waiting.lock() = None;
+    *pending.lock() = None;
 }
 
 /// Dispatches one reply to its request; `None` if no further reply can be read.
-async fn read_reply(input: &mut BufReader<ChildStdout>, waiting: &PendingReplies) -> Option<()> {
+async fn read_reply(input: &mut BufReader<ChildStdout>, pending: &PendingReplies) -> Option<()> {
     let reply: ServeReply = wire::decode(&read_line(input).await.ok()?).ok()?;
-    let (max_bytes, sender) = waiting.lock().as_mut()?.remove(&reply.id)?;
+    let (max_bytes, sender) = pending.lock().as_mut()?.remove(&reply.id)?;
     let announced_bytes = reply.bytes;
     // Send errors are ignored: a cancelled request has no receiver.
     if announced_bytes > max_bytes {
         let _ = sender.send(Err(RemoteError::lost("the server announced more bytes than were requested")));
         return None;
     }
-    let mut body = Vec::with_capacity(announced_bytes.min(RESERVED_MAX_BYTES) as usize);
-    let mut rest = input.take(announced_bytes);
+    let mut body = Vec::with_capacity(announced_bytes.min(PREALLOCATE_MAX_BYTES) as usize);
+    let mut body_reader = input.take(announced_bytes);
     while (body.len() as u64) < announced_bytes {
-        if !matches!(rest.read_buf(&mut body).await, Ok(1..)) {
+        if !matches!(body_reader.read_buf(&mut body).await, Ok(1..)) {
             let _ = sender.send(Err(RemoteError::Lost {
-                why: ENDED.into(),
+                why: CONNECTION_ENDED_MESSAGE.into(),
                 received: body.into(),
                 announced_bytes,
             }));

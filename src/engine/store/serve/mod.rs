@@ -34,15 +34,15 @@ const LISTING_MAX_BYTES: u64 = 1 << 30;
 #[derive(Debug)]
 pub struct ServedStore {
     pool: Arc<SshPool<ServeConnection>>,
-    facts: OnceLock<ServerCapabilities>,
+    capabilities: OnceLock<ServerCapabilities>,
     lacks_exclusive_create: AtomicBool,
 }
 
 impl ServedStore {
     /// Connects when it is first used. `create` asks the server to create the directory if it is missing.
-    pub fn new(address: SshAddress, tuning: &SshOptions, create: bool) -> Self {
-        let (facts, lacks_exclusive_create) = Default::default();
-        Self { pool: SshPool::new(address, tuning.clone(), create), facts, lacks_exclusive_create }
+    pub fn new(address: SshAddress, options: &SshOptions, create: bool) -> Self {
+        let (capabilities, lacks_exclusive_create) = Default::default();
+        Self { pool: SshPool::new(address, options.clone(), create), capabilities, lacks_exclusive_create }
     }
 
     /// Sends one request, and returns the body of its reply. `range.end` is also the size limit for a whole object.
@@ -66,9 +66,9 @@ impl ServedStore {
         let request =
             ServeRequest { id: 0, op, key: key.to_owned(), bytes: 0, start: range.start, end: range.end };
         let bytes = if op == ServeOp::Range { length } else { body.len() as u64 };
-        let shown = if key.is_empty() { "its objects" } else { key };
-        let asking = self.pool.run((action, shown), bytes, move |connection| async move {
-            self.facts
+        let subject = if key.is_empty() { "its objects" } else { key };
+        let response_future = self.pool.run((action, subject), bytes, move |connection| async move {
+            self.capabilities
                 .get_or_init(|| ServerCapabilities { lacks_sync: false, roles: connection.roles.clone() });
             let (reply, body) = match connection.request(request, body, max_bytes).await {
                 // Only reads can be resumed.
@@ -80,28 +80,28 @@ impl ServedStore {
             self.lacks_exclusive_create.fetch_or(reply.lax, Ordering::Relaxed);
             reply.fault.map_or(Ok(body), Err)
         });
-        asking.await
+        response_future.await
     }
 
     /// The objects that the server lists for `key`. A listing is checked like a local one.
-    async fn objects(&self, action: StoreOperation, key: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+    async fn list_objects(&self, action: StoreOperation, key: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         let body = self.request(action, key, 0..0, Bytes::new()).await?;
         let entries: Vec<ListedObject> =
             serde_json::from_slice(&body).map_err(|_| self.malformed_reply(action, key))?;
         let meta = |(name, size, modified): ListedObject| {
-            let found = ObjectKey::new(name)
+            let object_key = ObjectKey::new(name)
                 .ok()
                 .filter(|found| found.as_str().starts_with(key) && !found.is_junk())?;
-            Some(ObjectMeta { key: found, size, modified })
+            Some(ObjectMeta { key: object_key, size, modified })
         };
-        let mut found: Vec<ObjectMeta> = entries.into_iter().filter_map(meta).collect();
-        found.sort_by(|a, b| a.key.cmp(&b.key));
-        found.dedup_by(|a, b| a.key == b.key);
-        Ok(found)
+        let mut objects: Vec<ObjectMeta> = entries.into_iter().filter_map(meta).collect();
+        objects.sort_by(|a, b| a.key.cmp(&b.key));
+        objects.dedup_by(|a, b| a.key == b.key);
+        Ok(objects)
     }
 
     fn malformed_reply(&self, action: StoreOperation, key: &str) -> StoreError {
-        RemoteError::failed("the reply is malformed").into_error(self.location(), key, action.as_str())
+        RemoteError::failed("the reply is malformed").into_store_error(self.location(), key, action.as_str())
     }
 
     fn mutate<'a>(&'a self, action: StoreOperation, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
@@ -122,8 +122,8 @@ impl Store for ServedStore {
         self.lacks_exclusive_create.load(Ordering::Relaxed)
     }
 
-    fn server(&self) -> Option<ServerCapabilities> {
-        self.facts.get().cloned()
+    fn server_capabilities(&self) -> Option<ServerCapabilities> {
+        self.capabilities.get().cloned()
     }
 
     fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {
@@ -144,8 +144,11 @@ impl Store for ServedStore {
 
     fn stat<'a>(&'a self, key: &'a ObjectKey) -> StoreFuture<'a, ObjectMeta> {
         Box::pin(async move {
-            let found =
-                self.objects(StoreOperation::Stat, key.as_str()).await?.pop().filter(|meta| meta.key == *key);
+            let found = self
+                .list_objects(StoreOperation::Stat, key.as_str())
+                .await?
+                .pop()
+                .filter(|meta| meta.key == *key);
             found.ok_or_else(|| self.malformed_reply(StoreOperation::Stat, key.as_str()))
         })
     }
@@ -153,7 +156,7 @@ impl Store for ServedStore {
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
         Box::pin(async move {
             check_prefix(prefix)?;
-            self.objects(StoreOperation::List, prefix).await
+            self.list_objects(StoreOperation::List, prefix).await
         })
     }
 

@@ -22,13 +22,13 @@ const BLOCK_BYTES: u64 = 4096;
 /// Room beyond the quota for host reports, so that a host can still report that its backups fail.
 const HOST_REPORT_BYTES: u64 = 1 << 20;
 /// The first line has twenty digits.
-const HEAD_BYTES: u64 = 21;
+const LEDGER_HEADER_BYTES: u64 = 21;
 
 #[derive(Clone, Debug)]
 pub struct HostQuota {
     /// A name that is valid in a key.
     pub host: String,
-    pub bytes: u64,
+    pub limit_bytes: u64,
 }
 
 impl HostQuota {
@@ -39,41 +39,44 @@ impl HostQuota {
         (key, bytes): (&ObjectKey, u64),
         write: impl FnOnce() -> Result<(), RemoteError>,
     ) -> Result<(), RemoteError> {
-        let failed = |error: io::Error| match error.kind() {
+        let ledger_error = |error: io::Error| match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => RemoteError::Full,
             _ => RemoteError::failed(format!("cannot update the quota ledger: {error}")),
         };
-        let ledger = self.open(directory).map_err(failed)?;
+        let ledger = self.open_ledger(directory).map_err(ledger_error)?;
         if store.blocking_stat(key).is_ok() {
             // A repeated create adds nothing, and its client must get `AlreadyExists`.
             return write();
         }
         let charge = bytes.max(1).next_multiple_of(BLOCK_BYTES);
-        let limit =
-            self.bytes.saturating_add(if key.kind() == ObjectKind::HostNote { HOST_REPORT_BYTES } else { 0 });
-        let mut used = match total(&ledger) {
+        let limit = self.limit_bytes.saturating_add(if key.kind() == ObjectKind::HostNote {
+            HOST_REPORT_BYTES
+        } else {
+            0
+        });
+        let mut used_bytes = match read_total(&ledger) {
             Some(used) if used.saturating_add(charge) <= limit => used,
-            _ => recount(&ledger, store).map_err(failed)?,
+            _ => recount(&ledger, store).map_err(ledger_error)?,
         };
-        if used.saturating_add(charge) > limit {
-            let (host, quota) = (&self.host, size::format_size(self.bytes));
-            let lacking = size::format_size(used.saturating_add(charge) - self.bytes);
+        if used_bytes.saturating_add(charge) > limit {
+            let (host, quota) = (&self.host, size::format_size(self.limit_bytes));
+            let shortfall = size::format_size(used_bytes.saturating_add(charge) - self.limit_bytes);
             return Err(RemoteError::OverQuota {
                 why: format!(
-                    "{host} is over its quota of {quota}, and needs at least {lacking} more; forget and prune its \
+                    "{host} is over its quota of {quota}, and needs at least {shortfall} more; forget and prune its \
                      snapshots, or raise --quota in authorized_keys"
                 ),
             });
         }
-        used += charge;
-        set_total(&ledger, used).map_err(failed)?;
-        let end = ledger.metadata().map_err(failed)?.len();
-        ledger.write_all_at(format!("{charge} {key}\n").as_bytes(), end).map_err(failed)?;
+        used_bytes += charge;
+        set_total(&ledger, used_bytes).map_err(ledger_error)?;
+        let end = ledger.metadata().map_err(ledger_error)?.len();
+        ledger.write_all_at(format!("{charge} {key}\n").as_bytes(), end).map_err(ledger_error)?;
         write()
     }
 
     /// The host's ledger, locked until it is dropped.
-    fn open(&self, directory: &Path) -> io::Result<File> {
+    fn open_ledger(&self, directory: &Path) -> io::Result<File> {
         let tmp = directory.join(RESERVED_SEGMENT);
         DirBuilder::new().recursive(true).mode(0o700).create(&tmp)?;
         if tmp.symlink_metadata()?.is_symlink() {
@@ -85,21 +88,21 @@ impl HostQuota {
     }
 }
 
-fn total(ledger: &File) -> Option<u64> {
-    let mut head = [0; HEAD_BYTES as usize];
+fn read_total(ledger: &File) -> Option<u64> {
+    let mut head = [0; LEDGER_HEADER_BYTES as usize];
     ledger.read_exact_at(&mut head, 0).ok()?;
     str::from_utf8(&head).ok()?.trim_end().parse().ok()
 }
 
-fn set_total(ledger: &File, used: u64) -> io::Result<()> {
-    ledger.write_all_at(format!("{used:020}\n").as_bytes(), 0)
+fn set_total(ledger: &File, used_bytes: u64) -> io::Result<()> {
+    ledger.write_all_at(format!("{used_bytes:020}\n").as_bytes(), 0)
 }
 
 /// Drops the lines of objects that are gone, and returns the new total. Lines only move towards the
 /// beginning, so an interruption can count one twice, but lose none.
 fn recount(mut ledger: &File, store: &dyn BlockingStore) -> io::Result<u64> {
-    ledger.seek(io::SeekFrom::Start(HEAD_BYTES))?;
-    let (mut used, mut end) = (0u64, HEAD_BYTES);
+    ledger.seek(io::SeekFrom::Start(LEDGER_HEADER_BYTES))?;
+    let (mut used_bytes, mut end) = (0u64, LEDGER_HEADER_BYTES);
     for line in BufReader::new(ledger).split(b'\n') {
         let mut line = line?;
         let fields = str::from_utf8(&line).ok().and_then(|text| text.split_once(' '));
@@ -109,9 +112,9 @@ fn recount(mut ledger: &File, store: &dyn BlockingStore) -> io::Result<u64> {
         if !matches!(store.blocking_stat(&key), Err(StoreError::NotFound { .. })) {
             line.push(b'\n');
             ledger.write_all_at(&line, end)?;
-            (used, end) = (used.saturating_add(charge), end + line.len() as u64);
+            (used_bytes, end) = (used_bytes.saturating_add(charge), end + line.len() as u64);
         }
     }
     ledger.set_len(end)?;
-    set_total(ledger, used).map(|()| used)
+    set_total(ledger, used_bytes).map(|()| used_bytes)
 }

@@ -23,10 +23,10 @@ use crate::store::ssh::error::RemoteError;
 use crate::store::{BlockingStore as _, ObjectMeta};
 
 /// Limits on concurrent requests and on their total bytes. A single request may exceed the byte limit.
-const JOBS_MAX: usize = 32;
-const HELD_MAX_BYTES: u64 = 96 << 20;
+const IN_FLIGHT_REQUESTS_MAX: usize = 32;
+const IN_FLIGHT_MAX_BYTES: u64 = 96 << 20;
 /// The assumed size of a listing.
-const LISTING_BYTES: u64 = 16 << 20;
+const LISTING_ESTIMATE_BYTES: u64 = 16 << 20;
 
 /// What `authorized_keys` says about a login.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ pub struct StoreServer {
 /// The requests that are being worked on: their number and their bytes.
 #[derive(Default)]
 struct RequestBudget {
-    held: Mutex<(usize, u64)>,
+    in_flight: Mutex<(usize, u64)>,
     freed: Condvar,
 }
 
@@ -47,20 +47,23 @@ struct BudgetPermit<'a>(&'a RequestBudget, u64);
 
 impl RequestBudget {
     fn take(&self, bytes: u64) -> BudgetPermit<'_> {
-        let is_spent = |held: &mut (usize, u64)| {
-            held.0 > 0 && (held.0 >= JOBS_MAX || held.1.saturating_add(bytes) > HELD_MAX_BYTES)
+        let is_exhausted = |in_flight: &mut (usize, u64)| {
+            in_flight.0 > 0
+                && (in_flight.0 >= IN_FLIGHT_REQUESTS_MAX
+                    || in_flight.1.saturating_add(bytes) > IN_FLIGHT_MAX_BYTES)
         };
-        let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut held = self.freed.wait_while(held, is_spent).unwrap_or_else(PoisonError::into_inner);
-        *held = (held.0 + 1, held.1 + bytes);
+        let in_flight = self.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut in_flight =
+            self.freed.wait_while(in_flight, is_exhausted).unwrap_or_else(PoisonError::into_inner);
+        *in_flight = (in_flight.0 + 1, in_flight.1 + bytes);
         BudgetPermit(self, bytes)
     }
 }
 
 impl Drop for BudgetPermit<'_> {
     fn drop(&mut self) {
-        let mut held = self.0.held.lock().unwrap_or_else(PoisonError::into_inner);
-        *held = (held.0 - 1, held.1 - self.1);
+        let mut in_flight = self.0.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
+        *in_flight = (in_flight.0 - 1, in_flight.1 - self.1);
         self.0.freed.notify_one();
     }
 }
@@ -86,13 +89,12 @@ impl StoreServer {
 
     fn open(&self, hello: &ClientHello) -> Result<DirectoryStore, RemoteError> {
         if !hello.lifeboat.contains(&VERSION) {
-            let why =
-                format!("the server uses protocol version {VERSION}; update the older Lifeboat");
+            let why = format!("the server uses protocol version {VERSION}; update the older Lifeboat");
             return Err(RemoteError::Invalid { why });
         }
         // Subdirectories are refused too: permissions match keys relative to the root.
-        let real = |path: &Path| path.canonicalize().or_else(|_| std::path::absolute(path)).ok();
-        if real(Path::new(&hello.path)).is_none_or(|meant| Some(meant) != real(&self.directory)) {
+        let canonical = |path: &Path| path.canonicalize().or_else(|_| std::path::absolute(path)).ok();
+        if canonical(Path::new(&hello.path)).is_none_or(|meant| Some(meant) != canonical(&self.directory)) {
             let why = format!("this key is restricted to the directory {}", self.directory.display());
             return Err(RemoteError::Invalid { why });
         }
@@ -123,25 +125,25 @@ impl StoreServer {
         };
         thread::scope(|scope| -> io::Result<()> {
             while let Some(request) = wire::read::<ServeRequest>(&mut input)? {
-                let mut rest = input.by_ref().take(request.bytes);
-                let job = match self.access.authorize(&request) {
+                let mut body_reader = input.by_ref().take(request.bytes);
+                let authorized = match self.access.authorize(&request) {
                     Ok(job) => job,
                     Err(fault) => {
                         reply(request.id, Err(fault))?;
-                        io::copy(&mut rest, &mut io::sink())?;
+                        io::copy(&mut body_reader, &mut io::sink())?;
                         continue;
                     }
                 };
-                let permit = budget.take(estimated_reply_bytes(store, &job).max(request.bytes));
+                let permit = budget.take(estimated_reply_bytes(store, &authorized).max(request.bytes));
                 let mut body = Vec::new();
                 body.try_reserve_exact(usize::try_from(request.bytes).map_err(io::Error::other)?)?;
-                if (rest.read_to_end(&mut body)? as u64) < request.bytes {
+                if (body_reader.read_to_end(&mut body)? as u64) < request.bytes {
                     return Err(io::ErrorKind::UnexpectedEof.into());
                 }
                 let (id, reply) = (request.id, &reply);
                 thread::Builder::new().spawn_scoped(scope, move || {
                     // If the client has disconnected, the input ends too.
-                    let _ = reply(id, self.execute(store, job, body.into()));
+                    let _ = reply(id, self.execute(store, authorized, body.into()));
                     drop(permit);
                 })?;
             }
@@ -152,38 +154,41 @@ impl StoreServer {
     fn execute(
         &self,
         store: &DirectoryStore,
-        job: AuthorizedRequest,
+        request: AuthorizedRequest,
         body: Bytes,
     ) -> Result<Bytes, RemoteError> {
-        let charged = |key: &ObjectKey, write: &dyn Fn() -> Result<(), RemoteError>| match &self.quota {
-            Some(quota) => quota.charge((&self.directory, store), (key, body.len() as u64), write),
-            None => write(),
-        };
-        match job {
-            AuthorizedRequest::Create(key) => charged(&key, &|| Ok(store.blocking_create(&key, &body)?))?,
-            AuthorizedRequest::Put(key) => charged(&key, &|| Ok(store.blocking_put(&key, &body)?))?,
+        let write_with_quota =
+            |key: &ObjectKey, write: &dyn Fn() -> Result<(), RemoteError>| match &self.quota {
+                Some(quota) => quota.charge((&self.directory, store), (key, body.len() as u64), write),
+                None => write(),
+            };
+        match request {
+            AuthorizedRequest::Create(key) => {
+                write_with_quota(&key, &|| Ok(store.blocking_create(&key, &body)?))?
+            }
+            AuthorizedRequest::Put(key) => write_with_quota(&key, &|| Ok(store.blocking_put(&key, &body)?))?,
             AuthorizedRequest::Delete(key) => store.blocking_delete(&key)?,
             AuthorizedRequest::Get(key, max_bytes) => return Ok(store.blocking_get(&key, max_bytes)?),
             AuthorizedRequest::Range(key, range) => return Ok(store.blocking_get_range(&key, range)?),
-            AuthorizedRequest::Stat(key) => return Ok(entries(vec![store.blocking_stat(&key)?])),
-            AuthorizedRequest::List(prefix) => return Ok(entries(store.blocking_list(&prefix)?)),
+            AuthorizedRequest::Stat(key) => return Ok(encode_listing(vec![store.blocking_stat(&key)?])),
+            AuthorizedRequest::List(prefix) => return Ok(encode_listing(store.blocking_list(&prefix)?)),
         }
         Ok(Bytes::new())
     }
 }
 
-/// The approximate size of the reply to `job`.
-fn estimated_reply_bytes(store: &DirectoryStore, job: &AuthorizedRequest) -> u64 {
+/// The approximate size of the reply to `request`.
+fn estimated_reply_bytes(store: &DirectoryStore, request: &AuthorizedRequest) -> u64 {
     let size = |key: &ObjectKey| store.blocking_stat(key).map_or(0, |meta| meta.size);
-    match job {
+    match request {
         AuthorizedRequest::Get(key, max_bytes) => size(key).min(*max_bytes),
         AuthorizedRequest::Range(key, range) => size(key).min(range.end.saturating_sub(range.start)),
-        AuthorizedRequest::List(_) => LISTING_BYTES,
+        AuthorizedRequest::List(_) => LISTING_ESTIMATE_BYTES,
         _ => 0,
     }
 }
 
-fn entries(objects: Vec<ObjectMeta>) -> Bytes {
+fn encode_listing(objects: Vec<ObjectMeta>) -> Bytes {
     let entry = |meta: ObjectMeta| (meta.key.to_string(), meta.size, meta.modified);
     wire::encode(&objects.into_iter().map(entry).collect::<Vec<ListedObject>>()).into()
 }

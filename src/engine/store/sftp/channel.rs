@@ -34,7 +34,7 @@ type PendingRequests = Result<HashMap<u32, oneshot::Sender<SftpReply>>, SftpErro
 
 pub(crate) struct SftpChannel {
     outbox: mpsc::UnboundedSender<Vec<u8>>,
-    waiting: Arc<Mutex<PendingRequests>>,
+    pending: Arc<Mutex<PendingRequests>>,
     next_id: AtomicU32,
     reader: JoinHandle<()>,
 }
@@ -54,22 +54,22 @@ impl SftpChannel {
             return Err(SftpError::Malformed);
         };
         let (outbox, packets) = mpsc::unbounded_channel();
-        let waiting = Arc::new(Mutex::new(Ok(HashMap::new())));
+        let pending = Arc::new(Mutex::new(Ok(HashMap::new())));
         tokio::spawn(transmit(packets, output));
-        let reader = tokio::spawn(dispatch_replies(input, Arc::clone(&waiting)));
-        Ok((Self { outbox, waiting, next_id: AtomicU32::new(1), reader }, extensions))
+        let reader = tokio::spawn(dispatch_replies(input, Arc::clone(&pending)));
+        Ok((Self { outbox, pending, next_id: AtomicU32::new(1), reader }, extensions))
     }
 
     async fn request(&self, request: SftpRequest) -> Result<SftpReply, SftpError> {
         let (id, (sender, reply)) = (self.next_id.fetch_add(1, Ordering::Relaxed), oneshot::channel());
-        lock(&self.waiting).as_mut().map_err(|error| error.clone())?.insert(id, sender);
+        lock(&self.pending).as_mut().map_err(|error| error.clone())?.insert(id, sender);
         self.outbox.send(request.finish(id)).map_err(|_| SftpError::Ended)?;
         match reply.await {
             Ok(SftpReply::Status(code, message)) if code != StatusCode::Ok => {
                 Err(SftpError::Status(code, message))
             }
             Ok(reply) => Ok(reply),
-            Err(_) => Err(lock(&self.waiting).as_ref().err().cloned().unwrap_or(SftpError::Ended)),
+            Err(_) => Err(lock(&self.pending).as_ref().err().cloned().unwrap_or(SftpError::Ended)),
         }
     }
 
@@ -98,10 +98,10 @@ impl SftpChannel {
     }
 
     async fn attributes(&self, request: SftpRequest) -> Result<SftpAttributes, SftpError> {
-        let SftpReply::Attributes(found) = self.request(request).await? else {
+        let SftpReply::Attributes(attributes) = self.request(request).await? else {
             return Err(SftpError::Malformed);
         };
-        Ok(found)
+        Ok(attributes)
     }
 
     pub(crate) async fn stat(&self, path: impl AsRef<[u8]>) -> Result<SftpAttributes, SftpError> {
@@ -162,19 +162,19 @@ async fn transmit(mut packets: mpsc::UnboundedReceiver<Vec<u8>>, output: ChildSt
     Ok(())
 }
 
-async fn dispatch_replies(mut input: BufReader<ChildStdout>, waiting: Arc<Mutex<PendingRequests>>) {
-    let ending = loop {
+async fn dispatch_replies(mut input: BufReader<ChildStdout>, pending: Arc<Mutex<PendingRequests>>) {
+    let end_reason = loop {
         let (id, reply) = match receive(&mut input).await {
             Ok(received) => received,
             Err(error) => break error,
         };
-        match lock(&waiting).as_mut().ok().and_then(|all| all.remove(&id)) {
+        match lock(&pending).as_mut().ok().and_then(|all| all.remove(&id)) {
             // Some requests are never awaited.
             Some(waiter) => drop(waiter.send(reply)),
             None => break SftpError::Malformed,
         }
     };
-    *lock(&waiting) = Err(ending);
+    *lock(&pending) = Err(end_reason);
 }
 
 async fn receive(input: &mut BufReader<ChildStdout>) -> Result<(u32, SftpReply), SftpError> {

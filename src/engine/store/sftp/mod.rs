@@ -36,12 +36,12 @@ pub struct SftpStore {
 
 impl SftpStore {
     /// Connects when it is first used. `create` creates the directory if it is missing.
-    pub fn new(address: SshAddress, tuning: &SshOptions, create: bool) -> Self {
-        Self { pool: SshPool::new(address, tuning.clone(), create), shared: SftpSharedState::default() }
+    pub fn new(address: SshAddress, options: &SshOptions, create: bool) -> Self {
+        Self { pool: SshPool::new(address, options.clone(), create), shared: SftpSharedState::default() }
     }
 
     /// The names in the store's directory, whether they are objects or not.
-    pub fn top_names(&self) -> StoreFuture<'_, Vec<String>> {
+    pub fn top_level_names(&self) -> StoreFuture<'_, Vec<String>> {
         Box::pin(self.pool.run((StoreOperation::List, "its directory"), 0, |sftp| async move {
             Ok(sftp.entries("").await?.into_iter().map(|entry| entry.name).collect())
         }))
@@ -64,10 +64,10 @@ impl Store for SftpStore {
     }
 
     fn lacks_exclusive_create(&self) -> bool {
-        self.shared.overwrites.get() == Some(&true)
+        self.shared.rename_overwrites.get() == Some(&true)
     }
 
-    fn server(&self) -> Option<ServerCapabilities> {
+    fn server_capabilities(&self) -> Option<ServerCapabilities> {
         Some(ServerCapabilities { lacks_sync: self.shared.lacks_sync.load(Ordering::Relaxed), roles: None })
     }
 
@@ -103,8 +103,8 @@ impl Store for SftpStore {
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
         Box::pin(async move {
             check_prefix(prefix)?;
-            let shown = if prefix.is_empty() { "its objects" } else { prefix };
-            self.pool.run((StoreOperation::List, shown), 0, |sftp| read::list(sftp, prefix)).await
+            let subject = if prefix.is_empty() { "its objects" } else { prefix };
+            self.pool.run((StoreOperation::List, subject), 0, |sftp| read::list(sftp, prefix)).await
         })
     }
 

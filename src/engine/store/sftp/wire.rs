@@ -33,8 +33,8 @@ pub(crate) enum PacketType {
 pub(crate) struct SftpRequest(Vec<u8>);
 
 impl SftpRequest {
-    pub(crate) fn new(verb: PacketType) -> Self {
-        Self(vec![0, 0, 0, 0, verb as u8, 0, 0, 0, 0])
+    pub(crate) fn new(packet_type: PacketType) -> Self {
+        Self(vec![0, 0, 0, 0, packet_type as u8, 0, 0, 0, 0])
     }
 
     pub(crate) fn number(mut self, number: u32) -> Self {
@@ -87,7 +87,7 @@ pub(crate) enum StatusCode {
 
 impl StatusCode {
     /// Codes above 8 belong to versions 4 to 6, but ProFTPD sends them to every client.
-    fn of(code: u32) -> Self {
+    fn from_code(code: u32) -> Self {
         match code {
             0 => Self::Ok,
             1 => Self::Eof,
@@ -156,65 +156,68 @@ pub(crate) enum SftpReply {
 /// The id and the contents of `packet`, which comes without its length; `None` if it is malformed.
 pub(crate) fn parse(mut packet: Bytes) -> Option<(u32, SftpReply)> {
     let rest = &mut packet;
-    let (kind, id) = (rest.try_get_u8().ok()?, number(rest)?);
+    let (kind, id) = (rest.try_get_u8().ok()?, read_u32(rest)?);
     let reply = match kind {
-        2 => {
-            SftpReply::Version(std::iter::from_fn(|| text(rest).filter(|_| string(rest).is_some())).collect())
-        }
+        2 => SftpReply::Version(
+            std::iter::from_fn(|| text(rest).filter(|_| read_string(rest).is_some())).collect(),
+        ),
         101 => {
-            let code = number(rest)?;
+            let code = read_u32(rest)?;
             let message = text(rest).filter(|message| !message.is_empty());
-            SftpReply::Status(StatusCode::of(code), message.unwrap_or_else(|| format!("status {code}")))
+            SftpReply::Status(
+                StatusCode::from_code(code),
+                message.unwrap_or_else(|| format!("status {code}")),
+            )
         }
-        102 => SftpReply::Handle(string(rest)?),
-        103 => SftpReply::Data(string(rest)?),
-        104 => SftpReply::Names((0..number(rest)?).map(|_| entry(rest)).collect::<Option<_>>()?),
-        105 => SftpReply::Attributes(attributes(rest)?),
+        102 => SftpReply::Handle(read_string(rest)?),
+        103 => SftpReply::Data(read_string(rest)?),
+        104 => SftpReply::Names((0..read_u32(rest)?).map(|_| read_entry(rest)).collect::<Option<_>>()?),
+        105 => SftpReply::Attributes(read_attributes(rest)?),
         201 => SftpReply::Numbers(std::iter::from_fn(|| rest.try_get_u64().ok()).collect()),
         _ => return None,
     };
     Some((id, reply))
 }
 
-fn number(rest: &mut Bytes) -> Option<u32> {
+fn read_u32(rest: &mut Bytes) -> Option<u32> {
     rest.try_get_u32().ok()
 }
 
-fn string(rest: &mut Bytes) -> Option<Bytes> {
-    let length = number(rest)? as usize;
+fn read_string(rest: &mut Bytes) -> Option<Bytes> {
+    let length = read_u32(rest)? as usize;
     (length <= rest.len()).then(|| rest.split_to(length))
 }
 
 fn text(rest: &mut Bytes) -> Option<String> {
-    Some(String::from_utf8_lossy(&string(rest)?).into_owned())
+    Some(String::from_utf8_lossy(&read_string(rest)?).into_owned())
 }
 
-fn entry(rest: &mut Bytes) -> Option<SftpDirEntry> {
-    let (name, _line_of_ls) = (text(rest)?, string(rest)?);
-    Some(SftpDirEntry { name, attributes: attributes(rest)? })
+fn read_entry(rest: &mut Bytes) -> Option<SftpDirEntry> {
+    let (name, _long_name) = (text(rest)?, read_string(rest)?);
+    Some(SftpDirEntry { name, attributes: read_attributes(rest)? })
 }
 
-fn attributes(rest: &mut Bytes) -> Option<SftpAttributes> {
-    let (flags, mut found) = (number(rest)?, SftpAttributes::default());
+fn read_attributes(rest: &mut Bytes) -> Option<SftpAttributes> {
+    let (flags, mut attributes) = (read_u32(rest)?, SftpAttributes::default());
     if flags & HAS_SIZE != 0 {
-        found.size = Some(rest.try_get_u64().ok()?);
+        attributes.size = Some(rest.try_get_u64().ok()?);
     }
     if flags & HAS_OWNER != 0 {
         rest.try_get_u64().ok()?;
     }
     if flags & HAS_MODE != 0 {
-        found.mode = number(rest)?;
+        attributes.mode = read_u32(rest)?;
     }
     if flags & HAS_TIMES != 0 {
-        let _atime = number(rest)?;
-        found.mtime = Some(number(rest)?);
+        let _atime = read_u32(rest)?;
+        attributes.mtime = Some(read_u32(rest)?);
     }
     if flags & HAS_EXTENDED != 0 {
-        for _ in 0..number(rest)? {
-            let (_name, _value) = (string(rest)?, string(rest)?);
+        for _ in 0..read_u32(rest)? {
+            let (_name, _value) = (read_string(rest)?, read_string(rest)?);
         }
     }
-    Some(found)
+    Some(attributes)
 }
 
 #[cfg(test)]

@@ -20,20 +20,20 @@ use crate::store::ssh::error::RemoteError;
 use crate::sys::parallel::lock;
 
 /// File name prefix of unfinished writes, as in a local directory.
-pub(crate) const DRAFT: &str = "write-";
+pub(crate) const DRAFT_PREFIX: &str = "write-";
 
 /// State shared by all connections of a store.
 #[derive(Debug, Default)]
 pub(crate) struct SftpSharedState {
     /// Folders whose names are known to be durable.
-    durable: Mutex<HashSet<String>>,
+    durable_folders: Mutex<HashSet<String>>,
     /// Drafts whose connection was lost.
-    leftovers: Mutex<Vec<String>>,
+    orphaned_drafts: Mutex<Vec<String>>,
     /// Serialises creates of one contested key, so that this process has a single winner even without exclusive create.
     create_locks: [tokio::sync::Mutex<()>; 32],
-    has_swept: AtomicBool,
+    has_run_housekeeping: AtomicBool,
     /// Whether the server's plain rename overwrites, once that was tried.
-    pub overwrites: OnceLock<bool>,
+    pub rename_overwrites: OnceLock<bool>,
     pub lacks_sync: AtomicBool,
 }
 
@@ -53,38 +53,42 @@ impl SftpSession {
         replace: bool,
         shared: &SftpSharedState,
     ) -> Result<(), RemoteError> {
-        let turn =
+        let lock_index =
             usize::from(blake3::hash(key.as_str().as_bytes()).as_bytes()[0]) % shared.create_locks.len();
-        let _turn = if key.is_contested() { Some(shared.create_locks[turn].lock().await) } else { None };
-        let leftovers = std::mem::take(&mut *lock(&shared.leftovers));
-        for draft in leftovers {
-            drop(send(self.raw.remove(draft)));
+        let _create_guard =
+            if key.is_contested() { Some(shared.create_locks[lock_index].lock().await) } else { None };
+        let orphaned_drafts = std::mem::take(&mut *lock(&shared.orphaned_drafts));
+        for draft in orphaned_drafts {
+            drop(send(self.channel.remove(draft)));
         }
-        let writing = SftpWrite { key, body, replace, shared };
-        let written = if shared.has_swept.swap(true, Ordering::Relaxed) {
-            self.write_with_retry(&writing).await
+        let request = SftpWrite { key, body, replace, shared };
+        let written = if shared.has_run_housekeeping.swap(true, Ordering::Relaxed) {
+            self.write_with_retry(&request).await
         } else {
-            join(self.write_with_retry(&writing), self.run_housekeeping(reserve::must_fill_before(key))).await
+            join(self.write_with_retry(&request), self.run_housekeeping(reserve::must_fill_before(key))).await
         };
-        if written == Err(RemoteError::Exists) && key.is_contested() && shared.overwrites.get().is_none() {
+        if written == Err(RemoteError::Exists)
+            && key.is_contested()
+            && shared.rename_overwrites.get().is_none()
+        {
             // An account that may not write cannot race either.
-            if let Some(overwrites) = ignore_refusal(self.rename_overwrites().await)? {
-                let _ = shared.overwrites.set(overwrites);
+            if let Some(overwrites) = ignore_refusal(self.probe_rename_overwrites().await)? {
+                let _ = shared.rename_overwrites.set(overwrites);
             }
         }
         written
     }
 
     /// Writes again if a folder or the draft was removed meanwhile, or if the reserve can make room.
-    async fn write_with_retry(&self, writing: &SftpWrite<'_>) -> Result<(), RemoteError> {
-        let written = match self.write_once(writing).await {
+    async fn write_with_retry(&self, request: &SftpWrite<'_>) -> Result<(), RemoteError> {
+        let written = match self.write_once(request).await {
             Err(RemoteError::NotFound) => {
-                lock(&writing.shared.durable).clear();
-                self.write_once(writing).await
+                lock(&request.shared.durable_folders).clear();
+                self.write_once(request).await
             }
-            Err(RemoteError::Failed { .. } | RemoteError::Full) if reserve::is_usable_by(writing.key) => {
+            Err(RemoteError::Failed { .. } | RemoteError::Full) if reserve::is_usable_by(request.key) => {
                 self.release_reserve().await?;
-                self.write_once(writing).await
+                self.write_once(request).await
             }
             written => written,
         };
@@ -93,17 +97,17 @@ impl SftpSession {
                 Err(RemoteError::failed("the directory or the temporary file has vanished"))
             }
             Err(RemoteError::Failed { why, .. }) => {
-                Err(self.explain_failure(&why, writing.body.len() as u64).await)
+                Err(self.explain_failure(&why, request.body.len() as u64).await)
             }
             written => written,
         }
     }
 
-    async fn write_once(&self, writing: &SftpWrite<'_>) -> Result<(), RemoteError> {
+    async fn write_once(&self, request: &SftpWrite<'_>) -> Result<(), RemoteError> {
         let draft = self.draft_path()?;
-        let written = self.write_via_draft(&draft, writing).await;
-        if written.is_err() && ignore_refusal(self.raw.remove(draft.clone()).await).is_err() {
-            lock(&writing.shared.leftovers).push(draft);
+        let written = self.write_via_draft(&draft, request).await;
+        if written.is_err() && ignore_refusal(self.channel.remove(draft.clone()).await).is_err() {
+            lock(&request.shared.orphaned_drafts).push(draft);
         }
         written
     }
@@ -112,74 +116,84 @@ impl SftpSession {
     pub(crate) fn draft_path(&self) -> Result<String, RemoteError> {
         let mut random = [0; 16];
         SystemRandom::new().fill(&mut random).map_err(|_| RemoteError::failed("no random bytes"))?;
-        Ok(self.path(&format!("{RESERVED_SEGMENT}/{DRAFT}{}", hex::encode(&random))))
+        Ok(self.path(&format!("{RESERVED_SEGMENT}/{DRAFT_PREFIX}{}", hex::encode(&random))))
     }
 
-    async fn write_via_draft(&self, draft: &str, writing: &SftpWrite<'_>) -> Result<(), RemoteError> {
-        let SftpWrite { key, body, replace, shared } = *writing;
+    async fn write_via_draft(&self, draft: &str, request: &SftpWrite<'_>) -> Result<(), RemoteError> {
+        let SftpWrite { key, body, replace, shared } = *request;
         let (folder, target) = (key.split().0, self.path(key.as_str()));
         // A file is durable only once every name in its path is, whoever made the folders.
-        let is_new = !lock(&shared.durable).contains(folder);
-        let folders = if is_new { ancestry(key) } else { vec![folder] };
-        let _permit = self.permit(folders.len() + 1).await?;
-        let mut making = Vec::new();
-        if is_new {
+        let is_new_folder = !lock(&shared.durable_folders).contains(folder);
+        let folders = if is_new_folder { ancestor_folders(key) } else { vec![folder] };
+        let _permit = self.acquire_handles(folders.len() + 1).await?;
+        let mut mkdir_requests = Vec::new();
+        if is_new_folder {
             for name in [&[RESERVED_SEGMENT][..], &folders[1..]].concat() {
-                making.push(send(self.make_folder(self.path(name))));
+                mkdir_requests.push(send(self.create_folder(self.path(name))));
             }
         }
-        let opening = send(self.open_new(draft.to_owned()));
-        let target_stat = send(self.raw.lstat(target.clone()));
-        let mut entering = Vec::new();
+        let open_request = send(self.open_new(draft.to_owned()));
+        let target_stat = send(self.channel.lstat(target.clone()));
+        let mut open_dir_requests = Vec::new();
         for name in folders {
-            entering.push(send(self.open_to_sync(self.path(name))));
+            open_dir_requests.push(send(self.open_to_sync(self.path(name))));
         }
         let (mut denial, mut directories) = (None, Vec::new());
-        for made in making {
-            denial = made.await.err().filter(|fault| matches!(fault, RemoteError::Denied { .. })).or(denial);
+        for mkdir_request in mkdir_requests {
+            denial = mkdir_request
+                .await
+                .err()
+                .filter(|fault| matches!(fault, RemoteError::Denied { .. }))
+                .or(denial);
         }
-        for entered in entering {
-            directories.extend(entered.await?);
+        for open_dir_request in open_dir_requests {
+            directories.extend(open_dir_request.await?);
         }
-        let file = opening.await;
+        let file = open_request.await;
         if ignore_refusal(target_stat.await)?.is_some() && !replace {
             // The existing file may be this writer's own, from a connection that ended before the folder was synced.
             self.sync_all(&directories).await?;
             return Err(RemoteError::Exists);
         }
-        let denied =
-            |fault: RemoteError| denial.clone().filter(|_| fault == RemoteError::NotFound).unwrap_or(fault);
-        if !self.fill_file(file.map_err(denied)?, body).await? {
+        let prefer_denial =
+            |error: RemoteError| denial.clone().filter(|_| error == RemoteError::NotFound).unwrap_or(error);
+        if !self.write_and_close(file.map_err(prefer_denial)?, body).await? {
             shared.lacks_sync.store(true, Ordering::Relaxed);
         }
         // The object that it replaces may still be repairable.
         if replace && !self.file_starts_with(draft, body).await? {
-            return Err(RemoteError::failed("the data read back from its disk differs from the data written"));
+            return Err(RemoteError::failed(
+                "the data read back from its disk differs from the data written",
+            ));
         }
-        self.rename_into_place(draft, &target, replace, &directories).await.map_err(denied)?;
-        lock(&shared.durable).insert(folder.to_owned());
+        self.rename_into_place(draft, &target, replace, &directories).await.map_err(prefer_denial)?;
+        lock(&shared.durable_folders).insert(folder.to_owned());
         Ok(())
     }
 
     /// Writes `body`, syncs and closes the file; `false` if the server cannot sync.
-    pub(crate) async fn fill_file(&self, file: SftpHandle<'_>, body: &[u8]) -> Result<bool, RemoteError> {
+    pub(crate) async fn write_and_close(
+        &self,
+        file: SftpHandle<'_>,
+        body: &[u8],
+    ) -> Result<bool, RemoteError> {
         let (mut pending, mut offset) = (VecDeque::new(), 0);
-        for piece in body.chunks(self.write_bytes) {
-            pending.push_back(send(self.raw.write(file.name(), offset, piece)));
+        for piece in body.chunks(self.max_write_bytes) {
+            pending.push_back(send(self.channel.write(file.raw_handle(), offset, piece)));
             offset += piece.len() as u64;
-            if pending.len() * self.write_bytes > WINDOW_BYTES
+            if pending.len() * self.max_write_bytes > WINDOW_BYTES
                 && let Some(oldest) = pending.pop_front()
             {
                 oldest.await?;
             }
         }
-        let syncing = send(self.sync(file.name()));
-        let closing = send(file.close());
-        for written in pending {
-            written.await?;
+        let sync_request = send(self.sync(file.raw_handle()));
+        let close_request = send(file.close());
+        for write_request in pending {
+            write_request.await?;
         }
-        let is_synced = syncing.await?;
-        closing.await.map(|()| is_synced)
+        let is_synced = sync_request.await?;
+        close_request.await.map(|()| is_synced)
     }
 
     /// Renames a draft into place, and syncs the `directories` that lead to it.
@@ -192,16 +206,16 @@ impl SftpSession {
     ) -> Result<(), RemoteError> {
         if replace && !self.can_replace {
             // Only `repair` replaces objects, and only damaged ones, so the gap loses nothing.
-            ignore_refusal(self.raw.remove(target).await)?;
+            ignore_refusal(self.channel.remove(target).await)?;
         }
-        let renaming = send(self.rename(draft, target, replace && self.can_replace));
+        let rename_request = send(self.rename(draft, target, replace && self.can_replace));
         let synced = self.sync_all(directories).await;
-        match renaming.await {
+        match rename_request.await {
             Ok(()) => synced,
-            Err(fault) if replace || fault.is_lost() => Err(fault),
+            Err(fault) if replace || fault.is_connection_lost() => Err(fault),
             // "Exists" has no status of its own.
             Err(fault) => {
-                Err(ignore_refusal(self.raw.lstat(target).await)?.map_or(fault, |_| RemoteError::Exists))
+                Err(ignore_refusal(self.channel.lstat(target).await)?.map_or(fault, |_| RemoteError::Exists))
             }
         }
     }
@@ -212,25 +226,25 @@ impl SftpSession {
         } else {
             SftpRequest::new(PacketType::Rename)
         };
-        Ok(self.raw.request_status(request.string(from).string(to)).await?)
+        Ok(self.channel.request_status(request.string(from).string(to)).await?)
     }
 
     async fn sync_all(&self, directories: &[SftpHandle<'_>]) -> Result<(), RemoteError> {
-        let mut syncing = Vec::new();
+        let mut sync_requests = Vec::new();
         for directory in directories {
-            syncing.push(send(self.sync(directory.name())));
+            sync_requests.push(send(self.sync(directory.raw_handle())));
         }
-        for synced in syncing {
-            synced.await?;
+        for sync_request in sync_requests {
+            sync_request.await?;
         }
         Ok(())
     }
 
     pub(crate) async fn delete(&self, key: &ObjectKey) -> Result<(), RemoteError> {
-        let _permit = self.permit(1).await?;
-        let removing = send(self.raw.remove(self.path(key.as_str())));
+        let _permit = self.acquire_handles(1).await?;
+        let remove_request = send(self.channel.remove(self.path(key.as_str())));
         let folder = self.open_to_sync(self.path(key.split().0)).await?;
-        match removing.await.map_err(RemoteError::from) {
+        match remove_request.await.map_err(RemoteError::from) {
             Ok(_) | Err(RemoteError::NotFound) => self.sync_all(folder.as_slice()).await,
             // A directory does not count as an object.
             Err(fault) => match self.stat(key).await {
@@ -242,14 +256,14 @@ impl SftpSession {
 }
 
 /// The folders that lead to `key`, from the root, which is `""`.
-fn ancestry(key: &ObjectKey) -> Vec<&str> {
+fn ancestor_folders(key: &ObjectKey) -> Vec<&str> {
     let name = key.as_str();
     [""].into_iter().chain(name.match_indices('/').map(|(at, _)| &name[..at])).collect()
 }
 
 /// Runs `work` and `chore` concurrently until both are done.
-async fn join<T>(work: impl Future<Output = T>, chore: impl Future<Output = ()>) -> T {
-    let (mut work, mut chore) = (std::pin::pin!(work), std::pin::pin!(chore));
+async fn join<T>(work: impl Future<Output = T>, background: impl Future<Output = ()>) -> T {
+    let (mut work, mut chore) = (std::pin::pin!(work), std::pin::pin!(background));
     let mut is_done = false;
     let result = std::future::poll_fn(|context| {
         is_done = is_done || chore.as_mut().poll(context).is_ready();

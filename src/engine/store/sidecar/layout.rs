@@ -7,16 +7,16 @@ use crate::store::kind::SidecarKind;
 use crate::store::sidecar::ratio::ParityRatio;
 
 /// An age file's header and nonce. Without them nothing of an object decrypts, so they are stored as they are.
-pub(crate) const START_BYTES: usize = 184;
+pub(crate) const OBJECT_PREFIX_BYTES: usize = 184;
 pub(crate) const CHECKSUM_BYTES: usize = 8;
 /// The magic number, the layout, the object's start, and a checksum.
-pub(crate) const HEAD_BYTES: usize = 24 + START_BYTES + CHECKSUM_BYTES;
+pub(crate) const HEADER_BYTES: usize = 24 + OBJECT_PREFIX_BYTES + CHECKSUM_BYTES;
 const SHARD_MAX_BYTES: usize = 64 << 10;
 const SHARDS_MAX: u64 = 1 << 15;
 /// Target number of shards. With more and smaller shards, more scattered errors can be repaired.
 const SHARDS_TARGET: u64 = 512;
 /// Parity always covers a burst error of this length, at any offset.
-const BURST_BYTES: usize = 16 << 10;
+const BURST_ERROR_BYTES: usize = 16 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShardLayout {
@@ -33,8 +33,8 @@ impl ShardLayout {
         let shard_bytes = object_bytes.div_ceil(SHARDS_TARGET).next_power_of_two();
         let shard_bytes = shard_bytes.clamp(SECTOR_BYTES as u64, SHARD_MAX_BYTES as u64) as usize;
         let spare = Self { object_bytes, shard_bytes, parity_shards: 0 }.checked()?;
-        let least = BURST_BYTES.div_ceil(shard_bytes) + 1;
-        let parity_shards = (spare.object_shards() * ratio.percent()).div_ceil(100).max(least);
+        let min_parity_shards = BURST_ERROR_BYTES.div_ceil(shard_bytes) + 1;
+        let parity_shards = (spare.object_shards() * ratio.percent()).div_ceil(100).max(min_parity_shards);
         match kind {
             SidecarKind::Parity if ratio == ParityRatio::OFF => None,
             // A small object takes less space as a copy.
@@ -61,7 +61,7 @@ impl ShardLayout {
     }
 
     /// The byte range in the object of `count` shards, starting at shard `first`. The last shard may be short.
-    pub(crate) fn span(self, first: usize, count: usize) -> Range<usize> {
+    pub(crate) fn shard_range(self, first: usize, count: usize) -> Range<usize> {
         first * self.shard_bytes..((first + count) * self.shard_bytes).min(self.object_bytes as usize)
     }
 
@@ -71,14 +71,14 @@ impl ShardLayout {
     }
 
     /// The byte range of the copy or the parity in the sidecar.
-    pub(crate) fn body(self) -> Range<usize> {
-        let start = HEAD_BYTES + self.table_bytes();
+    pub(crate) fn body_range(self) -> Range<usize> {
+        let start = HEADER_BYTES + self.table_bytes();
         let parity_bytes = self.parity_shards * self.shard_bytes;
         start..start + if self.is_spare() { self.object_bytes as usize } else { parity_bytes }
     }
 
     pub(crate) fn file_bytes(self) -> u64 {
-        (self.body().end + self.body().start) as u64
+        (self.body_range().end + self.body_range().start) as u64
     }
 
     /// The maximum sidecar size for an object of up to `object_bytes`.

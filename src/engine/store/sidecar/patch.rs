@@ -13,7 +13,7 @@ pub(crate) struct RepairPatch(BTreeMap<u64, Bytes>);
 
 impl RepairPatch {
     /// Replaces all of an object, which is not empty.
-    pub(crate) fn whole(object: Bytes) -> Self {
+    pub(crate) fn replace_all(object: Bytes) -> Self {
         Self([(0, object)].into())
     }
 
@@ -21,7 +21,7 @@ impl RepairPatch {
         self.0.insert(offset, part);
     }
 
-    pub(crate) fn held_bytes(&self) -> usize {
+    pub(crate) fn size_bytes(&self) -> usize {
         self.0.values().map(Bytes::len).sum()
     }
 
@@ -32,20 +32,21 @@ impl RepairPatch {
         mut read: impl FnMut(u64, &mut [u8]) -> Result<(), E>,
     ) -> Result<Bytes, E> {
         let mut bytes = vec![0; range.end.saturating_sub(range.start) as usize];
-        let mut at = range.start;
-        while at < range.end {
-            let rest = &mut bytes[(at - range.start) as usize..];
-            let before = self.0.range(..=at).next_back();
-            let part =
-                before.and_then(|(offset, part)| part.get((at - offset) as usize..)).unwrap_or_default();
+        let mut position = range.start;
+        while position < range.end {
+            let rest = &mut bytes[(position - range.start) as usize..];
+            let preceding_part = self.0.range(..=position).next_back();
+            let part = preceding_part
+                .and_then(|(offset, part)| part.get((position - offset) as usize..))
+                .unwrap_or_default();
             if part.is_empty() {
-                let end = self.0.range(at..range.end).next().map_or(range.end, |(offset, _)| *offset);
-                read(at, &mut rest[..(end - at) as usize])?;
-                at = end;
+                let end = self.0.range(position..range.end).next().map_or(range.end, |(offset, _)| *offset);
+                read(position, &mut rest[..(end - position) as usize])?;
+                position = end;
             } else {
                 let len = part.len().min(rest.len());
                 rest[..len].copy_from_slice(&part[..len]);
-                at += len as u64;
+                position += len as u64;
             }
         }
         Ok(bytes.into())
@@ -53,12 +54,12 @@ impl RepairPatch {
 }
 
 /// Reads from an `object` in memory, with zeros beyond its end.
-pub(crate) fn copy_from<E>(object: &[u8]) -> impl Fn(u64, &mut [u8]) -> Result<(), E> {
+pub(crate) fn slice_reader<E>(object: &[u8]) -> impl Fn(u64, &mut [u8]) -> Result<(), E> {
     move |offset, buffer| {
         let rest = object.get(offset as usize..).unwrap_or_default();
-        let (inside, beyond) = buffer.split_at_mut(rest.len().min(buffer.len()));
-        inside.copy_from_slice(&rest[..inside.len()]);
-        beyond.fill(0);
+        let (data, padding) = buffer.split_at_mut(rest.len().min(buffer.len()));
+        data.copy_from_slice(&rest[..data.len()]);
+        padding.fill(0);
         Ok(())
     }
 }

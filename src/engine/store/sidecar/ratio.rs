@@ -18,7 +18,9 @@ impl ParityRatio {
             "on" => Ok(Self::DEFAULT),
             "off" => Ok(Self::OFF),
             text => percent(text).filter(|percent| *percent <= PERCENT_MAX).map(Self).ok_or_else(|| {
-                format!("parity must be \"on\", \"off\", or a whole percentage from \"1%\" to \"{PERCENT_MAX}%\"")
+                format!(
+                    "parity must be \"on\", \"off\", or a whole percentage from \"1%\" to \"{PERCENT_MAX}%\""
+                )
             }),
         }
     }

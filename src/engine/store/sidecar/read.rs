@@ -38,13 +38,13 @@ impl Client {
                 .filter(|sidecar| sidecar.layout.object_bytes <= max_bytes)
                 .find_map(|sidecar| accept(&sidecar.reconstruct(&damaged)?))
         };
-        let mut found = repair(self.salvage_object(key, max_bytes)?.unwrap_or_default());
-        if found.is_none() {
+        let mut repaired = repair(self.salvage_object(key, max_bytes)?.unwrap_or_default());
+        if repaired.is_none() {
             self.for_each_copy(key, max_bytes, |copy| {
-                found = repair(copy);
-                found.is_some()
+                repaired = repair(copy);
+                repaired.is_some()
             });
         }
-        Ok(found)
+        Ok(repaired)
     }
 }

@@ -10,7 +10,7 @@ use proptest::test_runner::RngSeed;
 use crate::store::kind::SidecarKind;
 use crate::store::sidecar::file::{Sidecar, encode};
 use crate::store::sidecar::layout::ShardLayout;
-use crate::store::sidecar::patch::copy_from;
+use crate::store::sidecar::patch::slice_reader;
 use crate::store::sidecar::ratio::ParityRatio;
 
 fn noise(len: usize) -> Vec<u8> {
@@ -53,14 +53,14 @@ proptest! {
         let (side, mut damaged) = (Sidecar::parse(&file).unwrap(), object.clone());
         let mut intact: Vec<usize> = (1..layout.object_shards()).collect();
         for pick in &picks[..layout.parity_shards] {
-            damaged[layout.span(intact.remove(pick.index(intact.len())), 1).start] ^= 1;
+            damaged[layout.shard_range(intact.remove(pick.index(intact.len())), 1).start] ^= 1;
         }
         prop_assert!(side.reconstruct(&damaged).unwrap() == object);
         damaged[..4096].fill(0);
         prop_assert!(side.reconstruct(&damaged).is_none());
         // The header comes back even so, for the rest to be decrypted.
-        let patch = side.patch::<Infallible>(copy_from(&damaged)).unwrap();
-        let read = patch.read::<Infallible>(100..9000, copy_from(&damaged)).unwrap();
+        let patch = side.compute_patch::<Infallible>(slice_reader(&damaged)).unwrap();
+        let read = patch.read::<Infallible>(100..9000, slice_reader(&damaged)).unwrap();
         prop_assert!(read == [&object[100..184], &damaged[184..9000]].concat());
     }
 

@@ -37,7 +37,7 @@ struct DamagedObjects {
     repaired: BTreeSet<ObjectKey>,
     replaced: BTreeSet<ObjectKey>,
     lost: BTreeSet<ObjectKey>,
-    has_failed: bool,
+    has_reported_unprotected: bool,
 }
 
 impl RepairTracker {
@@ -60,7 +60,7 @@ impl RepairTracker {
     }
 
     /// The objects that had to be repaired in memory.
-    pub(crate) fn repaired(&self) -> BTreeSet<ObjectKey> {
+    pub(crate) fn repaired_keys(&self) -> BTreeSet<ObjectKey> {
         self.objects().repaired.clone()
     }
 
@@ -70,7 +70,7 @@ impl RepairTracker {
     }
 
     /// The objects of which a replica had a damaged copy.
-    pub(crate) fn replaced(&self) -> BTreeSet<ObjectKey> {
+    pub(crate) fn replaced_keys(&self) -> BTreeSet<ObjectKey> {
         self.objects().replaced.clone()
     }
 
@@ -85,7 +85,7 @@ impl RepairTracker {
     }
 
     pub(super) fn record_unprotected(&self, error: &StoreError) {
-        let has_failed = std::mem::replace(&mut self.objects().has_failed, true);
+        let has_failed = std::mem::replace(&mut self.objects().has_reported_unprotected, true);
         self.notify(!has_failed, RepairEvent::Unprotected(error));
     }
 }

@@ -7,29 +7,40 @@ use reed_solomon_simd::engine::{DefaultEngine, Engine as _, ShardsRefMut, utils}
 
 pub(crate) type SimdLane = [u8; 64];
 
-/// Adds the inverse transform of `work`, which is `count` shards, to `total`. `position` follows the last of them.
-pub(crate) fn add_inverse(total: &mut [SimdLane], work: &mut [SimdLane], count: usize, position: usize) {
+/// Adds the inverse transform of `work`, which is `shard_count` shards, to `accumulator`. `position` follows the last of them.
+pub(crate) fn add_inverse(
+    accumulator: &mut [SimdLane],
+    work: &mut [SimdLane],
+    shard_count: usize,
+    position: usize,
+) {
     #[cfg(target_arch = "x86_64")]
     if let Some(processor) = crate::sys::galois::Avx2::detect() {
-        return columns::add_inverse(processor, total, work, count, position);
+        return columns::add_inverse(processor, accumulator, work, shard_count, position);
     }
     DefaultEngine::new().ifft(
-        &mut ShardsRefMut::new(count, work.len() / count, work),
+        &mut ShardsRefMut::new(shard_count, work.len() / shard_count, work),
         0,
-        count,
-        count,
+        shard_count,
+        shard_count,
         position,
     );
-    utils::xor(total, work);
+    utils::xor(accumulator, work);
 }
 
-/// Turns `total`, which is `count` shards, into the parity.
-pub(crate) fn forward(total: &mut [SimdLane], count: usize) {
+/// Turns `accumulator`, which is `shard_count` shards, into the parity.
+pub(crate) fn forward(accumulator: &mut [SimdLane], shard_count: usize) {
     #[cfg(target_arch = "x86_64")]
     if let Some(processor) = crate::sys::galois::Avx2::detect() {
-        return columns::forward(processor, total, count);
+        return columns::forward(processor, accumulator, shard_count);
     }
-    DefaultEngine::new().fft(&mut ShardsRefMut::new(count, total.len() / count, total), 0, count, count, 0);
+    DefaultEngine::new().fft(
+        &mut ShardsRefMut::new(shard_count, accumulator.len() / shard_count, accumulator),
+        0,
+        shard_count,
+        shard_count,
+        0,
+    );
 }
 
 #[cfg(target_arch = "x86_64")]
@@ -42,41 +53,41 @@ mod columns {
     use crate::sys::galois::{Avx2, ProductTables};
 
     /// The width of a column: 4 KiB, which is the smallest shard.
-    const LANES: usize = 64;
+    const COLUMN_LANES: usize = 64;
 
     pub(crate) fn add_inverse(
         processor: Avx2,
-        total: &mut [SimdLane],
+        accumulator: &mut [SimdLane],
         work: &mut [SimdLane],
-        count: usize,
+        shard_count: usize,
         position: usize,
     ) {
-        let (factors, width) = (factors(count, position), work.len() / count);
+        let (factors, width) = (factors(shard_count, position), work.len() / shard_count);
         for column in columns(width) {
-            for distance in (0..count.ilog2()).map(|level| 1 << level) {
-                level::<true>(processor, work, (width, &column), distance, &factors);
+            for distance in (0..shard_count.ilog2()).map(|level| 1 << level) {
+                butterfly_level::<true>(processor, work, (width, &column), distance, &factors);
             }
-            for (total, work) in total.chunks_mut(width).zip(work.chunks(width)) {
+            for (total, work) in accumulator.chunks_mut(width).zip(work.chunks(width)) {
                 processor.add(&mut total[column.clone()], &work[column.clone()]);
             }
         }
     }
 
-    pub(crate) fn forward(processor: Avx2, total: &mut [SimdLane], count: usize) {
-        let (factors, width) = (factors(count, 0), total.len() / count);
+    pub(crate) fn forward(processor: Avx2, accumulator: &mut [SimdLane], shard_count: usize) {
+        let (factors, width) = (factors(shard_count, 0), accumulator.len() / shard_count);
         for column in columns(width) {
-            for distance in (0..count.ilog2()).rev().map(|level| 1 << level) {
-                level::<false>(processor, total, (width, &column), distance, &factors);
+            for distance in (0..shard_count.ilog2()).rev().map(|level| 1 << level) {
+                butterfly_level::<false>(processor, accumulator, (width, &column), distance, &factors);
             }
         }
     }
 
     fn columns(width: usize) -> impl Iterator<Item = Range<usize>> {
-        (0..width).step_by(LANES).map(move |start| start..width.min(start + LANES))
+        (0..width).step_by(COLUMN_LANES).map(move |start| start..width.min(start + COLUMN_LANES))
     }
 
     /// Combines the shards that lie `distance` apart, in one column.
-    fn level<const IS_INVERSE: bool>(
+    fn butterfly_level<const IS_INVERSE: bool>(
         processor: Avx2,
         shards: &mut [SimdLane],
         (width, column): (usize, &Range<usize>),
@@ -96,7 +107,7 @@ mod columns {
         }
     }
 
-    fn factors(count: usize, position: usize) -> Vec<ProductTables> {
+    fn factors(shard_count: usize, position: usize) -> Vec<ProductTables> {
         let field = tables::get_exp_log();
         let products = |logarithm: &u16| {
             let mut products = ProductTables::default();
@@ -107,7 +118,7 @@ mod columns {
             }
             products
         };
-        tables::get_skew()[position..][..count - 1].iter().map(products).collect()
+        tables::get_skew()[position..][..shard_count - 1].iter().map(products).collect()
     }
 }
 

@@ -9,7 +9,7 @@ use crate::base::hex::percent_decode;
 /// Hosted storage allows about ten connections for an account, and a second command may be running.
 const CONNECTIONS_DEFAULT: usize = 5;
 const CONNECTIONS_MAX: usize = 32;
-const NO_PASSWORD: &str = "the address must not contain a password; log in with a key";
+const PASSWORD_ERROR: &str = "the address must not contain a password; log in with a key";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SshProtocol {
@@ -31,31 +31,35 @@ pub struct SshAddress {
     pub known_hosts: Option<PathBuf>,
     pub ssh_config: Option<PathBuf>,
     /// Lifeboat's program on the server, if the key has no forced command.
-    pub program: Option<String>,
-    pub connections: usize,
+    pub remote_program: Option<String>,
+    pub connections_max: usize,
 }
 
 impl SshAddress {
     /// `None` if `url` is not an address of this kind; the error says what is wrong with it.
     pub fn parse(url: &str) -> Option<Result<Self, String>> {
-        let (place, options) = url.split_once('?').unwrap_or((url, ""));
-        let (protocol, parts) = match place.split_once(':')? {
-            ("sftp", rest) if !rest.starts_with("//") => (SshProtocol::Sftp, split_short(rest)),
+        let (base, options) = url.split_once('?').unwrap_or((url, ""));
+        let (protocol, parts) = match base.split_once(':')? {
+            ("sftp", rest) if !rest.starts_with("//") => (SshProtocol::Sftp, split_scp_style(rest)),
             ("sftp", rest) => (SshProtocol::Sftp, split_url(&rest[2..])),
             ("ssh", rest) => (SshProtocol::Serve, split_url(rest.strip_prefix("//")?)),
             _ => return None,
         };
         Some(parts.and_then(|(machine, path)| {
             let mut address = Self::new(protocol, machine, &path)?;
-            options.split('&').filter(|option| !option.is_empty()).try_for_each(|one| address.set(one))?;
+            options
+                .split('&')
+                .filter(|option| !option.is_empty())
+                .try_for_each(|one| address.set_option(one))?;
             Ok(address)
         }))
     }
 
-    fn new(protocol: SshProtocol, machine: &str, path: &str) -> Result<Self, String> {
-        let (user, server) = machine.rsplit_once('@').map_or((None, machine), |(user, at)| (Some(user), at));
+    fn new(protocol: SshProtocol, authority: &str, path: &str) -> Result<Self, String> {
+        let (user, server) =
+            authority.rsplit_once('@').map_or((None, authority), |(user, at)| (Some(user), at));
         if user.is_some_and(|user| user.contains(':')) {
-            return Err(NO_PASSWORD.into());
+            return Err(PASSWORD_ERROR.into());
         }
         let user = user.map(decode).transpose()?;
         let (host, port) = split_host(server);
@@ -64,14 +68,14 @@ impl SshAddress {
             number.ok_or_else(|| format!("`{port}` is not a valid port; use USER@HOST:PORT/PATH"))
         });
         // ssh passes both names to the shell of a ProxyCommand, and treats a leading dash as an option.
-        let is_name = |name: &str, others: &str| {
-            let fits = |c: char| c.is_alphanumeric() || others.contains(c);
-            !name.is_empty() && !name.starts_with('-') && name.chars().all(fits)
+        let is_valid_name = |name: &str, extra_chars: &str| {
+            let is_allowed = |c: char| c.is_alphanumeric() || extra_chars.contains(c);
+            !name.is_empty() && !name.starts_with('-') && name.chars().all(is_allowed)
         };
-        if !is_name(host, "._-:%") {
+        if !is_valid_name(host, "._-:%") {
             return Err("the host name is missing or invalid; use USER@HOST:PORT/PATH".into());
         }
-        if user.as_ref().is_some_and(|user| !is_name(user, "._-@+=\\")) {
+        if user.as_ref().is_some_and(|user| !is_valid_name(user, "._-@+=\\")) {
             return Err("the user name is empty or invalid".into());
         }
         Ok(Self {
@@ -83,29 +87,29 @@ impl SshAddress {
             identity: None,
             known_hosts: None,
             ssh_config: None,
-            program: None,
-            connections: CONNECTIONS_DEFAULT,
+            remote_program: None,
+            connections_max: CONNECTIONS_DEFAULT,
         })
     }
 
-    fn set(&mut self, option: &str) -> Result<(), String> {
+    fn set_option(&mut self, option: &str) -> Result<(), String> {
         let (name, value) = option.split_once('=').unwrap_or((option, ""));
         let value = decode(value)?;
         let file = || {
-            let is_plain = value.starts_with('/') && !value.contains(['"', '\\', '$', '\n']);
+            let is_safe_path = value.starts_with('/') && !value.contains(['"', '\\', '$', '\n']);
             let why = || format!("`{name}` must be an absolute path without quotes, backslashes or `$`");
-            is_plain.then(|| Some(PathBuf::from(&value))).ok_or_else(why)
+            is_safe_path.then(|| Some(PathBuf::from(&value))).ok_or_else(why)
         };
         match name {
             "identity" => self.identity = file()?,
             "known-hosts" => self.known_hosts = file()?,
             "ssh-config" => self.ssh_config = file()?,
             "program" if self.protocol == SshProtocol::Serve && !value.is_empty() => {
-                self.program = Some(value.clone());
+                self.remote_program = Some(value.clone());
             }
             "connections" => {
                 let number = value.parse().ok().filter(|number| (1..=CONNECTIONS_MAX).contains(number));
-                self.connections = number
+                self.connections_max = number
                     .ok_or_else(|| format!("`connections` must be a number from 1 to {CONNECTIONS_MAX}"))?;
             }
             _ => {
@@ -119,7 +123,7 @@ impl SshAddress {
     }
 
     /// `USER@HOST:PORT`, with the parts that were given.
-    pub fn machine(&self) -> String {
+    pub fn authority(&self) -> String {
         let user = self.user.as_ref().map(|user| format!("{user}@")).unwrap_or_default();
         let port = self.port.map(|port| format!(":{port}")).unwrap_or_default();
         let (open, close) = if self.host.contains(':') { ("[", "]") } else { ("", "") };
@@ -137,7 +141,7 @@ impl SshAddress {
             path if path.starts_with('/') => path.to_owned(),
             path => format!("/~/{path}"),
         };
-        format!("{scheme}://{}{}", self.machine(), path.replace('%', "%25").replace('?', "%3F"))
+        format!("{scheme}://{}{}", self.authority(), path.replace('%', "%25").replace('?', "%3F"))
     }
 
     /// Whether both evidently name the same directory, by either protocol.
@@ -151,25 +155,27 @@ impl SshAddress {
 
 /// Splits `MACHINE/PATH`.
 fn split_url(rest: &str) -> Result<(&str, String), String> {
-    let at =
-        rest.find('/').ok_or("the directory is missing: add /PATH, or /~/PATH for a path in the home directory")?;
-    let path = decode(&rest[at..])?;
-    let in_home = ["/~", "/."].iter().find_map(|home| path.strip_prefix(home));
-    let in_home = in_home.filter(|below| below.is_empty() || below.starts_with('/'));
-    Ok((&rest[..at], in_home.map_or_else(|| path.clone(), |below| format!(".{below}"))))
+    let path_start = rest
+        .find('/')
+        .ok_or("the directory is missing: add /PATH, or /~/PATH for a path in the home directory")?;
+    let path = decode(&rest[path_start..])?;
+    let home_relative = ["/~", "/."].iter().find_map(|home| path.strip_prefix(home));
+    let home_relative = home_relative.filter(|below| below.is_empty() || below.starts_with('/'));
+    Ok((&rest[..path_start], home_relative.map_or_else(|| path.clone(), |below| format!(".{below}"))))
 }
 
 /// Splits `MACHINE:PATH`, where the path is taken as it is written.
-fn split_short(rest: &str) -> Result<(&str, String), String> {
-    let from = rest.split('/').next().and_then(|first| first.find(']')).unwrap_or(0);
-    let at = from + rest[from..].find(':').ok_or("expected sftp://USER@HOST/PATH, or sftp:USER@HOST:PATH")?;
-    let path = &rest[at + 1..];
+fn split_scp_style(rest: &str) -> Result<(&str, String), String> {
+    let search_start = rest.split('/').next().and_then(|first| first.find(']')).unwrap_or(0);
+    let colon = search_start
+        + rest[search_start..].find(':').ok_or("expected sftp://USER@HOST/PATH, or sftp:USER@HOST:PATH")?;
+    let path = &rest[colon + 1..];
     let server = path.split('/').next().and_then(|first| first.rsplit_once('@'));
-    if !rest[..at].contains('@') && server.is_some_and(|(_, server)| server.contains(':')) {
-        return Err(NO_PASSWORD.into());
+    if !rest[..colon].contains('@') && server.is_some_and(|(_, server)| server.contains(':')) {
+        return Err(PASSWORD_ERROR.into());
     }
-    let in_home = path.strip_prefix('~').filter(|below| below.is_empty() || below.starts_with('/'));
-    Ok((&rest[..at], in_home.map_or_else(|| path.to_owned(), |below| format!(".{below}"))))
+    let home_relative = path.strip_prefix('~').filter(|below| below.is_empty() || below.starts_with('/'));
+    Ok((&rest[..colon], home_relative.map_or_else(|| path.to_owned(), |below| format!(".{below}"))))
 }
 
 /// Splits `HOST:PORT` or `[ADDRESS]:PORT`.

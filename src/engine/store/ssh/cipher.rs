@@ -14,31 +14,31 @@ use crate::store::ssh::command::{self, PROGRAM};
 use crate::sys::child::SECRET_VARIABLES;
 
 /// A `Match exec` in the configuration may run anything.
-const TIME_LIMIT: Duration = Duration::from_secs(5);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The options for ssh; none if there is nothing to gain, or if ssh does not report its ciphers.
-pub(crate) async fn options(address: &SshAddress, tuning: &SshOptions) -> Vec<OsString> {
-    if !has_aes() {
+pub(crate) async fn options(address: &SshAddress, ssh_options: &SshOptions) -> Vec<OsString> {
+    if !has_hardware_aes() {
         return Vec::new();
     }
     let mut ssh = Command::new(PROGRAM);
-    ssh.args(command::login_options(address, tuning)).args(["-G", "--", address.host.as_str()]);
+    ssh.args(command::login_options(address, ssh_options)).args(["-G", "--", address.host.as_str()]);
     for name in SECRET_VARIABLES {
         ssh.env_remove(name);
     }
-    let asking = ssh.stdin(Stdio::null()).kill_on_drop(true).output();
-    let Ok(Ok(output)) = tokio::time::timeout(TIME_LIMIT, asking).await else { return Vec::new() };
+    let query = ssh.stdin(Stdio::null()).kill_on_drop(true).output();
+    let Ok(Ok(output)) = tokio::time::timeout(QUERY_TIMEOUT, query).await else { return Vec::new() };
     let settings = String::from_utf8_lossy(&output.stdout);
-    let ciphers = settings.lines().find_map(|line| line.strip_prefix("ciphers ")).and_then(reordered);
+    let ciphers = settings.lines().find_map(|line| line.strip_prefix("ciphers ")).and_then(prefer_gcm);
     ciphers.map(|ciphers| vec![OsString::from("-c"), OsString::from(ciphers)]).unwrap_or_default()
 }
 
-fn reordered(ciphers: &str) -> Option<String> {
+fn prefer_gcm(ciphers: &str) -> Option<String> {
     let (fast, others): (Vec<&str>, Vec<&str>) = ciphers.split(',').partition(|name| name.contains("-gcm"));
     (ciphers.starts_with("chacha20") && !fast.is_empty()).then(|| [fast, others].concat().join(","))
 }
 
-fn has_aes() -> bool {
+fn has_hardware_aes() -> bool {
     #[cfg(target_arch = "x86_64")]
     return std::arch::is_x86_feature_detected!("aes");
     #[cfg(target_arch = "aarch64")]
@@ -49,12 +49,12 @@ fn has_aes() -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::reordered;
+    use super::prefer_gcm;
 
     #[test]
     fn no_cipher_is_added_and_a_choice_of_the_user_stands() {
         let usual = "chacha20-poly1305,aes128-ctr,aes128-gcm";
-        assert_eq!(reordered(usual).as_deref(), Some("aes128-gcm,chacha20-poly1305,aes128-ctr"));
-        assert_eq!([reordered("chacha20-poly1305"), reordered("aes256-ctr,aes256-gcm")], [None, None]);
+        assert_eq!(prefer_gcm(usual).as_deref(), Some("aes128-gcm,chacha20-poly1305,aes128-ctr"));
+        assert_eq!([prefer_gcm("chacha20-poly1305"), prefer_gcm("aes256-ctr,aes256-gcm")], [None, None]);
     }
 }

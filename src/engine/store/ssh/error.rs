@@ -87,17 +87,17 @@ impl RemoteError {
         RemoteError::Failed { why: why.into(), is_transient: false }
     }
 
-    pub(crate) fn is_lost(&self) -> bool {
+    pub(crate) fn is_connection_lost(&self) -> bool {
         matches!(self, RemoteError::Lost { .. })
     }
 
-    pub(crate) fn into_error(self, location: String, key: &str, action: &'static str) -> StoreError {
+    pub(crate) fn into_store_error(self, location: String, key: &str, action: &'static str) -> StoreError {
         let key = key.to_owned();
-        let service = |location, key, code: &str, why: &str, is_transient| {
+        let service_error = |location, key, code: &str, why: &str, is_transient| {
             let (code, message) = (code.into(), sanitize(why).into());
             StoreError::Service { location, key, action, code, message, is_transient }
         };
-        let broken = |location, key, cause, why: &str| StoreError::Io {
+        let io_error = |location, key, cause, why: &str| StoreError::Io {
             location,
             key,
             action,
@@ -121,15 +121,15 @@ impl RemoteError {
             RemoteError::NoStore => StoreError::NoStore { location },
             RemoteError::Invalid { why } => StoreError::Unsupported { location, why: sanitize(&why) },
             RemoteError::Failed { why, is_transient } => {
-                service(location, key, "an error", &why, is_transient)
+                service_error(location, key, "an error", &why, is_transient)
             }
             RemoteError::Garbled => {
-                service(location, key, "a malformed reply", "it is not valid SFTP", false)
+                service_error(location, key, "a malformed reply", "it is not valid SFTP", false)
             }
             RemoteError::Login { why } => StoreError::Credentials { location, why: sanitize(&why) },
-            RemoteError::Unreachable { cause, why } => broken(location, key, cause, &why),
+            RemoteError::Unreachable { cause, why } => io_error(location, key, cause, &why),
             RemoteError::Lost { why, received, announced_bytes } => {
-                broken(location, key, io::ErrorKind::ConnectionAborted, &why)
+                io_error(location, key, io::ErrorKind::ConnectionAborted, &why)
                     .with_partial_body(received, announced_bytes)
             }
         }

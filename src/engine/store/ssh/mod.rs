@@ -22,8 +22,8 @@ pub struct SshOptions {
     pub may_prompt: bool,
     /// Whether to open a new connection even if ssh has a shared connection.
     pub disables_multiplexing: bool,
-    /// The directory of the SSH logins that were restored from kits: see [`command::saved_login`].
-    pub logins: Option<PathBuf>,
+    /// The directory of the SSH logins that were restored from kits: see [`command::saved_login_path`].
+    pub logins_dir: Option<PathBuf>,
 }
 
 /// What a server has reported about itself.

@@ -29,21 +29,21 @@ use crate::store::ssh::process::SshProcess;
 /// The fixed cost of an operation, in bytes of load.
 const OPERATION_OVERHEAD_BYTES: u64 = 16 << 10;
 /// The load at which another connection is worth opening.
-const OPENING_BYTES: u64 = 4 << 20;
+const CONNECT_COST_BYTES: u64 = 4 << 20;
 /// A transfer of this size takes longer than a login, and would hold up whatever came after it.
-const BULK_BYTES: u64 = 16 << 20;
+const BULK_MIN_BYTES: u64 = 16 << 20;
 /// A server that responds within this time counts as near: one channel to it carries 400 MB a second.
-const NEAR_MICROS: u64 = 5000;
+const LOW_LATENCY_MAX_MICROS: u64 = 5000;
 /// After the first large transfer, a near server gets one more connection per this many seconds.
-const NEAR_STEP_SECONDS: u64 = 3;
+const LOW_LATENCY_RAMP_SECONDS: u64 = 3;
 /// Timeout for a non-interactive login.
-const LOGIN_LIMIT: Duration = Duration::from_secs(45);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(45);
 /// How long to wait before retrying a connection that failed to open.
 const RECONNECT_DELAY: Duration = Duration::from_secs(60);
 /// An operation that is cancelled after this long counts as timed out, and its connection as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(5);
 /// Maximum cancelled operations per connection: each may leave a file open on the server until it closes.
-const ABANDONED_MAX: u32 = 16;
+const CANCELLED_OPERATIONS_MAX: u32 = 16;
 /// How long an operation may process buffered data after ssh has exited.
 const EXIT_GRACE: Duration = Duration::from_secs(2);
 
@@ -63,29 +63,29 @@ struct SshConnection<S> {
     process: SshProcess,
     /// The connection accepts no new operations, and closes after the last one finishes.
     is_retired: AtomicBool,
-    abandoned: AtomicU32,
+    cancelled_count: AtomicU32,
 }
 
 struct PoolSlot<S> {
     connection: Option<Arc<SshConnection<S>>>,
     load_bytes: u64,
     /// When and why the last login failed.
-    failure: Option<(Instant, RemoteError)>,
+    last_failure: Option<(Instant, RemoteError)>,
 }
 
 impl<S> PoolSlot<S> {
     fn is_backing_off(&self) -> bool {
         // Repeated wrong logins would get this machine banned.
-        let bars = |(at, fault): &(Instant, RemoteError)| {
-            matches!(fault, RemoteError::Login { .. }) || at.elapsed() < RECONNECT_DELAY
+        let blocks_retry = |(failed_at, error): &(Instant, RemoteError)| {
+            matches!(error, RemoteError::Login { .. }) || failed_at.elapsed() < RECONNECT_DELAY
         };
-        self.failure.as_ref().is_some_and(bars)
+        self.last_failure.as_ref().is_some_and(blocks_retry)
     }
 }
 
 pub(crate) struct SshPool<S> {
     address: SshAddress,
-    tuning: SshOptions,
+    options: SshOptions,
     create: bool,
     slots: Mutex<Vec<PoolSlot<S>>>,
     /// One for each slot, held during its login.
@@ -113,9 +113,9 @@ struct SlotReservation<'a, S: SshSession> {
 
 impl<S: SshSession> Drop for SlotReservation<'_, S> {
     fn drop(&mut self) {
-        if let Some((connection, began)) = self.running.take()
-            && (connection.abandoned.fetch_add(1, Ordering::Relaxed) >= ABANDONED_MAX
-                || began.elapsed() > STUCK_AFTER)
+        if let Some((connection, started_at)) = self.running.take()
+            && (connection.cancelled_count.fetch_add(1, Ordering::Relaxed) >= CANCELLED_OPERATIONS_MAX
+                || started_at.elapsed() > STUCK_AFTER)
         {
             connection.is_retired.store(true, Ordering::Relaxed);
         }
@@ -125,16 +125,18 @@ impl<S: SshSession> Drop for SlotReservation<'_, S> {
 
 impl<S: SshSession> SshPool<S> {
     /// Does not connect yet. `create` creates the store's directory if it is missing.
-    pub(crate) fn new(address: SshAddress, tuning: SshOptions, create: bool) -> Arc<Self> {
-        let count = address.connections.max(1);
-        let slots = (0..count).map(|_| PoolSlot { connection: None, load_bytes: 0, failure: None }).collect();
-        let gates = (0..count).map(|_| tokio::sync::Mutex::new(())).collect();
+    pub(crate) fn new(address: SshAddress, options: SshOptions, create: bool) -> Arc<Self> {
+        let slot_count = address.connections_max.max(1);
+        let slots = (0..slot_count)
+            .map(|_| PoolSlot { connection: None, load_bytes: 0, last_failure: None })
+            .collect();
+        let login_locks = (0..slot_count).map(|_| tokio::sync::Mutex::new(())).collect();
         Arc::new(Self {
             address,
-            tuning,
+            options,
             create,
             slots: Mutex::new(slots),
-            login_locks: gates,
+            login_locks,
             cipher_options: OnceCell::new(),
             fastest_micros: AtomicU64::new(u64::MAX),
             busy_since: OnceLock::new(),
@@ -166,10 +168,10 @@ impl<S: SshSession> SshPool<S> {
             return None;
         }
         Some(Box::pin(async move {
-            let connection = self.connection(0, self.tuning.may_prompt).await;
+            let connection = self.connection(0, self.options.may_prompt).await;
             connection
                 .map(drop)
-                .map_err(|fault| fault.into_error(self.location(), "the server", "connect to"))
+                .map_err(|fault| fault.into_store_error(self.location(), "the server", "connect to"))
         }))
     }
 
@@ -180,81 +182,88 @@ impl<S: SshSession> SshPool<S> {
         bytes: u64,
         operation: impl FnOnce(Arc<S>) -> F,
     ) -> Result<T, StoreError> {
-        let failed = |fault: RemoteError| fault.into_error(self.location(), key, action.as_str());
+        let to_store_error =
+            |error: RemoteError| error.into_store_error(self.location(), key, action.as_str());
         let (mut reservation, connection) = loop {
             let reservation = self.reserve(bytes.min(1 << 30) + OPERATION_OVERHEAD_BYTES);
             match self.connection(reservation.index, false).await {
                 Ok(connection) => break (reservation, connection),
                 Err(_) if self.is_connected() => {}
-                Err(fault) => return Err(failed(fault)),
+                Err(fault) => return Err(to_store_error(fault)),
             }
         };
-        let began = Instant::now();
-        reservation.running = Some((Arc::clone(&connection), began));
+        let started_at = Instant::now();
+        reservation.running = Some((Arc::clone(&connection), started_at));
         let mut result = while_running(&connection.process, operation(Arc::clone(&connection.session))).await;
         reservation.running = None;
         if result.is_ok() {
-            self.fastest_micros.fetch_min(began.elapsed().as_micros() as u64, Ordering::Relaxed);
+            self.fastest_micros.fetch_min(started_at.elapsed().as_micros() as u64, Ordering::Relaxed);
         }
         connection.is_retired.fetch_or(matches!(result, Err(RemoteError::Garbled)), Ordering::Relaxed);
         if let Err(RemoteError::Lost { why, .. }) = &mut result {
             connection.is_retired.store(true, Ordering::Relaxed);
-            let explained = connection.process.explain_loss(why).await;
-            *why = explained;
+            let explanation = connection.process.explain_loss(why).await;
+            *why = explanation;
         }
-        result.map_err(failed)
+        result.map_err(to_store_error)
     }
 
     /// The highest slot for which opening a connection pays off, given a new transfer of `bytes`.
-    fn last_worth_opening(&self, bytes: u64) -> u64 {
-        if self.fastest_micros.load(Ordering::Relaxed) > NEAR_MICROS {
+    fn max_useful_slot(&self, bytes: u64) -> u64 {
+        if self.fastest_micros.load(Ordering::Relaxed) > LOW_LATENCY_MAX_MICROS {
             return u64::MAX;
         }
-        if bytes >= OPENING_BYTES {
+        if bytes >= CONNECT_COST_BYTES {
             self.busy_since.get_or_init(Instant::now);
         }
-        self.busy_since.get().map_or(0, |since| since.elapsed().as_secs() / NEAR_STEP_SECONDS)
+        self.busy_since.get().map_or(0, |since| since.elapsed().as_secs() / LOW_LATENCY_RAMP_SECONDS)
     }
 
     /// Chooses a slot. Bulk transfers avoid the last one, so that small requests need not wait behind it.
     fn reserve(self: &Arc<Self>, bytes: u64) -> SlotReservation<'_, S> {
         let mut slots = self.slots();
-        let (is_bulk, last) = (bytes >= BULK_BYTES, self.last_worth_opening(bytes));
-        let best = |may_open: bool| {
+        let (is_bulk, max_slot) = (bytes >= BULK_MIN_BYTES, self.max_useful_slot(bytes));
+        let best_slot = |may_open: bool| {
             let cost = |index: &usize| {
                 let slot = &slots[*index];
                 let is_closed = slot.connection.is_none();
-                let load_bytes = slot.load_bytes + if is_closed { OPENING_BYTES } else { 0 };
+                let load_bytes = slot.load_bytes + if is_closed { CONNECT_COST_BYTES } else { 0 };
                 (
-                    is_closed && (!may_open || slot.is_backing_off() || *index as u64 > last),
+                    is_closed && (!may_open || slot.is_backing_off() || *index as u64 > max_slot),
                     is_bulk && *index + 1 == slots.len(),
                     load_bytes,
                 )
             };
             (0..slots.len()).min_by_key(cost).unwrap_or(0)
         };
-        let (ideal, open) = (best(true), best(false));
-        let index = if is_bulk || slots[open].load_bytes >= BULK_BYTES { ideal } else { open };
+        let (ideal_slot, best_open_slot) = (best_slot(true), best_slot(false));
+        let index = if is_bulk || slots[best_open_slot].load_bytes >= BULK_MIN_BYTES {
+            ideal_slot
+        } else {
+            best_open_slot
+        };
         slots[index].load_bytes += bytes;
         drop(slots);
-        if index != ideal && self.login_locks[ideal].try_lock().is_ok() {
+        if index != ideal_slot && self.login_locks[ideal_slot].try_lock().is_ok() {
             let pool = Arc::clone(self);
-            tokio::spawn(async move { drop(pool.connection(ideal, false).await) });
+            tokio::spawn(async move { drop(pool.connection(ideal_slot, false).await) });
         }
         SlotReservation { pool: self.as_ref(), index, bytes, running: None }
     }
 
     /// The connection of a slot. Concurrent callers share the result of one login.
     async fn connection(&self, index: usize, may_prompt: bool) -> Result<Arc<SshConnection<S>>, RemoteError> {
-        let asked = Instant::now();
-        let _gate = self.login_locks[index].lock().await;
-        let known = match &self.slots()[index] {
+        let requested_at = Instant::now();
+        let _login_guard = self.login_locks[index].lock().await;
+        let cached = match &self.slots()[index] {
             PoolSlot { connection: Some(connection), .. } => Some(Ok(Arc::clone(connection))),
-            PoolSlot { failure: Some((at, fault)), .. } if *at > asked => Some(Err(fault.clone())),
+            PoolSlot { last_failure: Some((at, fault)), .. } if *at > requested_at => {
+                Some(Err(fault.clone()))
+            }
             _ => None,
         };
-        if let Some(known) = known {
-            return known;
+        if let Some(cached) = cached {
+            return cached;
         }
         let opened = match self.open(false).await {
             Err(RemoteError::Login { .. }) if may_prompt => self.open(true).await,
@@ -262,28 +271,33 @@ impl<S: SshSession> SshPool<S> {
         };
         let slot = &mut self.slots()[index];
         slot.connection = opened.as_ref().ok().cloned();
-        slot.failure = opened.as_ref().err().map(|fault| (Instant::now(), fault.clone()));
+        slot.last_failure = opened.as_ref().err().map(|fault| (Instant::now(), fault.clone()));
         opened
     }
 
     async fn open(&self, may_prompt: bool) -> Result<Arc<SshConnection<S>>, RemoteError> {
-        let ciphers = self.cipher_options.get_or_init(|| cipher::options(&self.address, &self.tuning)).await;
-        let (process, input, output) = SshProcess::start(&self.address, &self.tuning, ciphers, may_prompt)?;
-        let beginning = while_running(&process, S::begin(input, output, &self.address, self.create));
-        let limit = if may_prompt { Duration::MAX } else { LOGIN_LIMIT };
-        let begun = timeout(limit, beginning).await;
-        match begun {
+        let ciphers = self.cipher_options.get_or_init(|| cipher::options(&self.address, &self.options)).await;
+        let (process, input, output) = SshProcess::start(&self.address, &self.options, ciphers, may_prompt)?;
+        let handshake = while_running(&process, S::begin(input, output, &self.address, self.create));
+        let login_timeout = if may_prompt { Duration::MAX } else { LOGIN_TIMEOUT };
+        let handshake_result = timeout(login_timeout, handshake).await;
+        match handshake_result {
             Ok(Ok(session)) => {
-                let (is_retired, abandoned) = Default::default();
-                Ok(Arc::new(SshConnection { session: Arc::new(session), process, is_retired, abandoned }))
+                let (is_retired, cancelled_count) = Default::default();
+                Ok(Arc::new(SshConnection {
+                    session: Arc::new(session),
+                    process,
+                    is_retired,
+                    cancelled_count,
+                }))
             }
             Ok(Err(RemoteError::Lost { why, .. })) => {
-                Err(process.explain_refusal(&why, &self.address, &self.tuning).await)
+                Err(process.explain_refusal(&why, &self.address, &self.options).await)
             }
             Ok(Err(fault)) => Err(fault),
             Err(_) => {
                 let why =
-                    process.explain_loss(&format!("no response within {} s", LOGIN_LIMIT.as_secs())).await;
+                    process.explain_loss(&format!("no response within {} s", LOGIN_TIMEOUT.as_secs())).await;
                 Err(RemoteError::Unreachable { cause: io::ErrorKind::TimedOut, why })
             }
         }
@@ -297,13 +311,13 @@ async fn while_running<T>(
     work: impl Future<Output = Result<T, RemoteError>>,
 ) -> Result<T, RemoteError> {
     let mut work = pin!(work);
-    let mut end = pin!(async {
+    let mut exited = pin!(async {
         process.wait().await;
         sleep(EXIT_GRACE).await;
     });
     std::future::poll_fn(|context| match work.as_mut().poll(context) {
         Poll::Pending => {
-            end.as_mut().poll(context).map(|()| Err(RemoteError::lost("the connection has ended")))
+            exited.as_mut().poll(context).map(|()| Err(RemoteError::lost("the connection has ended")))
         }
         done => done,
     })

@@ -19,12 +19,12 @@ use crate::store::ssh::command::{self, PROGRAM};
 use crate::store::ssh::error::RemoteError;
 use crate::sys::child::SECRET_VARIABLES;
 
-const TAIL_MAX_BYTES: usize = 4 << 10;
-const LAST_LINES: usize = 4;
+const STDERR_TAIL_MAX_BYTES: usize = 4 << 10;
+const STDERR_TAIL_LINES: usize = 4;
 /// How long ssh gets to say why its channel has closed.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// A master connection that stays in the background keeps standard error open.
-const TAIL_LIMIT: Duration = Duration::from_millis(500);
+const STDERR_DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 /// Room for a few SFTP packets, so that neither side is woken for each 64 KiB.
 const PIPE_BYTES: usize = 512 << 10;
 /// The status with which ssh reports its own failures; any other is the remote command's.
@@ -49,22 +49,24 @@ const TIMEOUT_MESSAGES: &[&str] = &["connect to host", "timed out"];
 /// Dropping it kills ssh.
 #[derive(Debug)]
 pub(crate) struct SshProcess {
-    tail: Arc<Mutex<Vec<u8>>>,
+    stderr_tail: Arc<Mutex<Vec<u8>>>,
     /// The exit status, or `None` for a signal, once ssh has ended.
     exit_status: watch::Receiver<Option<Option<i32>>>,
     waiter: JoinHandle<()>,
 }
 
 impl SshProcess {
-    /// Starts ssh, with further `options`; must be called inside the runtime.
+    /// Starts ssh, with further `extra_arguments`; must be called inside the runtime.
     pub(crate) fn start(
         address: &SshAddress,
-        tuning: &SshOptions,
-        options: &[OsString],
+        ssh_options: &SshOptions,
+        extra_arguments: &[OsString],
         may_prompt: bool,
     ) -> Result<(Self, ChildStdout, ChildStdin), RemoteError> {
         let mut ssh = Command::new(PROGRAM);
-        ssh.args(options).args(command::arguments(address, tuning, may_prompt)).kill_on_drop(true);
+        ssh.args(extra_arguments)
+            .args(command::arguments(address, ssh_options, may_prompt))
+            .kill_on_drop(true);
         ssh.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         for name in SECRET_VARIABLES {
             ssh.env_remove(name);
@@ -84,7 +86,7 @@ impl SshProcess {
                 why: format!("cannot run ssh: {error}"),
             },
         })?;
-        let (Some(input), Some(output), Some(errors)) =
+        let (Some(input), Some(output), Some(stderr)) =
             (child.stdout.take(), child.stdin.take(), child.stderr.take())
         else {
             return Err(RemoteError::lost("ssh has no pipes"));
@@ -93,15 +95,15 @@ impl SshProcess {
             // Smaller pipes are only slower.
             let _ = rustix::pipe::fcntl_setpipe_size(pipe, PIPE_BYTES);
         }
-        let tail = Arc::<Mutex<Vec<u8>>>::default();
-        let listener = tokio::spawn(keep_tail(errors, Arc::clone(&tail)));
+        let stderr_tail = Arc::<Mutex<Vec<u8>>>::default();
+        let stderr_reader = tokio::spawn(capture_stderr_tail(stderr, Arc::clone(&stderr_tail)));
         let (sender, exit_status) = watch::channel(None);
         let waiter = tokio::spawn(async move {
             let status = child.wait().await.ok().and_then(|status| status.code());
-            let _ = timeout(TAIL_LIMIT, listener).await;
+            let _ = timeout(STDERR_DRAIN_TIMEOUT, stderr_reader).await;
             let _ = sender.send(Some(status));
         });
-        Ok((Self { tail, exit_status, waiter }, input, output))
+        Ok((Self { stderr_tail, exit_status, waiter }, input, output))
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -118,31 +120,32 @@ impl SshProcess {
     /// The status of ssh, if it ends soon, and the last lines that it printed.
     async fn exit_details(&self) -> (Option<i32>, String) {
         let status = timeout(EXIT_TIMEOUT, self.wait()).await.ok().flatten();
-        let tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
+        let tail = self.stderr_tail.lock().unwrap_or_else(PoisonError::into_inner);
         let text = String::from_utf8_lossy(&tail);
         let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-        let stderr = lines[lines.len().saturating_sub(LAST_LINES)..].join(" ");
+        let stderr = lines[lines.len().saturating_sub(STDERR_TAIL_LINES)..].join(" ");
         (status, stderr.trim_end_matches('.').to_owned())
     }
 
-    /// Why a connection that worked has ended; `seen` is what the protocol noticed.
-    pub(crate) async fn explain_loss(&self, seen: &str) -> String {
+    /// Why a connection that worked has ended; `protocol_error` is what the protocol noticed.
+    pub(crate) async fn explain_loss(&self, protocol_error: &str) -> String {
         match self.exit_details().await {
-            (_, stderr) if stderr.is_empty() => seen.to_owned(),
-            (_, stderr) => format!("{seen}; ssh says: {stderr}"),
+            (_, stderr) if stderr.is_empty() => protocol_error.to_owned(),
+            (_, stderr) => format!("{protocol_error}; ssh says: {stderr}"),
         }
     }
 
-    /// Why the session could not be established; `seen` is what the protocol noticed.
+    /// Why the session could not be established; `protocol_error` is what the protocol noticed.
     pub(crate) async fn explain_refusal(
         &self,
-        seen: &str,
+        protocol_error: &str,
         address: &SshAddress,
-        tuning: &SshOptions,
+        ssh_options: &SshOptions,
     ) -> RemoteError {
         let (status, stderr) = self.exit_details().await;
         let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| stderr.contains(phrase));
-        let message = if stderr.is_empty() { seen.to_owned() } else { format!("ssh says: {stderr}") };
+        let message =
+            if stderr.is_empty() { protocol_error.to_owned() } else { format!("ssh says: {stderr}") };
         let advice = match address.protocol {
             // sshd drops what a subsystem prints, so `lifeboat serve` cannot say this itself.
             SshProtocol::Sftp => {
@@ -156,16 +159,17 @@ impl SshProcess {
         };
         match status {
             Some(SSH_ERROR_STATUS) if mentions(LOGIN_FAILURES) => {
-                let manual_command = command::manual_command(address, tuning);
-                let is_box = address.host.ends_with(".your-storagebox.de") && address.port != Some(23);
-                let port = if is_box {
+                let manual_command = command::manual_command(address, ssh_options);
+                let is_storage_box =
+                    address.host.ends_with(".your-storagebox.de") && address.port != Some(23);
+                let port_hint = if is_storage_box {
                     "; a Storage Box accepts OpenSSH keys on port 23: sftp://USER@HOST:23/~/PATH"
                 } else {
                     ""
                 };
                 let why = format!(
                     "cannot log in; {message}; `{manual_command}` must succeed without prompting, with a known host \
-                     key and a key that needs no passphrase{port}"
+                     key and a key that needs no passphrase{port_hint}"
                 );
                 RemoteError::Login { why }
             }
@@ -191,12 +195,12 @@ impl Drop for SshProcess {
     }
 }
 
-async fn keep_tail(mut errors: ChildStderr, tail: Arc<Mutex<Vec<u8>>>) {
+async fn capture_stderr_tail(mut stderr: ChildStderr, tail: Arc<Mutex<Vec<u8>>>) {
     let mut buffer = [0; 1024];
-    while let Ok(read @ 1..) = errors.read(&mut buffer).await {
+    while let Ok(read @ 1..) = stderr.read(&mut buffer).await {
         let mut tail = tail.lock().unwrap_or_else(PoisonError::into_inner);
         tail.extend_from_slice(&buffer[..read]);
-        let excess = tail.len().saturating_sub(TAIL_MAX_BYTES);
+        let excess = tail.len().saturating_sub(STDERR_TAIL_MAX_BYTES);
         tail.drain(..excess);
     }
 }

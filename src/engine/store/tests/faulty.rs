@@ -211,12 +211,7 @@ impl FaultyStore {
             }
             Fault::Throttle => {
                 let after = Some(Duration::from_millis(500));
-                return StoreError::Throttled {
-                    location,
-                    key,
-                    action: action.as_str(),
-                    with_partial_body: after,
-                };
+                return StoreError::Throttled { location, key, action: action.as_str(), retry_after: after };
             }
             Fault::Reset => io::Error::new(io::ErrorKind::ConnectionReset, "reset by the plan of faults"),
             Fault::Full if matches!(action, StoreOperation::Create | StoreOperation::Put) => {
@@ -319,8 +314,8 @@ impl Store for FaultyStore {
         self.inner.vault()
     }
 
-    fn archive(&self) -> Option<&dyn ColdStorage> {
-        self.inner.archive()
+    fn cold_storage(&self) -> Option<&dyn ColdStorage> {
+        self.inner.cold_storage()
     }
 
     fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {

@@ -79,8 +79,8 @@ impl Store for RecordingStore {
         self.inner.vault()
     }
 
-    fn archive(&self) -> Option<&dyn ColdStorage> {
-        self.inner.archive()
+    fn cold_storage(&self) -> Option<&dyn ColdStorage> {
+        self.inner.cold_storage()
     }
 
     fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {

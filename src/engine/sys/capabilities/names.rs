@@ -25,24 +25,24 @@ pub(crate) fn aliases<'a>(
 ) -> Vec<NameAlias> {
     let is_listed = |name: &[u8]| listed.binary_search_by(|one| one.name.as_slice().cmp(name)).is_ok();
     let unlisted = requested.filter(|name| !listed.is_empty() && !is_listed(name));
-    let found: Vec<(&[u8], u64)> =
+    let resolved_names: Vec<(&[u8], u64)> =
         unlisted.filter_map(|name| Some((name, dir.stat_child(name).ok()?.ino))).collect();
-    if found.is_empty() {
+    if resolved_names.is_empty() {
         return Vec::new();
     }
     let (mut by_folded_name, mut by_inode) = (HashMap::new(), HashMap::new());
-    for one in listed {
+    for entry in listed {
         // A key that matches two entries identifies neither.
-        by_folded_name.entry(fold_case(&one.name)).and_modify(|known| *known = None).or_insert(Some(one));
-        by_inode.entry(one.ino).and_modify(|known| *known = None).or_insert(Some(one));
+        by_folded_name.entry(fold_case(&entry.name)).and_modify(|known| *known = None).or_insert(Some(entry));
+        by_inode.entry(entry.ino).and_modify(|known| *known = None).or_insert(Some(entry));
     }
     let identify = |(requested, ino): (&[u8], u64)| {
         // The case-folded name is tried first, because FUSE may give each spelling an inode number of its own.
-        let one = by_folded_name.get(&fold_case(requested)).copied().flatten();
-        let one = one.or_else(|| by_inode.get(&ino).copied().flatten());
-        NameAlias { requested: requested.to_vec(), listed: one.map(|one| one.name.clone()) }
+        let entry = by_folded_name.get(&fold_case(requested)).copied().flatten();
+        let entry = entry.or_else(|| by_inode.get(&ino).copied().flatten());
+        NameAlias { requested: requested.to_vec(), listed: entry.map(|one| one.name.clone()) }
     };
-    found.into_iter().map(identify).collect()
+    resolved_names.into_iter().map(identify).collect()
 }
 
 /// Whether any two of `names` differ in their case alone.

@@ -66,7 +66,7 @@ fn redirects_are_followed_only_where_that_is_asked_for() {
     let (first, second) = (moved(), moved());
     let answer = client().send(&HttpRequest::new("GET", first.url("/"))).unwrap();
     assert_eq!(answer.status, 302);
-    let follows = HttpClient::new(HttpOptions { redirects: 3, ..HttpOptions::default() }).unwrap();
+    let follows = HttpClient::new(HttpOptions { redirects_max: 3, ..HttpOptions::default() }).unwrap();
     let request = HttpRequest::new("GET", second.url("/")).header("authorization", "Bearer x");
     assert_eq!(follows.send(&request).unwrap().text(), "there");
     assert!(!target.only().headers.contains_key("authorization"));
@@ -89,11 +89,14 @@ fn a_connection_that_is_refused_is_in_no_doubt_and_a_lost_answer_is() {
     let free = listener.local_addr().unwrap();
     drop(listener);
     let error = client().send(&HttpRequest::new("POST", format!("http://{free}/hush"))).unwrap_err();
-    assert!(matches!(error, HttpError::Connect { .. }) && !error.is_in_doubt(), "{error:?}");
+    assert!(matches!(error, HttpError::Connect { .. }) && !error.may_have_been_processed(), "{error:?}");
     let server = Receiver::start([Reply::Drop, Reply::Rubbish]);
     for _ in 0..2 {
         let error = client().send(&HttpRequest::new("POST", server.url("/hush"))).unwrap_err();
-        assert!(matches!(error, HttpError::Lost { .. }) && error.is_in_doubt(), "{error:?}");
+        assert!(
+            matches!(error, HttpError::ConnectionLost { .. }) && error.may_have_been_processed(),
+            "{error:?}"
+        );
         assert!(!error.to_string().contains("hush"), "{error}");
     }
 }
@@ -102,12 +105,12 @@ fn a_connection_that_is_refused_is_in_no_doubt_and_a_lost_answer_is() {
 fn time_limits_hold_and_tell_whether_the_request_may_have_arrived() {
     let server = Receiver::start([Reply::Hang]);
     let error = quick().send(&HttpRequest::new("POST", server.url("/hush"))).unwrap_err();
-    assert!(matches!(error, HttpError::Timeout { .. }) && error.is_in_doubt(), "{error:?}");
+    assert!(matches!(error, HttpError::Timeout { .. }) && error.may_have_been_processed(), "{error:?}");
     // The kernel accepts connections beyond the backlog for nobody: TLS waits there for its answer.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("https://{}/hush", silent.local_addr().unwrap());
     let error = quick().send(&HttpRequest::new("POST", url)).unwrap_err();
-    assert!(matches!(error, HttpError::Timeout { .. }) && !error.is_in_doubt(), "{error:?}");
+    assert!(matches!(error, HttpError::Timeout { .. }) && !error.may_have_been_processed(), "{error:?}");
     assert!(error.to_string().ends_with("cannot be reached within 0.3 s"), "{error}");
 }
 
@@ -116,9 +119,9 @@ fn what_speaks_no_tls_and_names_that_lead_nowhere_are_told_apart() {
     let server = Receiver::start([Reply::Rubbish]);
     let url = format!("https://{}/", server.address());
     let error = quick().send(&HttpRequest::new("GET", url)).unwrap_err();
-    assert!(!error.is_in_doubt(), "{error:?}");
+    assert!(!error.may_have_been_processed(), "{error:?}");
     let error = client().send(&HttpRequest::new("GET", "http://nowhere.invalid/hush")).unwrap_err();
-    assert!(matches!(error, HttpError::Resolve { .. }) && !error.is_in_doubt(), "{error:?}");
+    assert!(matches!(error, HttpError::Resolve { .. }) && !error.may_have_been_processed(), "{error:?}");
 }
 
 #[test]

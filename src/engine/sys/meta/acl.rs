@@ -10,8 +10,8 @@ pub(crate) const ACCESS_ACL: &[u8] = b"system.posix_acl_access";
 /// The directory attribute holding the ACL that new entries inherit.
 pub(crate) const DEFAULT_ACL: &[u8] = b"system.posix_acl_default";
 
-const GROUP: u16 = 0x04;
-const MASK: u16 = 0x10;
+const GROUP_TAG: u16 = 0x04;
+const MASK_TAG: u16 = 0x10;
 
 /// The mode for a file that had the ACL in `pairs` and the mode `mode12`, and is restored without that ACL.
 pub(crate) fn mode_without_acl(mode12: u32, pairs: &[(Vec<u8>, Vec<u8>)]) -> u32 {
@@ -29,14 +29,19 @@ pub(crate) fn to_text(acl: &[u8]) -> Option<String> {
         let qualifier = match tag(entry) {
             0x01 => "user:".to_owned(),
             0x02 => format!("user:{id}"),
-            GROUP => "group:".to_owned(),
+            GROUP_TAG => "group:".to_owned(),
             0x08 => format!("group:{id}"),
-            MASK => "mask:".to_owned(),
+            MASK_TAG => "mask:".to_owned(),
             0x20 => "other:".to_owned(),
             _ => return None,
         };
-        let may = |bit: u8, letter: char| if entry[2] & bit == 0 { '-' } else { letter };
-        text.push_str(&format!("{qualifier}:{}{}{}\n", may(4, 'r'), may(2, 'w'), may(1, 'x')));
+        let permission_letter = |bit: u8, letter: char| if entry[2] & bit == 0 { '-' } else { letter };
+        text.push_str(&format!(
+            "{qualifier}:{}{}{}\n",
+            permission_letter(4, 'r'),
+            permission_letter(2, 'w'),
+            permission_letter(1, 'x')
+        ));
     }
     (!text.is_empty()).then_some(text)
 }
@@ -44,27 +49,31 @@ pub(crate) fn to_text(acl: &[u8]) -> Option<String> {
 /// The ACL whose text form is `text`, with entries on lines or between commas. An entry may end with a numeric id, as
 /// star writes it. `None` if it is malformed, or if an entry has no id and `owners` does not know its name.
 pub(crate) fn parse(text: &str, owners: &OwnerCache) -> Option<Vec<u8>> {
-    let bare = text.lines().flat_map(|line| line.split('#').next().unwrap_or_default().split(','));
-    let mut found: Vec<(u16, u32, u16)> = Vec::new();
-    for entry in bare.map(str::trim).filter(|entry| !entry.is_empty()) {
+    let raw_entries = text.lines().flat_map(|line| line.split('#').next().unwrap_or_default().split(','));
+    let mut parsed_entries: Vec<(u16, u32, u16)> = Vec::new();
+    for entry in raw_entries.map(str::trim).filter(|entry| !entry.is_empty()) {
         let fields: Vec<&str> = entry.split(':').collect();
         let [kind, name, permissions, ref rest @ ..] = fields[..] else { return None };
-        let number = rest.first().unwrap_or(&name).parse().ok();
+        let numeric_id = rest.first().unwrap_or(&name).parse().ok();
         let (tag, id) = match (kind, name) {
             ("user" | "u", "") => (0x01, u32::MAX),
-            ("user" | "u", _) => (0x02, number.or_else(|| owners.uid_of(name))?),
-            ("group" | "g", "") => (GROUP, u32::MAX),
-            ("group" | "g", _) => (0x08, number.or_else(|| owners.gid_of(name))?),
-            ("mask" | "m", "") => (MASK, u32::MAX),
+            ("user" | "u", _) => (0x02, numeric_id.or_else(|| owners.uid_of(name))?),
+            ("group" | "g", "") => (GROUP_TAG, u32::MAX),
+            ("group" | "g", _) => (0x08, numeric_id.or_else(|| owners.gid_of(name))?),
+            ("mask" | "m", "") => (MASK_TAG, u32::MAX),
             ("other" | "o", "") => (0x20, u32::MAX),
             _ => return None,
         };
-        let may = |letter: char, bit: u16| if permissions.contains(letter) { bit } else { 0 };
-        found.push((tag, id, may('r', 4) | may('w', 2) | may('x', 1)));
+        let permission_bit = |letter: char, bit: u16| if permissions.contains(letter) { bit } else { 0 };
+        parsed_entries.push((
+            tag,
+            id,
+            permission_bit('r', 4) | permission_bit('w', 2) | permission_bit('x', 1),
+        ));
     }
-    found.sort_unstable();
+    parsed_entries.sort_unstable();
     let mut acl = 2u32.to_le_bytes().to_vec();
-    for (tag, id, permissions) in found {
+    for (tag, id, permissions) in parsed_entries {
         acl.extend([&tag.to_le_bytes()[..], &permissions.to_le_bytes(), &id.to_le_bytes()].concat());
     }
     Some(acl)
@@ -72,7 +81,7 @@ pub(crate) fn parse(text: &str, owners: &OwnerCache) -> Option<Vec<u8>> {
 
 /// The permission bits of the mask; an ACL without one has no named users or groups.
 pub(crate) fn mask(acl: &[u8]) -> Option<u32> {
-    entries(acl).iter().find(|entry| tag(entry) == MASK).map(|entry| u32::from(entry[2] & 7))
+    entries(acl).iter().find(|entry| tag(entry) == MASK_TAG).map(|entry| u32::from(entry[2] & 7))
 }
 
 /// A four-byte version is followed by entries of tag, permissions and id (linux/posix_acl_xattr.h).
@@ -86,11 +95,11 @@ fn tag(entry: &[u8; 8]) -> u16 {
 
 /// Permission bits of the file's own group; none if the ACL cannot be read.
 fn owning_group_bits(acl: &[u8]) -> u32 {
-    let of = |wanted: u16| {
-        let found = entries(acl).iter().find(|entry| tag(entry) == wanted);
+    let bits_of = |wanted_tag: u16| {
+        let found = entries(acl).iter().find(|entry| tag(entry) == wanted_tag);
         found.map(|entry| u32::from(entry[2] & 7))
     };
-    of(GROUP).unwrap_or(0) & of(MASK).unwrap_or(7)
+    bits_of(GROUP_TAG).unwrap_or(0) & bits_of(MASK_TAG).unwrap_or(7)
 }
 
 #[cfg(test)]

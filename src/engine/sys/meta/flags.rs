@@ -62,26 +62,26 @@ pub(crate) fn get(file: impl AsFd) -> io::Result<u32> {
 /// alone. If some cannot be set, sets the rest and returns an error.
 pub(crate) fn set(file: impl AsFd, wanted: u32) -> io::Result<()> {
     let wanted = wanted & RESTORABLE;
-    let present = match rustix::fs::ioctl_getflags(&file) {
+    let current = match rustix::fs::ioctl_getflags(&file) {
         Err(error) if is_unsupported(error) && wanted == 0 => return Ok(()),
         present => present?.bits(),
     };
-    let all = present & !RESTORABLE | wanted;
-    if all == present {
+    let target_flags = current & !RESTORABLE | wanted;
+    if target_flags == current {
         return Ok(());
     }
-    let Err(first) = rustix::fs::ioctl_setflags(&file, IFlags::from_bits_retain(all)) else {
+    let Err(first_error) = rustix::fs::ioctl_setflags(&file, IFlags::from_bits_retain(target_flags)) else {
         return Ok(());
     };
-    let mut reached = present;
-    let changes = present ^ all;
+    let mut applied_flags = current;
+    let changes = current ^ target_flags;
     // Retry one flag at a time. Immutable and append-only go last, because they block further changes.
     let bits = (0..32).map(|shift| 1u32 << shift).filter(|bit| changes & bit != 0);
-    let (last, early): (Vec<u32>, Vec<u32>) = bits.partition(|bit| LOCKING & bit != 0);
-    for bit in early.into_iter().chain(last) {
-        if rustix::fs::ioctl_setflags(&file, IFlags::from_bits_retain(reached ^ bit)).is_ok() {
-            reached ^= bit;
+    let (locking_bits, other_bits): (Vec<u32>, Vec<u32>) = bits.partition(|bit| LOCKING & bit != 0);
+    for bit in other_bits.into_iter().chain(locking_bits) {
+        if rustix::fs::ioctl_setflags(&file, IFlags::from_bits_retain(applied_flags ^ bit)).is_ok() {
+            applied_flags ^= bit;
         }
     }
-    if reached == all { Ok(()) } else { Err(first.into()) }
+    if applied_flags == target_flags { Ok(()) } else { Err(first_error.into()) }
 }

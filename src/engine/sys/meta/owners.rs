@@ -68,12 +68,12 @@ impl<K, V> Default for NssCache<K, V> {
 impl<K: Eq + Hash, V: Clone> NssCache<K, V> {
     fn get(&self, key: K, look_up: impl FnOnce() -> Option<V>) -> Option<V> {
         // The map stays valid even if a thread panicked, because entries are inserted in one step.
-        if let Some(known) = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&key) {
-            return known.clone();
+        if let Some(cached) = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&key) {
+            return cached.clone();
         }
-        let found = look_up();
-        self.0.write().unwrap_or_else(PoisonError::into_inner).insert(key, found.clone());
-        found
+        let value = look_up();
+        self.0.write().unwrap_or_else(PoisonError::into_inner).insert(key, value.clone());
+        value
     }
 }
 
@@ -94,8 +94,8 @@ unsafe fn look_up<K: Copy, E, T>(get: GetEntry<K, E>, key: K, read: fn(&E) -> Op
             // SAFETY: the call succeeded, so `result` is null or points to `entry`, which it has filled in.
             0 => return unsafe { result.as_ref() }.and_then(read),
             libc::ERANGE if buffer.len() < BUFFER_MAX_BYTES => {
-                let longer = buffer.len() * 4;
-                buffer.resize(longer, 0);
+                let new_len = buffer.len() * 4;
+                buffer.resize(new_len, 0);
             }
             libc::EINTR => {}
             _ => return None,

@@ -12,17 +12,17 @@ const F_SETSIG: i32 = 10;
 
 /// True if another process may have `file` open for writing; our own handle must be read-only. Also true if
 /// this cannot be determined: on network file systems, and for other users' files.
-pub(crate) fn may_be_written(file: &File) -> bool {
+pub(crate) fn may_be_open_for_writing(file: &File) -> bool {
     // Signal lease breaks with SIGURG, which is ignored by default, unlike the usual SIGIO.
     let lease = || {
-        control(file, F_SETSIG, libc::SIGURG)?;
-        control(file, libc::F_SETLEASE, libc::F_RDLCK)?;
-        control(file, libc::F_SETLEASE, libc::F_UNLCK)
+        fcntl(file, F_SETSIG, libc::SIGURG)?;
+        fcntl(file, libc::F_SETLEASE, libc::F_RDLCK)?;
+        fcntl(file, libc::F_SETLEASE, libc::F_UNLCK)
     };
     lease().is_err()
 }
 
-fn control(file: &File, command: i32, argument: i32) -> io::Result<()> {
+fn fcntl(file: &File, command: i32, argument: i32) -> io::Result<()> {
     // SAFETY: both commands take the file's own descriptor and a number, and touch no memory of ours.
     match unsafe { libc::fcntl(file.as_raw_fd(), command, argument) } {
         -1 => Err(io::Error::last_os_error()),
@@ -40,9 +40,9 @@ mod tests {
         let path = dir.path().join("file");
         let writer = File::create(&path).unwrap();
         let reader = File::open(&path).unwrap();
-        assert!(may_be_written(&reader));
+        assert!(may_be_open_for_writing(&reader));
         drop(writer);
-        assert!(!may_be_written(&reader));
+        assert!(!may_be_open_for_writing(&reader));
         assert!(File::options().write(true).open(&path).is_ok(), "the lease is given back");
     }
 }

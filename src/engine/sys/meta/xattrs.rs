@@ -74,16 +74,16 @@ impl<F: AsFd> XattrTarget<'_, F> {
     }
 
     fn read(&self) -> io::Result<Xattrs> {
-        let mut found = Xattrs::default();
+        let mut xattrs = Xattrs::default();
         for name in self.names()? {
             match read_growing(|buffer| self.get(&name, buffer)) {
-                Ok(value) => found.pairs.push((name, value)),
+                Ok(value) => xattrs.pairs.push((name, value)),
                 // Removed since the list was read, or reported by a file system that does not store it.
                 Err(Errno::NODATA | Errno::OPNOTSUPP) => {}
-                Err(error) => found.unreadable.push((name, error.into())),
+                Err(error) => xattrs.unreadable.push((name, error.into())),
             }
         }
-        Ok(found)
+        Ok(xattrs)
     }
 
     fn names(&self) -> io::Result<Vec<Vec<u8>>> {
@@ -98,28 +98,28 @@ impl<F: AsFd> XattrTarget<'_, F> {
     }
 
     fn set_exactly(&self, wanted: &[(Vec<u8>, Vec<u8>)]) -> Vec<(Vec<u8>, io::Error)> {
-        let mut failed = Vec::new();
-        let present = match self.read() {
+        let mut failures = Vec::new();
+        let current = match self.read() {
             Ok(present) => present,
-            Err(error) if wanted.is_empty() && error.raw_os_error() == Some(libc::EPERM) => return failed,
+            Err(error) if wanted.is_empty() && error.raw_os_error() == Some(libc::EPERM) => return failures,
             Err(error) => return vec![(b"*".to_vec(), error)],
         };
-        for (name, _) in &present.pairs {
+        for (name, _) in &current.pairs {
             if !is_system_managed(name) && !wanted.iter().any(|(wanted, _)| wanted == name) {
                 match self.remove(name) {
                     Ok(()) | Err(Errno::NODATA) => {}
-                    Err(error) => failed.push((name.clone(), error.into())),
+                    Err(error) => failures.push((name.clone(), error.into())),
                 }
             }
         }
         for pair in wanted {
-            if !present.pairs.contains(pair)
+            if !current.pairs.contains(pair)
                 && let Err(error) = self.set(&pair.0, &pair.1)
             {
-                failed.push((pair.0.clone(), error.into()));
+                failures.push((pair.0.clone(), error.into()));
             }
         }
-        failed
+        failures
     }
 }
 
@@ -135,9 +135,9 @@ fn is_system_managed(name: &[u8]) -> bool {
 
 /// Calls `read` with increasing buffer sizes until the answer fits.
 fn read_growing(mut read: impl FnMut(&mut [u8]) -> Result<usize, Errno>) -> Result<Vec<u8>, Errno> {
-    let mut first = [0; BUFFER_INITIAL_BYTES];
-    match read(&mut first) {
-        Ok(length) => return Ok(first[..length].to_vec()),
+    let mut stack_buffer = [0; BUFFER_INITIAL_BYTES];
+    match read(&mut stack_buffer) {
+        Ok(length) => return Ok(stack_buffer[..length].to_vec()),
         Err(Errno::RANGE) => {}
         Err(error) => return Err(error),
     }
@@ -179,8 +179,8 @@ pub(crate) fn read_child(dir: &impl AsFd, name: &[u8]) -> io::Result<Xattrs> {
 
 /// The value of `attribute` on the entry `name` in `dir`, if it is set.
 pub(crate) fn get_child(dir: &impl AsFd, name: &[u8], attribute: &[u8]) -> io::Result<Option<Vec<u8>>> {
-    let subject = XattrTarget::<'_, std::fs::File>::Path(child_path(dir, name)?);
-    match read_growing(|buffer| subject.get(attribute, buffer)) {
+    let target = XattrTarget::<'_, std::fs::File>::Path(child_path(dir, name)?);
+    match read_growing(|buffer| target.get(attribute, buffer)) {
         Ok(value) => Ok(Some(value)),
         Err(Errno::NODATA | Errno::OPNOTSUPP) => Ok(None),
         Err(error) => Err(error.into()),

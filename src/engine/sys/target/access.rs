@@ -35,7 +35,7 @@ pub(crate) struct UnlockedEntry {
 impl Stat {
     /// Whether this directory must be, and can be, made writable with [`TargetDir::make_writable`].
     pub(crate) fn needs_unlocking(&self) -> bool {
-        let (uid, _) = process::own_ids();
+        let (uid, _) = process::uid_and_gid();
         self.is_locked() || (uid != 0 && uid == self.uid && self.mode12 & OWNER_RWX != OWNER_RWX)
     }
 
@@ -147,7 +147,7 @@ fn make_fd_writable(path_fd: OwnedFd, wanted: Option<u32>) -> io::Result<Unlocke
     if mode12 != stat.mode12 {
         match opened.set_mode(mode12) {
             Ok(()) => opened.mode12 = Some(stat.mode12),
-            Err(error) if FsCapabilities::of(&opened.path_fd).lacks_permissions(&error) => {}
+            Err(error) if FsCapabilities::of(&opened.path_fd).is_mode_or_owner_unsupported(&error) => {}
             Err(error) => return Err(error),
         }
     }

@@ -297,11 +297,13 @@ impl TargetDir {
             if !is_wider && !has_acl && !changes(wanted.uid, stat.uid) && !changes(wanted.gid, stat.gid) {
                 return Ok(());
             }
-            let (uid, gid) = process::own_ids();
+            let (uid, gid) = process::uid_and_gid();
             let is_ours = process::is_root() || stat.uid == uid;
             // On a file system without permissions, the restored file would be just as accessible.
             let where_possible = |result: Result<(), Errno>| match result.map_err(io::Error::from) {
-                Err(error) if is_ours && FsCapabilities::of(file).lacks_permissions(&error) => Ok(()),
+                Err(error) if is_ours && FsCapabilities::of(file).is_mode_or_owner_unsupported(&error) => {
+                    Ok(())
+                }
                 result => result,
             };
             if process::is_root() {

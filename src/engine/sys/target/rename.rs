@@ -93,7 +93,7 @@ pub(super) fn rename_by_link(
     match rustix::fs::linkat(dir, name, to_dir, to_name, AtFlags::empty()) {
         // On a network file system, the answer may have been lost and the call repeated.
         Err(Errno::EXIST) if Stat::of_child(dir, name)?.is_same_file(&Stat::of_child(to_dir, to_name)?) => {}
-        Err(error) if FsCapabilities::of(dir).lacks_links(error) => {
+        Err(error) if FsCapabilities::of(dir).is_link_unsupported(error) => {
             return rename_under_lock(dir, name, to_dir, to_name, ATTEMPTS).map(|()| RenameGuarantee::ByLock);
         }
         result => result?,

@@ -12,7 +12,7 @@ use rustix::fs::{Gid, Mode, Uid};
 
 use crate::base::warnings;
 use crate::sys::error::SysResult;
-use crate::sys::process::own_ids;
+use crate::sys::process::uid_and_gid;
 use crate::sys::stat::{FileKind, Stat};
 use crate::sys::target::TargetDir;
 
@@ -39,7 +39,7 @@ pub(crate) struct SharingPolicy {
 impl SharingPolicy {
     /// The rules for a target with the metadata `root`.
     pub(crate) fn of(root: &Stat) -> Self {
-        let has_other_owner = own_ids().0 == 0 && root.uid != 0;
+        let has_other_owner = uid_and_gid().0 == 0 && root.uid != 0;
         Self { owner: has_other_owner.then_some((root.uid, root.gid)), root_mode: root.mode12 }
     }
 
@@ -73,7 +73,7 @@ impl SharingPolicy {
         let Ok((stat, dir)) = parent.open_dir(name).and_then(|dir| Ok((dir.handle().stat()?, dir))) else {
             return;
         };
-        if stat.uid == own_ids().0 && stat.mode12 & 0o070 == 0 && dir.is_writable() {
+        if stat.uid == uid_and_gid().0 && stat.mode12 & 0o070 == 0 && dir.is_writable() {
             self.apply(&dir, parent);
         }
         // A directory with two links has no directories in it.

@@ -13,18 +13,18 @@ use crate::action::checksums::{DatabaseChecksums, RowChecksum};
 /// The line that follows the last data.
 pub const END_MARKER: &str = "-- PostgreSQL database dump complete";
 /// The table under whose name a server prints its large objects, in pieces.
-const LARGE_OBJECTS: &str = "pg_catalog.pg_largeobject";
+const LARGE_OBJECT_TABLE: &str = "pg_catalog.pg_largeobject";
 /// The length of those pieces, in hexadecimal digits. The last piece of an object is shorter, or empty.
 const PIECE_DIGITS: usize = 2 * 65_536;
 
 /// Reads up to and including the line [`END_MARKER`].
 pub fn read(text: &mut dyn BufRead) -> io::Result<DatabaseChecksums> {
-    let (mut contents, mut line) = (DatabaseChecksums::default(), Vec::new());
+    let (mut checksums, mut line) = (DatabaseChecksums::default(), Vec::new());
     let mut object = LargeObject::default();
     loop {
         next_line(text, &mut line)?;
         if line == END_MARKER.as_bytes() {
-            return Ok(contents);
+            return Ok(checksums);
         }
         if !line.starts_with(b"--") {
             complete_statement(text, &mut line)?;
@@ -33,22 +33,22 @@ pub fn read(text: &mut dyn BufRead) -> io::Result<DatabaseChecksums> {
             let (name, rest) = parse_qualified_name(rest);
             let order = column_order(rest);
             let sum = match name.as_str() {
-                LARGE_OBJECTS => contents.large_objects.get_or_insert_default(),
-                _ => contents.tables.entry(name).or_default(),
+                LARGE_OBJECT_TABLE => checksums.large_objects.get_or_insert_default(),
+                _ => checksums.tables.entry(name).or_default(),
             };
             add_rows(text, &order, sum)?;
         } else if let Some(rest) = line.strip_prefix(b"INSERT INTO ") {
-            contents.unread.insert(parse_qualified_name(rest).0);
+            checksums.unread.insert(parse_qualified_name(rest).0);
         } else if let Some(rest) = line.strip_prefix(b"SELECT pg_catalog.setval(") {
-            contents.sequences.extend(sequence(rest));
+            checksums.sequences.extend(parse_sequence(rest));
         } else if let Some(rest) = line.strip_prefix(b"SELECT pg_catalog.lo_open('") {
             let id = rest.iter().copied().take_while(u8::is_ascii_digit).collect();
             object = LargeObject { id, ..LargeObject::default() };
         } else if let Some(rest) = line.strip_prefix(b"SELECT pg_catalog.lowrite(0, ") {
             let digits = rest.strip_suffix(b"');").and_then(|rest| Some(&rest[memchr(b'x', rest)? + 1..]));
-            object.write(digits.unwrap_or_default(), contents.large_objects.get_or_insert_default());
+            object.write(digits.unwrap_or_default(), checksums.large_objects.get_or_insert_default());
         } else if line.starts_with(b"SELECT pg_catalog.lo_close(") {
-            object.add_piece(contents.large_objects.get_or_insert_default());
+            object.add_piece(checksums.large_objects.get_or_insert_default());
         }
     }
 }
@@ -73,16 +73,16 @@ fn next_line(text: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<()> {
 
 /// Appends lines to `statement` for as long as it ends within a quoted name or a literal.
 pub fn complete_statement(text: &mut dyn BufRead, statement: &mut Vec<u8>) -> io::Result<()> {
-    let after = |open: Option<u8>, line: &[u8]| {
+    let quote_after = |open: Option<u8>, line: &[u8]| {
         line.iter().fold(open, |open, byte| match open {
             None => Some(*byte).filter(|byte| matches!(byte, b'"' | b'\'')),
             Some(quote) => Some(quote).filter(|quote| quote != byte),
         })
     };
-    let (mut open, mut line) = (after(None, statement), Vec::new());
-    while open.is_some() {
+    let (mut open_quote, mut line) = (quote_after(None, statement), Vec::new());
+    while open_quote.is_some() {
         next_line(text, &mut line)?;
-        open = after(open, &line);
+        open_quote = quote_after(open_quote, &line);
         statement.push(b'\n');
         statement.extend_from_slice(&line);
     }
@@ -91,7 +91,7 @@ pub fn complete_statement(text: &mut dyn BufRead, statement: &mut Vec<u8>) -> io
 
 /// Splits a leading quoted string off `text`, and returns its contents and the rest. A doubled quote is an escaped
 /// quote.
-fn unquoted(text: &[u8], quote: u8) -> (Vec<u8>, &[u8]) {
+fn split_quoted(text: &[u8], quote: u8) -> (Vec<u8>, &[u8]) {
     let (mut inner, mut rest) = (Vec::new(), text);
     while let Some(part) = rest.strip_prefix(&[quote]) {
         inner.extend((rest.len() < text.len()).then_some(quote));
@@ -103,9 +103,9 @@ fn unquoted(text: &[u8], quote: u8) -> (Vec<u8>, &[u8]) {
 }
 
 /// The identifier that `text` begins with, and the rest.
-fn identifier(text: &[u8]) -> (Vec<u8>, &[u8]) {
+fn split_identifier(text: &[u8]) -> (Vec<u8>, &[u8]) {
     if text.starts_with(b"\"") {
-        return unquoted(text, b'"');
+        return split_quoted(text, b'"');
     }
     let end = text.iter().position(|byte| b". ,)".contains(byte)).unwrap_or(text.len());
     (text[..end].to_vec(), &text[end..])
@@ -113,26 +113,26 @@ fn identifier(text: &[u8]) -> (Vec<u8>, &[u8]) {
 
 /// The qualified name that `text` begins with, and the rest.
 fn parse_qualified_name(text: &[u8]) -> (String, &[u8]) {
-    let (schema, rest) = identifier(text);
-    let (name, rest) = identifier(rest.strip_prefix(b".").unwrap_or(rest));
+    let (schema, rest) = split_identifier(text);
+    let (name, rest) = split_identifier(rest.strip_prefix(b".").unwrap_or(rest));
     (qualified_name(&schema, &name), rest)
 }
 
 /// The name of a table or sequence in [`DatabaseChecksums`]. It does not depend on the server version's reserved words.
 pub fn qualified_name(schema: &[u8], name: &[u8]) -> String {
-    let shown = |name: &[u8]| {
+    let format_name = |name: &[u8]| {
         let text = std::str::from_utf8(name).map_or_else(|_| name.escape_ascii().to_string(), str::to_owned);
         let is_plain = name.iter().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
         if is_plain { text } else { format!("\"{}\"", text.replace('"', "\"\"")) }
     };
-    format!("{}.{}", shown(schema), shown(name))
+    format!("{}.{}", format_name(schema), format_name(name))
 }
 
 /// The positions of the columns in ` (b, a) FROM stdin;`, sorted by name.
 fn column_order(mut list: &[u8]) -> Vec<usize> {
     let mut names = Vec::new();
     while let Some(rest) = list.strip_prefix(b" (").or_else(|| list.strip_prefix(b", ")) {
-        let (name, rest) = identifier(rest);
+        let (name, rest) = split_identifier(rest);
         names.push(name);
         list = rest;
     }
@@ -142,8 +142,8 @@ fn column_order(mut list: &[u8]) -> Vec<usize> {
 }
 
 /// The name and state in `'public.s', 7, true);`.
-fn sequence(call: &[u8]) -> Option<(String, String)> {
-    let (name, rest) = unquoted(call, b'\'');
+fn parse_sequence(call: &[u8]) -> Option<(String, String)> {
+    let (name, rest) = split_quoted(call, b'\'');
     let state = std::str::from_utf8(rest).ok()?.strip_prefix(", ")?.strip_suffix(");")?;
     let (value, is_used) = state.split_once(", ")?;
     Some((
@@ -181,7 +181,7 @@ fn push_field(field: &[u8], row: &mut Vec<u8>) {
     let (mut copied, mut from) = (0, 0);
     while let Some(colon) = memchr(b':', &field[from..]).map(|at| from + at) {
         from = colon + 1;
-        if let Some(time) = zoned_time(&field[copied..], colon - copied) {
+        if let Some(time) = parse_zoned_time(&field[copied..], colon - copied) {
             row.extend_from_slice(&field[copied..copied + time.start]);
             row.push(0);
             row.extend_from_slice(&time.seconds.to_le_bytes());
@@ -203,31 +203,33 @@ struct ZonedTime<'t> {
 }
 
 /// The time in `text` whose first colon is at `colon`, if there is one.
-fn zoned_time(text: &[u8], colon: usize) -> Option<ZonedTime<'_>> {
+fn parse_zoned_time(text: &[u8], colon: usize) -> Option<ZonedTime<'_>> {
     let number = |digits: &[u8]| digits.iter().fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'));
-    // Two digits after `mark`.
-    let part = |at: usize, mark: u8| match text.get(at..at + 3)? {
-        [first, digits @ ..] if *first == mark && digits.iter().all(u8::is_ascii_digit) => {
+    // Two digits after `separator`.
+    let two_digits = |at: usize, separator: u8| match text.get(at..at + 3)? {
+        [first, digits @ ..] if *first == separator && digits.iter().all(u8::is_ascii_digit) => {
             Some(number(digits))
         }
         _ => None,
     };
-    let date = colon.checked_sub(9)?;
-    let (month, day, hour) = (part(date, b'-')?, part(date + 3, b'-')?, part(date + 6, b' ')?);
-    let clock = hour * 3600 + part(colon, b':')? * 60 + part(colon + 3, b':')?;
-    let start = date - text[..date].iter().rev().take(6).take_while(|byte| byte.is_ascii_digit()).count();
+    let date_at = colon.checked_sub(9)?;
+    let (month, day, hour) =
+        (two_digits(date_at, b'-')?, two_digits(date_at + 3, b'-')?, two_digits(date_at + 6, b' ')?);
+    let time_of_day = hour * 3600 + two_digits(colon, b':')? * 60 + two_digits(colon + 3, b':')?;
+    let start =
+        date_at - text[..date_at].iter().rev().take(6).take_while(|byte| byte.is_ascii_digit()).count();
     let after = &text[colon + 6..];
     let fraction =
         &after[..after.iter().take(7).take_while(|byte| matches!(byte, b'.' | b'0'..=b'9')).count()];
     let mut end = colon + 6 + fraction.len();
     let sign = *text.get(end).filter(|sign| matches!(sign, b'+' | b'-'))?;
-    let mut offset = part(end, sign)? * 3600;
+    let mut offset = two_digits(end, sign)? * 3600;
     end += 3;
     for unit in [60, 1] {
-        let Some(more) = part(end, b':') else { break };
+        let Some(more) = two_digits(end, b':') else { break };
         (offset, end) = (offset + more * unit, end + 3);
     }
-    let mut year = number(&text[start..date]);
+    let mut year = number(&text[start..date_at]);
     if text[end..].starts_with(b" BC") {
         (year, end) = (1 - year, end + 3);
     }
@@ -235,7 +237,7 @@ fn zoned_time(text: &[u8], colon: usize) -> Option<ZonedTime<'_>> {
     let (year, month) = if month <= 2 { (year - 1, month + 9) } else { (year, month - 3) };
     let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
     let days = year * 365 + leap_days + (153 * month + 2) / 5 + day - 1;
-    let seconds = days * 86_400 + clock + if sign == b'+' { -offset } else { offset };
+    let seconds = days * 86_400 + time_of_day + if sign == b'+' { -offset } else { offset };
     Some(ZonedTime { start, end, seconds, fraction })
 }
 
@@ -243,7 +245,7 @@ fn zoned_time(text: &[u8], colon: usize) -> Option<ZonedTime<'_>> {
 #[derive(Default)]
 struct LargeObject {
     id: Vec<u8>,
-    pieces: u64,
+    piece_count: u64,
     digits: Vec<u8>,
 }
 
@@ -257,9 +259,9 @@ impl LargeObject {
 
     fn add_piece(&mut self, sum: &mut RowChecksum) {
         let rest = self.digits.split_off(self.digits.len().min(PIECE_DIGITS));
-        let number = format!("\t{}\t", self.pieces);
+        let number = format!("\t{}\t", self.piece_count);
         sum.add(&[self.id.as_slice(), number.as_bytes(), self.digits.as_slice(), b"\t".as_slice()].concat());
-        (self.pieces, self.digits) = (self.pieces + 1, rest);
+        (self.piece_count, self.digits) = (self.piece_count + 1, rest);
     }
 }
 

@@ -30,7 +30,7 @@ pub(crate) fn build(facts: StorageFacts) -> StorageLayout {
         facts.blocks.iter().filter(is_kept).map(|block| device(&facts, &keys, block)).collect();
     add_inactive_volumes(&facts, &keys, &mut devices);
     let mut storage = StorageLayout {
-        volume_groups: facts.groups.clone(),
+        volume_groups: facts.volume_groups.clone(),
         mounts: facts.mounts.clone(),
         fstab: facts.fstab.clone(),
         crypttab: facts.crypttab.clone(),
@@ -50,13 +50,13 @@ fn device(facts: &StorageFacts, keys: &DeviceKeys, block: &LsblkDevice) -> Stora
         "lvm" => volume(facts, block).map(|one| physical_keys(facts, keys, &one.group)),
         _ => None,
     };
-    let named = || block.parents.iter().filter_map(|parent| keys.get(parent).cloned()).collect();
+    let parent_keys = || block.parents.iter().filter_map(|parent| keys.get(parent).cloned()).collect();
     StorageDevice {
         key: keys[&block.kname].clone(),
         name: block.path.clone(),
         size_bytes: block.size_bytes,
         kind: kind(facts, keys, block),
-        parents: parents.filter(|parents| !parents.is_empty()).unwrap_or_else(named),
+        parents: parents.filter(|parents| !parents.is_empty()).unwrap_or_else(parent_keys),
         content: content(facts, block),
         is_read_only: block.flag("ro"),
     }
@@ -119,17 +119,18 @@ fn disk(facts: &StorageFacts, block: &LsblkDevice) -> PhysicalDisk {
         is_removable: block.flag("rm"),
         logical_sector_bytes: sector("log-sec"),
         physical_sector_bytes: sector("phy-sec"),
-        has_grub: facts.grub.contains(kname),
+        has_grub: facts.grub_disks.contains(kname),
     }
 }
 
 fn partition(facts: &StorageFacts, block: &LsblkDevice) -> Partition {
-    let dumped = facts.tables.values().flat_map(|(_, dumped)| dumped).find(|one| one.node == block.path);
-    if let Some(dumped) = dumped {
-        return dumped.partition.clone();
+    let sfdisk_entry =
+        facts.tables.values().flat_map(|(_, dumped)| dumped).find(|one| one.node == block.path);
+    if let Some(sfdisk_entry) = sfdisk_entry {
+        return sfdisk_entry.partition.clone();
     }
     Partition {
-        number: keys::number(facts, block),
+        number: keys::partition_number(facts, block),
         // The kernel counts in units of 512 bytes, whatever the disk's sector size.
         start_bytes: block.number("start").unwrap_or(0).saturating_mul(512),
         partition_type: block.column("parttype").unwrap_or_default(),
@@ -142,31 +143,31 @@ fn partition(facts: &StorageFacts, block: &LsblkDevice) -> Partition {
 fn volume<'a>(facts: &'a StorageFacts, block: &LsblkDevice) -> Option<&'a LogicalVolume> {
     let is_selected =
         |one: &&lvm::LvsEntry| lvm::mapper_name(&one.volume.group, &one.volume.name) == block.name;
-    facts.volumes.iter().find(is_selected).map(|one| &one.volume)
+    facts.logical_volumes.iter().find(is_selected).map(|one| &one.volume)
 }
 
 fn physical_keys(facts: &StorageFacts, keys: &DeviceKeys, group: &str) -> Vec<String> {
-    let of_group = facts.physical.iter().filter(|(_, one)| one.group.as_deref() == Some(group));
-    of_group.filter_map(|(node, _)| Some(keys[&facts.block_of(node)?.kname].clone())).collect()
+    let group_volumes = facts.physical_volumes.iter().filter(|(_, one)| one.group.as_deref() == Some(group));
+    group_volumes.filter_map(|(node, _)| Some(keys[&facts.block_of(node)?.kname].clone())).collect()
 }
 
 /// Adds inactive volumes, which have no kernel device but must also be rebuilt.
 fn add_inactive_volumes(facts: &StorageFacts, keys: &DeviceKeys, devices: &mut Vec<StorageDevice>) {
-    for one in &facts.volumes {
-        let key = format!("lv:{}/{}", one.volume.group, one.volume.name);
+    for entry in &facts.logical_volumes {
+        let key = format!("lv:{}/{}", entry.volume.group, entry.volume.name);
         if devices.iter().any(|device| device.key == key) {
             continue;
         }
-        let name = match one.node.as_str() {
-            "" => format!("/dev/{}/{}", one.volume.group, one.volume.name),
+        let name = match entry.node.as_str() {
+            "" => format!("/dev/{}/{}", entry.volume.group, entry.volume.name),
             node => node.to_owned(),
         };
         devices.push(StorageDevice {
             key,
             name,
-            size_bytes: one.size_bytes,
-            kind: DeviceKind::Volume(one.volume.clone()),
-            parents: physical_keys(facts, keys, &one.volume.group),
+            size_bytes: entry.size_bytes,
+            kind: DeviceKind::Volume(entry.volume.clone()),
+            parents: physical_keys(facts, keys, &entry.volume.group),
             ..StorageDevice::default()
         });
     }
@@ -182,18 +183,18 @@ fn content(facts: &StorageFacts, block: &LsblkDevice) -> Option<DeviceContent> {
     Some(match name.as_str() {
         "linux_raid_member" | "isw_raid_member" | "ddf_raid_member" => {
             let array = uuid.clone().unwrap_or_default();
-            DeviceContent::RaidMember { array: md::uuid(&array).unwrap_or(array) }
+            DeviceContent::RaidMember { array: md::normalize_uuid(&array).unwrap_or(array) }
         }
         "crypto_LUKS" => {
-            let bare = Luks { uuid: uuid.unwrap_or_default(), label, ..Luks::default() };
-            DeviceContent::Luks(facts.luks.get(&block.kname).cloned().unwrap_or(bare))
+            let fallback = Luks { uuid: uuid.unwrap_or_default(), label, ..Luks::default() };
+            DeviceContent::Luks(facts.luks.get(&block.kname).cloned().unwrap_or(fallback))
         }
         "LVM2_member" => {
-            let known = facts
-                .physical
+            let physical_volume = facts
+                .physical_volumes
                 .iter()
                 .find(|(node, _)| facts.block_of(node).is_some_and(|one| one.kname == block.kname));
-            let mut volume = known.map(|(_, volume)| volume.clone()).unwrap_or_default();
+            let mut volume = physical_volume.map(|(_, volume)| volume.clone()).unwrap_or_default();
             if volume.uuid.is_empty() {
                 volume.uuid = uuid.unwrap_or_default();
             }
@@ -207,8 +208,9 @@ fn content(facts: &StorageFacts, block: &LsblkDevice) -> Option<DeviceContent> {
 
 /// False for content that cannot be mounted, such as pool members (`zfs_member`) and containers.
 fn is_file_system(name: &str) -> bool {
-    let others = ["BitLocker", "bcache", "drbd", "mpath_member", "stratis", "DM_integrity", "DM_verity_hash"];
-    !name.ends_with("_member") && !name.ends_with("_raid") && !others.contains(&name)
+    let unmountable =
+        ["BitLocker", "bcache", "drbd", "mpath_member", "stratis", "DM_integrity", "DM_verity_hash"];
+    !name.ends_with("_member") && !name.ends_with("_raid") && !unmountable.contains(&name)
 }
 
 fn file_system(
@@ -218,16 +220,16 @@ fn file_system(
     uuid: Option<String>,
     label: Option<String>,
 ) -> FileSystem {
-    let mut system = facts.file_systems.get(&block.kname).cloned().unwrap_or_default();
+    let mut file_system = facts.file_systems.get(&block.kname).cloned().unwrap_or_default();
     let usage = facts.mount_point(block).and_then(|target| facts.usage.get(target));
     if let Some(usage) = usage {
-        system.used_bytes = Some(usage.used_bytes);
-        system.used_inodes = (usage.inodes > 0).then_some(usage.used_inodes);
-        system.inodes = system.inodes.or((usage.inodes > 0).then_some(usage.inodes));
+        file_system.used_bytes = Some(usage.used_bytes);
+        file_system.used_inodes = (usage.inodes > 0).then_some(usage.used_inodes);
+        file_system.inodes = file_system.inodes.or((usage.inodes > 0).then_some(usage.inodes));
     }
-    system.used_bytes = system.used_bytes.or_else(|| block.number("fsused"));
-    system.size_bytes = system.size_bytes.or_else(|| block.number("fssize"));
-    FileSystem { fs_type, uuid, label, ..system }
+    file_system.used_bytes = file_system.used_bytes.or_else(|| block.number("fsused"));
+    file_system.size_bytes = file_system.size_bytes.or_else(|| block.number("fssize"));
+    FileSystem { fs_type, uuid, label, ..file_system }
 }
 
 /// Links mounts, swaps, fstab and crypttab to the devices that they refer to.
@@ -252,8 +254,8 @@ fn link_devices(facts: &StorageFacts, keys: &DeviceKeys, storage: &mut StorageLa
 
 /// Uses fstab to find the device behind `/dev/root`, which very small systems mount at `/`.
 fn resolve_dev_root(storage: &mut StorageLayout) {
-    let is_nameless = |mount: &&mut CapturedMount| mount.device.is_none() && mount.source == "/dev/root";
-    for mount in storage.mounts.iter_mut().filter(is_nameless) {
+    let is_dev_root = |mount: &&mut CapturedMount| mount.device.is_none() && mount.source == "/dev/root";
+    for mount in storage.mounts.iter_mut().filter(is_dev_root) {
         let entry = storage.fstab.iter().find(|entry| entry.target == mount.target);
         mount.device = entry.and_then(|entry| entry.device.clone());
     }
@@ -334,9 +336,9 @@ mod tests {
         let vgs = r#"{"report":[{"vg":[{"vg_name":"vg-a","vg_uuid":"VG"}]}]}"#;
         let mut facts = StorageFacts {
             blocks,
-            physical: lvm::parse_pvs(pvs).unwrap(),
-            groups: lvm::parse_vgs(vgs).unwrap(),
-            volumes: lvm::parse_lvs(lvs).unwrap(),
+            physical_volumes: lvm::parse_pvs(pvs).unwrap(),
+            volume_groups: lvm::parse_vgs(vgs).unwrap(),
+            logical_volumes: lvm::parse_lvs(lvs).unwrap(),
             fstab: mounts::parse_fstab(
                 "UUID=f-1 / ext4 defaults 0 1\nLABEL=root /x ext4 ro 0 0\n/dev/mapper/vg--a-root /y ext4\n\
                     nas:/x /n nfs\n",
@@ -396,7 +398,7 @@ mod tests {
     #[test]
     fn a_device_is_known_by_any_link_to_it() {
         let mut facts = raided();
-        facts.physical[0].0 = "/dev/gpt-auto-root".into();
+        facts.physical_volumes[0].0 = "/dev/gpt-auto-root".into();
         facts.fstab[0].source = "/dev/vg-a/root".into();
         facts.resolve_links(|node| match node {
             "/dev/gpt-auto-root" => Some("dm-0".into()),

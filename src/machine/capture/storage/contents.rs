@@ -15,59 +15,65 @@ pub(crate) fn read(probe: &mut SystemProbe, facts: &mut StorageFacts) {
             read_luks(probe, facts, &block);
             continue;
         }
-        let mut system = FileSystem::default();
+        let mut file_system = FileSystem::default();
         let mount = facts.mount_point(&block).map(str::to_owned);
-        read_system(probe, &block, &kind, mount.as_deref(), &mut system);
-        if system != FileSystem::default() {
-            facts.file_systems.insert(block.kname.clone(), system);
+        read_file_system(probe, &block, &kind, mount.as_deref(), &mut file_system);
+        if file_system != FileSystem::default() {
+            facts.file_systems.insert(block.kname.clone(), file_system);
         }
     }
 }
 
-fn read_system(
+fn read_file_system(
     probe: &mut SystemProbe,
     block: &LsblkDevice,
     kind: &str,
     mount: Option<&str>,
-    system: &mut FileSystem,
+    file_system: &mut FileSystem,
 ) {
     let (name, path) = (safe_name(&block.kname), block.path.as_str());
     match kind {
         "ext2" | "ext3" | "ext4" => {
             let dump = probe.run(&format!("dumpe2fs-{name}.txt"), "dumpe2fs", &["-h", path]);
-            dump.iter().for_each(|dump| ext::read(dump, system));
+            dump.iter().for_each(|dump| ext::read(dump, file_system));
         }
         "xfs" => {
-            let place = mount.unwrap_or(path);
-            let info = probe.run(&format!("xfs_info-{name}.txt"), "xfs_info", &[place]);
-            info.iter().for_each(|info| xfs::read(info, system));
+            let target = mount.unwrap_or(path);
+            let info = probe.run(&format!("xfs_info-{name}.txt"), "xfs_info", &[target]);
+            info.iter().for_each(|info| xfs::read(info, file_system));
         }
-        "btrfs" => read_btrfs(probe, &name, path, mount, system),
+        "btrfs" => read_btrfs(probe, &name, path, mount, file_system),
         "vfat" | "msdos" => {
             let sector = probe.read_prefix(path, 512);
-            sector.iter().for_each(|sector| fat::read(sector, system));
+            sector.iter().for_each(|sector| fat::read(sector, file_system));
         }
         _ => {}
     }
 }
 
-fn read_btrfs(probe: &mut SystemProbe, name: &str, path: &str, mount: Option<&str>, system: &mut FileSystem) {
+fn read_btrfs(
+    probe: &mut SystemProbe,
+    name: &str,
+    path: &str,
+    mount: Option<&str>,
+    file_system: &mut FileSystem,
+) {
     let dump =
         probe.run(&format!("btrfs-super-{name}.txt"), "btrfs", &["inspect-internal", "dump-super", path]);
-    dump.iter().for_each(|dump| btrfs::read_super(dump, system));
+    dump.iter().for_each(|dump| btrfs::read_superblock(dump, file_system));
     // Subvolumes can only be listed for a mounted file system.
     let Some(mount) = mount else { return };
-    let mut ask = |what: &str, arguments: &[&str]| {
+    let mut run_btrfs = |what: &str, arguments: &[&str]| {
         let arguments: Vec<&str> = arguments.iter().copied().chain([mount]).collect();
         probe.run(&format!("btrfs-{what}-{name}.txt"), "btrfs", &arguments).unwrap_or_default()
     };
     // Without `-a`, paths below the mounted subvolume are printed relative to it, not to the top level.
-    let list = ask("subvolumes", &["subvolume", "list", "-a"]);
-    let read_only = ask("read-only", &["subvolume", "list", "-r"]);
-    let default = ask("default", &["subvolume", "get-default"]);
-    let profiles = ask("df", &["filesystem", "df"]);
-    system.subvolumes = btrfs::parse_subvolumes(&list, &default, &read_only);
-    btrfs::read_profiles(&profiles, system);
+    let list = run_btrfs("subvolumes", &["subvolume", "list", "-a"]);
+    let read_only = run_btrfs("read-only", &["subvolume", "list", "-r"]);
+    let default = run_btrfs("default", &["subvolume", "get-default"]);
+    let profiles = run_btrfs("df", &["filesystem", "df"]);
+    file_system.subvolumes = btrfs::parse_subvolumes(&list, &default, &read_only);
+    btrfs::read_profiles(&profiles, file_system);
 }
 
 fn read_luks(probe: &mut SystemProbe, facts: &mut StorageFacts, block: &LsblkDevice) {

@@ -23,15 +23,15 @@ pub(crate) struct StorageFacts {
     /// The backing file and offset of each loop device.
     pub loops: BTreeMap<String, (String, u64)>,
     /// Disks whose first sector contains GRUB.
-    pub grub: BTreeSet<String>,
+    pub grub_disks: BTreeSet<String>,
     pub tables: BTreeMap<String, (PartitionTable, Vec<SfdiskPartition>)>,
     pub raids: BTreeMap<String, Raid>,
     pub luks: BTreeMap<String, Luks>,
     pub file_systems: BTreeMap<String, FileSystem>,
     /// Physical volumes, by node.
-    pub physical: Vec<(String, PhysicalVolume)>,
-    pub groups: Vec<VolumeGroup>,
-    pub volumes: Vec<LvsEntry>,
+    pub physical_volumes: Vec<(String, PhysicalVolume)>,
+    pub volume_groups: Vec<VolumeGroup>,
+    pub logical_volumes: Vec<LvsEntry>,
     pub mounts: Vec<CapturedMount>,
     pub fstab: Vec<FstabEntry>,
     pub crypttab: Vec<CrypttabEntry>,
@@ -43,11 +43,11 @@ pub(crate) struct StorageFacts {
 impl StorageFacts {
     /// A value from lsblk, falling back to blkid: `fstype`, `uuid`, `label`, `pttype`…
     pub(crate) fn column(&self, block: &LsblkDevice, name: &str) -> Option<String> {
-        let other = match name {
+        let blkid_name = match name {
             "fstype" => "TYPE".to_owned(),
             name => name.to_ascii_uppercase(),
         };
-        block.column(name).or_else(|| self.blkid.get(&block.path)?.get(&other).cloned())
+        block.column(name).or_else(|| self.blkid.get(&block.path)?.get(&blkid_name).cloned())
     }
 
     /// Replaces the cached content information for the `probed` devices.
@@ -72,12 +72,12 @@ impl StorageFacts {
     pub(crate) fn resolve_links(&mut self, read_link: impl Fn(&str) -> Option<String>) {
         let members = self.raids.values().flat_map(|raid| &raid.members).map(|one| &one.device);
         let nodes = members
-            .chain(self.physical.iter().map(|(node, _)| node))
+            .chain(self.physical_volumes.iter().map(|(node, _)| node))
             .chain(self.mounts.iter().map(|one| &one.source))
             .chain(self.fstab.iter().map(|one| &one.source))
             .chain(self.crypttab.iter().map(|one| &one.source));
-        let led = |node: &String| Some((node.clone(), read_link(node)?.rsplit('/').next()?.to_owned()));
-        self.links = nodes.filter(|node| node.starts_with("/dev/")).filter_map(led).collect();
+        let resolve = |node: &String| Some((node.clone(), read_link(node)?.rsplit('/').next()?.to_owned()));
+        self.links = nodes.filter(|node| node.starts_with("/dev/")).filter_map(resolve).collect();
     }
 
     /// Finds a device by any of its paths under `/dev`.
@@ -94,22 +94,22 @@ impl StorageFacts {
 
     /// The type of the file system that is mounted from a device.
     pub(crate) fn mounted_type(&self, block: &LsblkDevice) -> Option<String> {
-        let here =
+        let is_from_device =
             |mount: &&CapturedMount| self.block_of(&mount.source).is_some_and(|one| one.kname == block.kname);
-        self.mounts.iter().find(here).map(|mount| mount.fs_type.clone())
+        self.mounts.iter().find(is_from_device).map(|mount| mount.fs_type.clone())
     }
 
     /// The mount point of a device, preferring a mount of the whole file system.
     pub(crate) fn mount_point(&self, block: &LsblkDevice) -> Option<&str> {
         let uuid = self.column(block, "uuid");
         // A btrfs mount lists only one of its devices.
-        let here = |mount: &&CapturedMount| {
+        let is_from_device = |mount: &&CapturedMount| {
             let is_member =
                 |one| mount.fs_type == "btrfs" && uuid.is_some() && self.column(one, "uuid") == uuid;
             self.block_of(&mount.source).is_some_and(|one| one.kname == block.kname || is_member(one))
         };
-        let whole = self.mounts.iter().find(|mount| here(mount) && mount.fs_root == "/");
-        whole.or_else(|| self.mounts.iter().find(here)).map(|mount| mount.target.as_str())
+        let full_mount = self.mounts.iter().find(|mount| is_from_device(mount) && mount.fs_root == "/");
+        full_mount.or_else(|| self.mounts.iter().find(is_from_device)).map(|mount| mount.target.as_str())
     }
 }
 

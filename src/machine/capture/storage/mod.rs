@@ -22,20 +22,20 @@ pub(crate) fn collect(probe: &mut SystemProbe) -> StorageLayout {
 /// `probed` is blkid output that overrides cached values.
 pub(crate) fn collect_with_probed(probe: &mut SystemProbe, probed: &str) -> StorageLayout {
     let mut facts = StorageFacts::default();
-    if let Some(file) = probe.file("/etc/fstab") {
+    if let Some(file) = probe.capture_file("/etc/fstab") {
         facts.fstab = mounts::parse_fstab(&file);
     }
-    if let Some(file) = probe.file("/etc/crypttab") {
+    if let Some(file) = probe.capture_file("/etc/crypttab") {
         facts.crypttab = mounts::parse_crypttab(&file);
     }
     for file in ["/etc/mdadm/mdadm.conf", "/etc/mdadm.conf", "/etc/lvm/lvm.conf", "/etc/multipath.conf"] {
-        probe.file(file);
+        probe.capture_file(file);
     }
     if probe.is_live() {
         read_kernel(probe, &mut facts);
         facts.apply_probed(lsblk::parse_blkid(probed));
         devices::read(probe, &mut facts);
-        facts.resolve_links(|node| probe.link(node));
+        facts.resolve_links(|node| probe.read_link(node));
         contents::read(probe, &mut facts);
     }
     build::build(facts)
@@ -43,10 +43,10 @@ pub(crate) fn collect_with_probed(probe: &mut SystemProbe, probed: &str) -> Stor
 
 /// Devices and mounts without the details of their contents, which take many programs to read.
 pub(crate) fn collect_summary(probe: &mut SystemProbe) -> StorageLayout {
-    let fstab = probe.file("/etc/fstab").map(|file| mounts::parse_fstab(&file)).unwrap_or_default();
+    let fstab = probe.capture_file("/etc/fstab").map(|file| mounts::parse_fstab(&file)).unwrap_or_default();
     let mut facts = StorageFacts { fstab, ..StorageFacts::default() };
     read_kernel(probe, &mut facts);
-    facts.resolve_links(|node| probe.link(node));
+    facts.resolve_links(|node| probe.read_link(node));
     build::build(facts)
 }
 
@@ -65,12 +65,13 @@ fn read_kernel(probe: &mut SystemProbe, facts: &mut StorageFacts) {
         facts.blkid = lsblk::parse_blkid(&output);
     }
     let columns = "TARGET,SOURCE,FSTYPE,OPTIONS,FSROOT,PROPAGATION";
-    let found = probe.run("findmnt.json", "findmnt", &["-J", "-o", columns]);
-    facts.mounts = match found.as_deref().and_then(mounts::parse_findmnt) {
+    let findmnt_output = probe.run("findmnt.json", "findmnt", &["-J", "-o", columns]);
+    facts.mounts = match findmnt_output.as_deref().and_then(mounts::parse_findmnt) {
         Some(found) => found,
-        None => {
-            probe.file("/proc/self/mountinfo").map(|file| mounts::parse_mountinfo(&file)).unwrap_or_default()
-        }
+        None => probe
+            .capture_file("/proc/self/mountinfo")
+            .map(|file| mounts::parse_mountinfo(&file))
+            .unwrap_or_default(),
     };
     facts.swaps = probe.peek("/proc/swaps").map(|file| mounts::parse_swaps(&file)).unwrap_or_default();
     // Local only, since an unreachable server would block. df exits with 1 if any query fails.

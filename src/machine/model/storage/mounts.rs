@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use engine::sys::mounts::OWN_SOURCE;
+use engine::sys::mounts::LIFEBOAT_MOUNT_SOURCE;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub struct CapturedMount {
 }
 
 /// File systems that do not survive a reboot, or are built once from files stored elsewhere.
-const VOLATILE: [&str; 10] = [
+const VOLATILE_FS_TYPES: [&str; 10] = [
     "erofs",
     "fuse.gvfsd-fuse",
     "fuse.lxcfs",
@@ -35,7 +35,7 @@ const VOLATILE: [&str; 10] = [
     "udf",
 ];
 /// Type prefixes of network file systems.
-const REMOTE: [&str; 16] = [
+const REMOTE_FS_PREFIXES: [&str; 16] = [
     "9p",
     "afs",
     "ceph",
@@ -54,7 +54,7 @@ const REMOTE: [&str; 16] = [
     "virtiofs",
 ];
 /// File systems that show the files of other directories.
-const VIEWS: [&str; 7] =
+const VIEW_FS_TYPES: [&str; 7] =
     ["ecryptfs", "fuse.bindfs", "fuse.cryfs", "fuse.encfs", "fuse.gocryptfs", "fuse.mergerfs", "overlay"];
 
 /// Where the files of a mount are stored.
@@ -70,12 +70,16 @@ pub enum MountClass {
 impl CapturedMount {
     pub fn class(&self) -> MountClass {
         match self.fs_type.as_str() {
-            kind if self.target == "/" && !VOLATILE.contains(&kind) => MountClass::Local,
-            kind if VOLATILE.contains(&kind) || self.source == OWN_SOURCE => MountClass::Volatile,
-            kind if REMOTE.iter().any(|remote| kind.starts_with(remote)) || self.source.contains("://") => {
+            kind if self.target == "/" && !VOLATILE_FS_TYPES.contains(&kind) => MountClass::Local,
+            kind if VOLATILE_FS_TYPES.contains(&kind) || self.source == LIFEBOAT_MOUNT_SOURCE => {
+                MountClass::Volatile
+            }
+            kind if REMOTE_FS_PREFIXES.iter().any(|remote| kind.starts_with(remote))
+                || self.source.contains("://") =>
+            {
                 MountClass::Remote
             }
-            kind if VIEWS.contains(&kind) => MountClass::View,
+            kind if VIEW_FS_TYPES.contains(&kind) => MountClass::View,
             _ => MountClass::Local,
         }
     }
@@ -106,9 +110,9 @@ impl CapturedMount {
 
     /// False for the directories in which programs create transient mounts.
     pub(crate) fn is_recorded_at(target: &str) -> bool {
-        let passing =
+        let transient_dirs =
             ["/run/", "/var/lib/docker/", "/var/lib/containers/", "/snap/", "/proc/", "/sys/", "/dev/"];
-        target.starts_with('/') && !passing.iter().any(|below| target.starts_with(below))
+        target.starts_with('/') && !transient_dirs.iter().any(|below| target.starts_with(below))
     }
 }
 

@@ -9,14 +9,15 @@ use crate::model::storage::{StorageDevice, StorageLayout};
 
 /// Sorts devices topologically, parents first; `links` returns the names of a device and its parents. Those in a cycle,
 /// which no kernel reports, come last.
-pub(crate) fn parents_first<T>(mut left: Vec<T>, links: fn(&T) -> (&String, &Vec<String>)) -> Vec<T> {
-    let mut ordered = Vec::with_capacity(left.len());
+pub(crate) fn parents_first<T>(mut remaining: Vec<T>, links: fn(&T) -> (&String, &Vec<String>)) -> Vec<T> {
+    let mut ordered = Vec::with_capacity(remaining.len());
     loop {
-        let open: BTreeSet<String> = left.iter().map(|one| links(one).0.clone()).collect();
+        let unplaced: BTreeSet<String> = remaining.iter().map(|one| links(one).0.clone()).collect();
         let count = ordered.len();
-        ordered.extend(left.extract_if(.., |one| !links(one).1.iter().any(|name| open.contains(name))));
+        ordered
+            .extend(remaining.extract_if(.., |one| !links(one).1.iter().any(|name| unplaced.contains(name))));
         if ordered.len() == count {
-            ordered.append(&mut left);
+            ordered.append(&mut remaining);
             return ordered;
         }
     }
@@ -37,8 +38,8 @@ pub(crate) fn normalized(mut storage: StorageLayout) -> StorageLayout {
     storage
 }
 
-pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<StorageLayout, D::Error> {
-    StorageLayout::deserialize(from).map(normalized)
+pub(crate) fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<StorageLayout, D::Error> {
+    StorageLayout::deserialize(deserializer).map(normalized)
 }
 
 /// The volume that has the same UUID as the internal LVM device `key`.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::action::{CommandLine, RestoreStage, StdinSource};
 use crate::model::SensitiveString;
 use crate::model::accounts::{PasswordState, UnixUser};
-use crate::rebuild::converge::{ConvergeRequest, chain};
+use crate::rebuild::converge::{ConvergeRequest, action_appender};
 use crate::rebuild::request::RebuildPlan;
 use crate::script;
 
@@ -27,22 +27,22 @@ struct AccountChanges {
 
 pub(super) fn plan(request: &ConvergeRequest<'_>, rebuild: &mut RebuildPlan) {
     let mut changes = AccountChanges::default();
-    groups(request, &mut changes);
-    let missing = users(request, &mut changes);
-    members(request, &mut changes);
+    create_groups(request, &mut changes);
+    let missing_count = create_users(request, &mut changes);
+    add_members(request, &mut changes);
     rebuild.warnings.extend(changes.warnings);
     let without_password = missing_passwords(request);
-    let mut add = chain(rebuild, RestoreStage::Users);
+    let mut add = action_appender(rebuild, RestoreStage::Users);
     if !changes.commands.is_empty() {
-        let title = match missing {
+        let title = match missing_count {
             0 => "set up groups".to_owned(),
             count => format!("create {count} users and set up groups"),
         };
         add("accounts", &title, changes.commands.into());
     }
     if !without_password.is_empty() {
-        let set = request.script(PASSWORDS_SCRIPT, [without_password.join(" ")]);
-        let command = CommandLine { stdin: StdinSource::Entry("/etc/shadow".into()), ..set };
+        let set_passwords = request.script(PASSWORDS_SCRIPT, [without_password.join(" ")]);
+        let command = CommandLine { stdin: StdinSource::Entry("/etc/shadow".into()), ..set_passwords };
         add("passwords", "restore account passwords", vec![command].into());
     }
 }
@@ -52,34 +52,35 @@ pub(super) fn update_users(request: &ConvergeRequest<'_>, stage: RestoreStage, r
     let (old, new) = (&request.captured.accounts, &request.current.accounts);
     let mut commands = Vec::new();
     for user in &old.users {
-        let Some(here) = new.users.iter().find(|one| one.name == user.name) else { continue };
+        let Some(existing) = new.users.iter().find(|one| one.name == user.name) else { continue };
         let fields = [
-            ("-s", &user.shell, &here.shell),
-            ("-d", &user.home, &here.home),
-            ("-c", &user.gecos, &here.gecos),
+            ("-s", &user.shell, &existing.shell),
+            ("-d", &user.home, &existing.home),
+            ("-c", &user.gecos, &existing.gecos),
         ];
-        let differs = fields.into_iter().filter(|(_, old, here)| old != here);
-        let set: Vec<String> =
-            differs.flat_map(|(option, old, _)| [option.to_owned(), old.clone()]).collect();
-        if !set.is_empty() {
-            commands.push(request.script(USERMOD_SCRIPT, [user.name.clone()].into_iter().chain(set)));
+        let changed_fields = fields.into_iter().filter(|(_, old, here)| old != here);
+        let usermod_options: Vec<String> =
+            changed_fields.flat_map(|(option, old, _)| [option.to_owned(), old.clone()]).collect();
+        if !usermod_options.is_empty() {
+            commands
+                .push(request.script(USERMOD_SCRIPT, [user.name.clone()].into_iter().chain(usermod_options)));
         }
     }
     if !commands.is_empty() {
         let title = format!("set shell, home or name of {} users", commands.len());
-        chain(rebuild, stage)("settle", &title, commands.into());
+        action_appender(rebuild, stage)("settle", &title, commands.into());
     }
 }
 
-fn groups(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) {
+fn create_groups(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) {
     let (old, new) = (&request.captured.accounts, &request.current.accounts);
     let taken: BTreeMap<u32, &str> =
         new.groups.iter().map(|group| (group.gid, group.name.as_str())).collect();
     for group in &old.groups {
         let (name, gid) = (&group.name, group.gid.to_string());
-        if let Some(here) = new.groups.iter().find(|one| one.name == *name) {
-            if here.gid != group.gid {
-                changes.warnings.push(id_mismatch_warning("group", name, group.gid, here.gid));
+        if let Some(existing) = new.groups.iter().find(|one| one.name == *name) {
+            if existing.gid != group.gid {
+                changes.warnings.push(id_mismatch_warning("group", name, group.gid, existing.gid));
             }
             continue;
         }
@@ -100,18 +101,20 @@ fn groups(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) {
     }
 }
 
-fn id_mismatch_warning(what: &str, name: &str, old: u32, here: u32) -> String {
-    format!("the {what} {name} had ID {old}, but has {here} on this machine; restored files get the new ID")
+fn id_mismatch_warning(what: &str, name: &str, captured_id: u32, current_id: u32) -> String {
+    format!(
+        "the {what} {name} had ID {captured_id}, but has {current_id} on this machine; restored files get the new ID"
+    )
 }
 
 /// Creates missing users and returns how many there are.
-fn users(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) -> usize {
+fn create_users(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) -> usize {
     let (old, new) = (&request.captured.accounts, &request.current.accounts);
     let taken: BTreeMap<u32, &str> = new.users.iter().map(|user| (user.uid, user.name.as_str())).collect();
-    let mut missing = 0;
+    let mut missing_count = 0;
     for user in &old.users {
-        let Some(here) = new.users.iter().find(|one| one.name == user.name) else {
-            missing += 1;
+        let Some(existing) = new.users.iter().find(|one| one.name == user.name) else {
+            missing_count += 1;
             let taken = taken.get(&user.uid);
             if let Some(taken) = taken {
                 changes.warnings.push(format!(
@@ -120,13 +123,13 @@ fn users(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) -> usize {
                 ));
             }
             changes.commands.push(useradd_command(request, user, taken.is_none()));
-            changes.commands.extend(expiry(request, user));
+            changes.commands.extend(expiry_command(request, user));
             continue;
         };
-        if here.uid != user.uid {
-            changes.warnings.push(id_mismatch_warning("user", &user.name, user.uid, here.uid));
+        if existing.uid != user.uid {
+            changes.warnings.push(id_mismatch_warning("user", &user.name, user.uid, existing.uid));
         }
-        if let Some(day) = user.ageing.expires_day.filter(|day| here.ageing.expires_day != Some(*day)) {
+        if let Some(day) = user.ageing.expires_day.filter(|day| existing.ageing.expires_day != Some(*day)) {
             changes.warnings.push(format!(
                 "the expiry date of the existing user {0} is not restored, because that could lock you out; \
                  to restore it, run `chage -E {day} {0}`",
@@ -134,22 +137,22 @@ fn users(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) -> usize {
             ));
         }
     }
-    missing
+    missing_count
 }
 
 /// Sets the expiry date and inactivity period separately, because `useradd -r` ignores both.
-fn expiry(request: &ConvergeRequest<'_>, user: &UnixUser) -> Option<CommandLine> {
+fn expiry_command(request: &ConvergeRequest<'_>, user: &UnixUser) -> Option<CommandLine> {
     let days = [user.ageing.expires_day, user.ageing.inactive_days];
     let [expires, inactive] = days.map(|days| days.unwrap_or(-1).to_string());
     (days != [None, None]).then(|| request.in_root(["chage", "-E", &expires, "-I", &inactive, &user.name]))
 }
 
-fn useradd_command(request: &ConvergeRequest<'_>, user: &UnixUser, keeps_number: bool) -> CommandLine {
+fn useradd_command(request: &ConvergeRequest<'_>, user: &UnixUser, keeps_uid: bool) -> CommandLine {
     let group = request.captured.accounts.groups.iter().find(|group| group.gid == user.gid);
     let group = group.map_or_else(|| user.gid.to_string(), |group| group.name.clone());
     let script = "id -u \"$0\" >/dev/null 2>&1 || exec useradd \"$@\" \"$0\"";
     let mut words = vec![user.name.clone()];
-    if keeps_number {
+    if keeps_uid {
         words.extend(["-u".to_owned(), user.uid.to_string()]);
     }
     words.extend(lock_marker_option(user.password_hash.as_ref()).into_iter().flatten().map(str::to_owned));
@@ -167,33 +170,33 @@ fn useradd_command(request: &ConvergeRequest<'_>, user: &UnixUser, keeps_number:
         words.extend(["-K".to_owned(), format!("{key}={days}")]);
     }
     // `-M`: the home directory is restored with the files.
-    let fixed = ["-M", "-N", "-g", &group, "-d", &user.home, "-s", &user.shell, "-c", &user.gecos];
-    words.extend(fixed.map(str::to_owned));
+    let common_options = ["-M", "-N", "-g", &group, "-d", &user.home, "-s", &user.shell, "-c", &user.gecos];
+    words.extend(common_options.map(str::to_owned));
     request.script(script, words)
 }
 
 /// The `-p` option for a lock marker such as `*`, which is not a secret. Omitted for the default, `!`.
 fn lock_marker_option(hash: Option<&SensitiveString>) -> Option<[&str; 2]> {
     let hash = hash?.expose()?;
-    let is_closed = !hash.is_empty() && hash != "!" && hash.chars().all(|c| "*!".contains(c));
-    is_closed.then_some(["-p", hash])
+    let is_lock_marker = !hash.is_empty() && hash != "!" && hash.chars().all(|c| "*!".contains(c));
+    is_lock_marker.then_some(["-p", hash])
 }
 
 /// Adds missing members to groups. Extra members are kept, as they may include the administrator.
-fn members(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) {
+fn add_members(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) {
     for group in &request.captured.accounts.groups {
-        let here = request.current.accounts.groups.iter().find(|one| one.name == group.name);
-        let here = here.map_or(&[][..], |one| &one.members);
+        let existing = request.current.accounts.groups.iter().find(|one| one.name == group.name);
+        let current_members = existing.map_or(&[][..], |one| &one.members);
         let extra: Vec<&str> =
-            here.iter().filter(|one| !group.members.contains(one)).map(String::as_str).collect();
+            current_members.iter().filter(|one| !group.members.contains(one)).map(String::as_str).collect();
         if !extra.is_empty() {
             let (name, extra) = (&group.name, extra.join(" "));
             changes.warnings.push(format!(
                 "the group {name} keeps members that it did not have in the snapshot: {extra}"
             ));
-            let lacking = group.members.iter().filter(|one| !here.contains(one));
-            changes.commands.extend(lacking.map(|one| request.in_root(["gpasswd", "-a", one, name])));
-        } else if here != group.members {
+            let missing = group.members.iter().filter(|one| !current_members.contains(one));
+            changes.commands.extend(missing.map(|one| request.in_root(["gpasswd", "-a", one, name])));
+        } else if current_members != group.members {
             changes.commands.push(request.in_root(["gpasswd", "-M", &group.members.join(","), &group.name]));
         }
     }
@@ -202,12 +205,13 @@ fn members(request: &ConvergeRequest<'_>, changes: &mut AccountChanges) {
 /// Accounts that had a password but have none here. Existing passwords are kept, because they may be the
 /// administrator's only way in.
 fn missing_passwords<'a>(request: &ConvergeRequest<'a>) -> Vec<&'a str> {
-    let here = &request.current.accounts.users;
-    let is_open = |name: &str| here.iter().any(|one| one.name == name && one.password == PasswordState::Set);
+    let current_users = &request.current.accounts.users;
+    let has_password =
+        |name: &str| current_users.iter().any(|one| one.name == name && one.password == PasswordState::Set);
     // If the capture could not read a hash, it is looked up in the snapshot's `/etc/shadow`.
-    let had = request.captured.accounts.users.iter().filter(|user| {
-        let is_new = !here.iter().any(|one| one.name == user.name);
+    let users_with_password = request.captured.accounts.users.iter().filter(|user| {
+        let is_new = !current_users.iter().any(|one| one.name == user.name);
         user.password == PasswordState::Set || (user.password == PasswordState::Unknown && is_new)
     });
-    had.map(|user| user.name.as_str()).filter(|name| !is_open(name)).collect()
+    users_with_password.map(|user| user.name.as_str()).filter(|name| !has_password(name)).collect()
 }

@@ -19,7 +19,7 @@ use crate::rebuild::request::RebuildPlan;
 use crate::script;
 
 /// Runs systemctl `$0` for each unit, and lists those for which it failed.
-const UNITS: &str = script!("units.sh").trim_ascii();
+const UNITS_SCRIPT: &str = script!("units.sh").trim_ascii();
 
 /// The captured state, and the system to adapt.
 pub struct ConvergeRequest<'a> {
@@ -27,9 +27,9 @@ pub struct ConvergeRequest<'a> {
     pub current: &'a SystemState,
     pub root: &'a str,
     /// Install packages too, not only accounts.
-    pub has_packages: bool,
+    pub installs_packages: bool,
     /// Whether the snapshot has `/etc`. Otherwise the repositories come from the copies saved with the captured state.
-    pub has_files: bool,
+    pub has_etc: bool,
 }
 
 pub fn plan(request: &ConvergeRequest<'_>) -> Result<RebuildPlan, RebuildError> {
@@ -37,9 +37,9 @@ pub fn plan(request: &ConvergeRequest<'_>) -> Result<RebuildPlan, RebuildError> 
     request.check_names()?;
     accounts::plan(request, &mut rebuild);
     packages::plan(request, &mut rebuild);
-    let settled = if request.has_packages { RestoreStage::Packages } else { RestoreStage::Users };
-    accounts::update_users(request, settled, &mut rebuild);
-    request.units(&mut rebuild);
+    let update_stage = if request.installs_packages { RestoreStage::Packages } else { RestoreStage::Users };
+    accounts::update_users(request, update_stage, &mut rebuild);
+    request.plan_units(&mut rebuild);
     Ok(rebuild)
 }
 
@@ -50,47 +50,47 @@ impl ConvergeRequest<'_> {
     }
 
     fn script(&self, script: &str, arguments: impl IntoIterator<Item = String>) -> CommandLine {
-        let fixed = ["sh", "-c", script].map(str::to_owned);
-        self.in_root(fixed.into_iter().chain(arguments))
+        let prefix = ["sh", "-c", script].map(str::to_owned);
+        self.in_root(prefix.into_iter().chain(arguments))
     }
 
     /// Validates names used in command lines. A genuine capture has no name that looks like an option.
     fn check_names(&self) -> Result<(), RebuildError> {
-        let hostile = |what, name: &str| Err(RebuildError::InvalidName { what, name: name.to_owned() });
+        let invalid_name = |what, name: &str| Err(RebuildError::InvalidName { what, name: name.to_owned() });
         let is_plain = |name: &str| {
-            let known = |c: char| c.is_ascii_alphanumeric() || "+_.-:~@\\$".contains(c);
-            !name.is_empty() && !name.starts_with(['-', '.']) && name.chars().all(known)
+            let is_allowed = |c: char| c.is_ascii_alphanumeric() || "+_.-:~@\\$".contains(c);
+            !name.is_empty() && !name.starts_with(['-', '.']) && name.chars().all(is_allowed)
         };
         for package in &self.captured.packages.installed {
             if !is_plain(&package.name) || !is_plain(&package.version) {
-                return hostile("package", &package.name);
+                return invalid_name("package", &package.name);
             }
         }
         let accounts = &self.captured.accounts;
         let names = accounts.users.iter().map(|user| &user.name);
         let members = accounts.groups.iter().flat_map(|group| group.members.iter().chain([&group.name]));
         if let Some(name) = names.chain(members).find(|name| !is_plain(name)) {
-            return hostile("account", name);
+            return invalid_name("account", name);
         }
         match self.captured.services.units.iter().find(|unit| !is_plain(&unit.name)) {
-            Some(unit) => hostile("unit", &unit.name),
+            Some(unit) => invalid_name("unit", &unit.name),
             None => Ok(()),
         }
     }
 
-    fn units(&self, rebuild: &mut RebuildPlan) {
-        let here: BTreeMap<&str, &str> = self
+    fn plan_units(&self, rebuild: &mut RebuildPlan) {
+        let current_states: BTreeMap<&str, &str> = self
             .current
             .services
             .units
             .iter()
             .map(|unit| (unit.name.as_str(), unit.state.as_str()))
             .collect();
-        let with = |wanted: &str, differs: fn(Option<&str>) -> bool| -> Vec<String> {
+        let units_with_state = |wanted: &str, differs: fn(Option<&str>) -> bool| -> Vec<String> {
             let units = self.captured.services.units.iter().filter(|unit| unit.state == wanted);
             // If their unit files are not restored, lifeboat's own timers are left for `setup` to install.
-            let units = units.filter(|unit| self.has_files || !unit.name.starts_with("lifeboat-"));
-            let units = units.filter(|unit| differs(here.get(unit.name.as_str()).copied()));
+            let units = units.filter(|unit| self.has_etc || !unit.name.starts_with("lifeboat-"));
+            let units = units.filter(|unit| differs(current_states.get(unit.name.as_str()).copied()));
             units.map(|unit| unit.name.clone()).collect()
         };
         let unmask: Vec<String> = self
@@ -98,23 +98,25 @@ impl ConvergeRequest<'_> {
             .services
             .units
             .iter()
-            .filter(|unit| unit.state != "masked" && here.get(unit.name.as_str()) == Some(&"masked"))
+            .filter(|unit| {
+                unit.state != "masked" && current_states.get(unit.name.as_str()) == Some(&"masked")
+            })
             .map(|unit| unit.name.clone())
             .collect();
         let changes = [
             ("unmask", unmask),
-            ("enable", with("enabled", |state| state != Some("enabled"))),
-            ("disable", with("disabled", |state| state != Some("disabled"))),
-            ("mask", with("masked", |state| state != Some("masked"))),
+            ("enable", units_with_state("enabled", |state| state != Some("enabled"))),
+            ("disable", units_with_state("disabled", |state| state != Some("disabled"))),
+            ("mask", units_with_state("masked", |state| state != Some("masked"))),
         ];
-        let mut add = chain(rebuild, RestoreStage::Services);
+        let mut add = action_appender(rebuild, RestoreStage::Services);
         for (verb, units) in changes {
             if !units.is_empty() {
                 let title = format!("{verb} {} units", units.len());
                 add(
                     verb,
                     &title,
-                    vec![self.script(UNITS, [verb.to_owned()].into_iter().chain(units))].into(),
+                    vec![self.script(UNITS_SCRIPT, [verb.to_owned()].into_iter().chain(units))].into(),
                 );
             }
         }
@@ -122,14 +124,17 @@ impl ConvergeRequest<'_> {
 }
 
 /// Returns a closure that appends repeatable actions to `stage`, each depending on its predecessor.
-fn chain(rebuild: &mut RebuildPlan, stage: RestoreStage) -> impl FnMut(&str, &str, ActionOperation) + '_ {
+fn action_appender(
+    rebuild: &mut RebuildPlan,
+    stage: RestoreStage,
+) -> impl FnMut(&str, &str, ActionOperation) + '_ {
     let last = rebuild.actions.iter().rfind(|action| action.stage == stage);
-    let mut before: Option<String> = last.map(|action| action.id.clone());
+    let mut previous_id: Option<String> = last.map(|action| action.id.clone());
     move |id, title, operation| {
-        let needs = before.take().into_iter().collect();
+        let needs = previous_id.take().into_iter().collect();
         let action =
             PlanAction { needs, ..PlanAction::new(format!("converge:{id}"), title, stage, operation) };
-        before = Some(action.id.clone());
+        previous_id = Some(action.id.clone());
         rebuild.actions.push(action);
     }
 }
@@ -195,8 +200,8 @@ mod tests {
             captured: &old,
             current: &here,
             root: "/",
-            has_packages: true,
-            has_files: true,
+            installs_packages: true,
+            has_etc: true,
         })
         .unwrap();
         let install = rebuild.actions.iter().find(|action| action.id == "converge:install").unwrap();
@@ -242,8 +247,8 @@ mod tests {
             captured: &old,
             current: &here,
             root: "/",
-            has_packages: true,
-            has_files: true,
+            installs_packages: true,
+            has_etc: true,
         })
         .unwrap();
         let lines = shown(&rebuild.actions);
@@ -268,8 +273,8 @@ mod tests {
             captured: &old,
             current: &here,
             root: "/",
-            has_packages: true,
-            has_files: true,
+            installs_packages: true,
+            has_etc: true,
         })
         .unwrap();
         let install = rebuild.actions.iter().find(|action| action.id == "converge:install").unwrap();
@@ -289,8 +294,8 @@ mod tests {
                 captured: &old,
                 current: &here,
                 root: "/",
-                has_packages,
-                has_files: true,
+                installs_packages: has_packages,
+                has_etc: true,
             })
             .unwrap();
             let told = |action: &PlanAction| (action.id.clone(), action.stage, action.needs.clone());
@@ -329,8 +334,8 @@ mod tests {
                 captured: &old,
                 current: &here,
                 root: "/",
-                has_packages: true,
-                has_files: true,
+                installs_packages: true,
+                has_etc: true,
             };
             let rebuild = plan(&request).unwrap();
             (shown(&rebuild.actions), rebuild.warnings)
@@ -358,8 +363,8 @@ mod tests {
                 captured: &old,
                 current: &here,
                 root: "/",
-                has_packages: true,
-                has_files: true,
+                installs_packages: true,
+                has_etc: true,
             };
             let lines = shown(&plan(&request).unwrap().actions);
             lines
@@ -380,8 +385,8 @@ mod tests {
             captured: &same,
             current: &same,
             root: "/",
-            has_packages: true,
-            has_files: true,
+            installs_packages: true,
+            has_etc: true,
         })
         .unwrap();
         assert_eq!(shown(&rebuild.actions), Vec::<String>::new());
@@ -395,8 +400,8 @@ mod tests {
             captured: &old,
             current: &SystemState::default(),
             root: "/",
-            has_packages: true,
-            has_files: true,
+            installs_packages: true,
+            has_etc: true,
         })
         .unwrap_err();
         assert!(matches!(error, RebuildError::InvalidName { what: "package", .. }));
@@ -411,8 +416,8 @@ mod tests {
             captured: &old,
             current: &here,
             root: "/",
-            has_packages: true,
-            has_files: true,
+            installs_packages: true,
+            has_etc: true,
         })
         .unwrap();
         let mut lines = shown(&rebuild.actions);

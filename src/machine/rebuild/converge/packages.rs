@@ -8,7 +8,7 @@ use engine::text::escape::glob;
 use crate::action::{ActionOperation, CommandLine, RestoreStage, StdinSource};
 use crate::model::packages::{Package, PackageManager, PackageStatus};
 use crate::model::{DIRECTORY, RawFile};
-use crate::rebuild::converge::{ConvergeRequest, chain};
+use crate::rebuild::converge::{ConvergeRequest, action_appender};
 use crate::rebuild::request::RebuildPlan;
 use crate::script;
 
@@ -25,7 +25,7 @@ const APT_INSTALL: &str = script!("packages/apt_install.sh");
 const DNF_INSTALL: &str = script!("packages/dnf_install.sh");
 
 /// Writes its input to the file `$0`, with the mode `$1`.
-const WRITE: &str = r#"umask 022 && mkdir -p -- "${0%/*}" && cat > "$0" && chmod "$1" "$0""#;
+const WRITE_FILE_SCRIPT: &str = r#"umask 022 && mkdir -p -- "${0%/*}" && cat > "$0" && chmod "$1" "$0""#;
 
 /// An `apt-mark` state, with a predicate for the packages that have it.
 type AptMark = (&'static str, fn(&Package) -> bool);
@@ -45,20 +45,21 @@ pub(super) fn plan(request: &ConvergeRequest<'_>, rebuild: &mut RebuildPlan) {
         ));
         return;
     }
-    let whole = |package: &&Package| package.status == PackageStatus::Installed;
-    let here: BTreeMap<PackageKey<'_>, &Package> =
-        new.installed.iter().filter(whole).map(|one| (key(one), one)).collect();
-    let wanted: Vec<&Package> = old.installed.iter().filter(whole).collect();
-    let mut add = chain(rebuild, RestoreStage::Packages);
+    let is_installed = |package: &&Package| package.status == PackageStatus::Installed;
+    let installed: BTreeMap<PackageKey<'_>, &Package> =
+        new.installed.iter().filter(is_installed).map(|one| (key(one), one)).collect();
+    let wanted: Vec<&Package> = old.installed.iter().filter(is_installed).collect();
+    let mut add = action_appender(rebuild, RestoreStage::Packages);
     let sources = sources(request);
-    if !request.has_files {
-        let kept =
+    if !request.has_etc {
+        let raw_files =
             request.captured.files.iter().filter(|kept| sources.contains(&&kept.source) && !kept.is_cut);
-        let write = |kept: &RawFile| {
-            let script = request.script(WRITE, [kept.source.clone(), format!("{:o}", kept.mode & 0o666)]);
-            CommandLine { stdin: StdinSource::Entry(format!("{DIRECTORY}/{}", kept.path)), ..script }
+        let write = |raw_file: &RawFile| {
+            let script = request
+                .script(WRITE_FILE_SCRIPT, [raw_file.source.clone(), format!("{:o}", raw_file.mode & 0o666)]);
+            CommandLine { stdin: StdinSource::Entry(format!("{DIRECTORY}/{}", raw_file.path)), ..script }
         };
-        let commands: Vec<CommandLine> = kept.map(write).collect();
+        let commands: Vec<CommandLine> = raw_files.map(write).collect();
         if !commands.is_empty() {
             add("repositories", "restore repositories and their keys", commands.into());
         }
@@ -67,7 +68,7 @@ pub(super) fn plan(request: &ConvergeRequest<'_>, rebuild: &mut RebuildPlan) {
         let files = ActionOperation::RestoreFiles { target: request.root.to_owned(), include };
         add("repositories", "restore repositories and their keys", files);
     }
-    if let Some((title, commands)) = install(request, &here, &wanted) {
+    if let Some((title, commands)) = install_commands(request, &installed, &wanted) {
         add("install", &title, commands.into());
     }
     let marks: [AptMark; 3] = [
@@ -75,16 +76,17 @@ pub(super) fn plan(request: &ConvergeRequest<'_>, rebuild: &mut RebuildPlan) {
         ("auto", |one| one.is_manual == Some(false)),
         ("hold", |one| one.is_held),
     ];
-    for (mark, what) in marks.into_iter().filter(|_| old.manager == PackageManager::Dpkg) {
-        let names = marked(request, &here, &wanted, what);
+    for (mark, has_mark) in marks.into_iter().filter(|_| old.manager == PackageManager::Dpkg) {
+        let names = packages_to_mark(request, &installed, &wanted, has_mark);
         if !names.is_empty() {
             let command = request.in_root(["apt-mark".to_owned(), mark.to_owned()].into_iter().chain(names));
             add(&format!("mark-{mark}"), &format!("mark packages as {mark}"), vec![command].into());
         }
     }
     drop(add);
-    let known: BTreeSet<PackageKey<'_>> = wanted.iter().map(|one| key(one)).collect();
-    let extra: Vec<&str> = here.keys().filter(|key| !known.contains(*key)).map(|(name, _)| *name).collect();
+    let wanted_keys: BTreeSet<PackageKey<'_>> = wanted.iter().map(|one| key(one)).collect();
+    let extra: Vec<&str> =
+        installed.keys().filter(|key| !wanted_keys.contains(*key)).map(|(name, _)| *name).collect();
     if !extra.is_empty() {
         rebuild
             .warnings
@@ -92,7 +94,7 @@ pub(super) fn plan(request: &ConvergeRequest<'_>, rebuild: &mut RebuildPlan) {
     }
     let changed: Vec<String> = wanted
         .iter()
-        .filter_map(|one| Some((one, here.get(&key(one)).filter(|here| here.version != one.version)?)))
+        .filter_map(|one| Some((one, installed.get(&key(one)).filter(|here| here.version != one.version)?)))
         .map(|(one, here)| format!("{} {} (captured: {})", one.name, here.version, one.version))
         .collect();
     if !changed.is_empty() {
@@ -117,11 +119,11 @@ fn summarize(packages: &[impl Borrow<str>]) -> String {
 /// The package name to pass to apt or dnf. For dpkg it includes the architecture, because a bare name matches
 /// every architecture. The suffix is omitted for `all` packages, and for native packages if this machine's
 /// architecture differs.
-fn name(request: &ConvergeRequest<'_>, package: &Package) -> String {
+fn install_name(request: &ConvergeRequest<'_>, package: &Package) -> String {
     let (old, new) = (&request.captured.packages, &request.current.packages);
-    let known = &package.architecture;
-    let is_native = old.architecture == new.architecture && !["", "all"].contains(&known.as_str());
-    let is_qualified = is_native || old.foreign_architectures.contains(known);
+    let architecture = &package.architecture;
+    let is_native = old.architecture == new.architecture && !["", "all"].contains(&architecture.as_str());
+    let is_qualified = is_native || old.foreign_architectures.contains(architecture);
     if old.manager == PackageManager::Dpkg && is_qualified {
         format!("{}:{}", package.name, package.architecture)
     } else {
@@ -130,21 +132,21 @@ fn name(request: &ConvergeRequest<'_>, package: &Package) -> String {
 }
 
 /// The title and commands for installing missing packages and, with apt, correcting versions.
-fn install(
+fn install_commands(
     request: &ConvergeRequest<'_>,
-    here: &BTreeMap<PackageKey<'_>, &Package>,
+    installed: &BTreeMap<PackageKey<'_>, &Package>,
     wanted: &[&Package],
 ) -> Option<(String, Vec<CommandLine>)> {
     let is_apt = request.captured.packages.manager == PackageManager::Dpkg;
     let (mut list, mut missing, mut changed) = (String::new(), 0, 0);
     for package in wanted {
-        match here.get(&key(package)) {
+        match installed.get(&key(package)) {
             None => missing += 1,
             Some(here) if is_apt && here.version != package.version => changed += 1,
             Some(_) => continue,
         }
         let held = if is_apt && package.is_held { " held" } else { "" };
-        list.push_str(&format!("{} {}{held}\n", name(request, package), package.version));
+        list.push_str(&format!("{} {}{held}\n", install_name(request, package), package.version));
     }
     if list.is_empty() {
         return None;
@@ -165,21 +167,25 @@ fn install(
 /// Commands that add missing foreign architectures and update apt's package lists.
 fn update_list_commands(request: &ConvergeRequest<'_>) -> Vec<CommandLine> {
     let (old, new) = (&request.captured.packages, &request.current.packages);
-    let lacking = old.foreign_architectures.iter().filter(|one| !new.foreign_architectures.contains(one));
-    let added = lacking.map(|architecture| request.in_root(["dpkg", "--add-architecture", architecture]));
+    let missing = old.foreign_architectures.iter().filter(|one| !new.foreign_architectures.contains(one));
+    let added = missing.map(|architecture| request.in_root(["dpkg", "--add-architecture", architecture]));
     let update = (old.manager == PackageManager::Dpkg).then(|| request.in_root(["apt-get", "update", "-q"]));
     added.chain(update).collect()
 }
 
 /// The packages that have the mark in the capture, but not here.
-fn marked(
+fn packages_to_mark(
     request: &ConvergeRequest<'_>,
-    here: &BTreeMap<PackageKey<'_>, &Package>,
+    installed: &BTreeMap<PackageKey<'_>, &Package>,
     wanted: &[&Package],
-    what: fn(&Package) -> bool,
+    has_mark: fn(&Package) -> bool,
 ) -> Vec<String> {
-    let has_it = |one: &Package| here.get(&key(one)).is_some_and(|here| what(here));
-    wanted.iter().filter(|one| what(one) && !has_it(one)).map(|one| name(request, one)).collect()
+    let is_already_marked = |one: &Package| installed.get(&key(one)).is_some_and(|here| has_mark(here));
+    wanted
+        .iter()
+        .filter(|one| has_mark(one) && !is_already_marked(one))
+        .map(|one| install_name(request, one))
+        .collect()
 }
 
 /// The repository configuration files and their signing keys.

@@ -24,7 +24,7 @@ pub(crate) struct AreaChanges {
     /// True if a symlink has replaced the directory, so that backups no longer reach its files.
     pub is_link: bool,
     /// Zero until `Comparison::count_before`.
-    pub before: FileTally,
+    pub previous: FileTally,
     pub encrypted: FileTally,
     /// Emptied, zeroed or made unreadable in another way.
     pub overwritten: FileTally,
@@ -35,8 +35,8 @@ pub(crate) struct AreaChanges {
 }
 
 impl AreaChanges {
-    pub(crate) fn include(&mut self, inner: &Self) {
-        self.before = self.before.plus(inner.before);
+    pub(crate) fn add_nested(&mut self, inner: &Self) {
+        self.previous = self.previous.plus(inner.previous);
         self.encrypted = self.encrypted.plus(inner.encrypted);
         self.overwritten = self.overwritten.plus(inner.overwritten);
         self.deleted = self.deleted.plus(inner.deleted);

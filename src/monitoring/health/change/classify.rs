@@ -20,15 +20,15 @@ pub(crate) enum FileChange {
 }
 
 impl FileChange {
-    /// Classifies the replacement of `was` by `is`, which has the same name, possibly with a suffix; `None` for an
+    /// Classifies the replacement of `was` by `new`, which has the same name, possibly with a suffix; `None` for an
     /// ordinary edit. The flag says that size and modification time are unchanged.
     pub(crate) fn of_replaced(
         was: &EntryRecord<'_>,
-        is: &EntryRecord<'_>,
+        new: &EntryRecord<'_>,
         is_disguised: bool,
     ) -> Option<Self> {
-        let (is_renamed, bytes) = (is.name != was.name, was.key.size());
-        let is_overwritten = match (was.key.content_class, is.key.content_class) {
+        let (is_renamed, bytes) = (new.name != was.name, was.key.size());
+        let is_overwritten = match (was.key.content_class, new.key.content_class) {
             (_, ContentClass::HighEntropy) if !is_normally_encrypted(was) || is_disguised || is_renamed => {
                 return Some(FileChange::Encrypted);
             }
@@ -38,11 +38,11 @@ impl FileChange {
             // If ransomware leaves the header of an image intact, only its new suffix and its size show the attack.
             _ if is_renamed => {
                 is_document(was.name)
-                    && !is_document(is.name)
-                    && !is_archive(is.name)
-                    && is.key.size().checked_sub(bytes).is_some_and(|more| more <= TRAILER_MAX_BYTES)
+                    && !is_document(new.name)
+                    && !is_archive(new.name)
+                    && new.key.size().checked_sub(bytes).is_some_and(|more| more <= TRAILER_MAX_BYTES)
             }
-            (old, _) => old == ContentClass::Readable && is.key.size() < bytes / SHRINK_FACTOR,
+            (old, _) => old == ContentClass::Readable && new.key.size() < bytes / SHRINK_FACTOR,
         };
         is_overwritten.then_some(FileChange::Overwritten)
     }

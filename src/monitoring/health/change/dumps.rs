@@ -32,32 +32,36 @@ pub(crate) fn sizes(attachments: &[Attachment]) -> BTreeMap<String, u64> {
 }
 
 /// Describes a loss between the [`sizes`] of two backups.
-pub(crate) fn shrunk(before: &BTreeMap<String, u64>, now: &BTreeMap<String, u64>) -> Option<String> {
-    now.iter().find_map(|(name, bytes)| {
+pub(crate) fn describe_shrunk_dump(
+    previous: &BTreeMap<String, u64>,
+    current: &BTreeMap<String, u64>,
+) -> Option<String> {
+    current.iter().find_map(|(name, bytes)| {
         Some(format!(
             "the dump of {name} {}",
-            describe_shrinkage(*before.get(name)?, *bytes, DUMP_THRESHOLDS)?
+            describe_shrinkage(*previous.get(name)?, *bytes, DUMP_THRESHOLDS)?
         ))
     })
 }
 
 /// Describes a loss among the files of `folder`. A dated dump is compared with the smallest of its series.
-pub(crate) fn shrunk_in<'a>(
+pub(crate) fn describe_shrunk_file<'a>(
     folder: &[u8],
-    olds: impl Iterator<Item = EntryRecord<'a>>,
-    news: impl Iterator<Item = EntryRecord<'a>>,
+    old_entries: impl Iterator<Item = EntryRecord<'a>>,
+    new_entries: impl Iterator<Item = EntryRecord<'a>>,
 ) -> Option<String> {
-    let is_watched =
-        |one: &EntryRecord<'_>| one.key.is(FileKind::File) && (is_dump(one.name) || is_database(one.name));
+    let is_watched = |one: &EntryRecord<'_>| {
+        one.key.is_kind(FileKind::File) && (is_dump(one.name) || is_database(one.name))
+    };
     let mut smallest: HashMap<Vec<u8>, u64> = HashMap::new();
-    for was in olds.filter(is_watched) {
-        let bytes = smallest.entry(series_name(was.name)).or_insert(u64::MAX);
-        *bytes = was.key.size().min(*bytes);
+    for old_entry in old_entries.filter(is_watched) {
+        let bytes = smallest.entry(series_name(old_entry.name)).or_insert(u64::MAX);
+        *bytes = old_entry.key.size().min(*bytes);
     }
-    news.filter(is_watched).find_map(|is| {
+    new_entries.filter(is_watched).find_map(|is| {
         let limits = if is_dump(is.name) { DUMP_THRESHOLDS } else { DATABASE_THRESHOLDS };
-        let fall = describe_shrinkage(*smallest.get(&series_name(is.name))?, is.key.size(), limits)?;
-        Some(format!("{} {fall}", show_path(&join(folder, is.name))))
+        let shrinkage = describe_shrinkage(*smallest.get(&series_name(is.name))?, is.key.size(), limits)?;
+        Some(format!("{} {shrinkage}", show_path(&join(folder, is.name))))
     })
 }
 
@@ -66,7 +70,7 @@ fn series_name(name: &[u8]) -> Vec<u8> {
     if is_dump(name) && digits.len() >= DATE_MIN_DIGITS { rest } else { name.to_vec() }
 }
 
-fn describe_shrinkage(was: u64, bytes: u64, (min_bytes, factor): (u64, u64)) -> Option<String> {
-    (was >= min_bytes && bytes < was / factor)
-        .then(|| format!("shrank from {} to {}", format::size(was), format::size(bytes)))
+fn describe_shrinkage(old_bytes: u64, bytes: u64, (min_bytes, factor): (u64, u64)) -> Option<String> {
+    (old_bytes >= min_bytes && bytes < old_bytes / factor)
+        .then(|| format!("shrank from {} to {}", format::size(old_bytes), format::size(bytes)))
 }

@@ -62,51 +62,59 @@ pub struct LossHistory {
 }
 
 impl LossHistory {
-    pub fn load(state: &Path, job: &str) -> Self {
-        let mut history: Self = read_json(&path(state, job), FILE_MAX_BYTES).unwrap_or_default();
-        history.open.take_if(|open| AcknowledgedProblems::load(state).has(&open.text));
+    pub fn load(state_dir: &Path, job: &str) -> Self {
+        let mut history: Self = read_json(&path(state_dir, job), FILE_MAX_BYTES).unwrap_or_default();
+        history.open.take_if(|open| AcknowledgedProblems::load(state_dir).contains(&open.text));
         history
     }
 
-    pub fn save(&self, state: &Path, job: &str) -> SysResult<()> {
-        write_json(&path(state, job), self)
+    pub fn save(&self, state_dir: &Path, job: &str) -> SysResult<()> {
+        write_json(&path(state_dir, job), self)
     }
 
-    /// Compares `snapshot` with the backup before it, and marks it. `before` has the job's earlier runs.
+    /// Compares `snapshot` with the backup before it, and marks it. `task_history` has the job's earlier runs.
     pub fn evaluate(
         &mut self,
         snapshot: &mut Snapshot,
         caches: Option<FilesCachePair<'_>>,
-        before: Option<&TaskHistory>,
+        task_history: Option<&TaskHistory>,
     ) {
         let (time, dumps) = (snapshot.time, dumps::sizes(&snapshot.attachments));
-        let (of_dumps, dump_bytes) = (
-            dumps::shrunk(&self.dumps, &dumps).map(|text| (Suspicion::Shrunk, text)),
+        let (dump_loss, dump_bytes) = (
+            dumps::describe_shrunk_dump(&self.dumps, &dumps).map(|text| (Suspicion::Shrunk, text)),
             dumps.values().sum::<u64>(),
         );
         self.dumps.extend(dumps);
         // Earlier releases kept no history, so fall back to the parent snapshot.
-        let parent = caches.as_ref().and_then(|(old, _)| old.description.snapshot);
-        let Some(last) =
-            self.last.or_else(|| Some(FinishedSnapshot { id: parent?, time: before?.done.as_ref()?.ended }))
+        let parent = caches.as_ref().and_then(|(old, _)| old.header.snapshot);
+        let Some(last) = self
+            .last
+            .or_else(|| Some(FinishedSnapshot { id: parent?, time: task_history?.done.as_ref()?.ended }))
         else {
             return;
         };
         self.noise.retain(|one| one.time.plus(WINDOW) > time || one.is_told && self.open.is_some());
-        let sum =
+        let encrypted_count =
             |is_told: bool| self.noise.iter().filter(|one| one.is_told == is_told).map(|one| one.files).sum();
         let comparison = caches.map(|both| BackupDiff::of(snapshot, both));
         let classified_bytes = dump_bytes + comparison.as_ref().map_or(0, |it| it.classified_bytes);
-        let (loss, files) =
-            comparison.map_or((None, 0), |it| detect_file_loss(snapshot, it, (sum(false), sum(true))));
-        self.noise.extend((files > 0).then_some(EncryptedBatch { time, files, sound: last, is_told: false }));
-        let loss =
-            loss.or(of_dumps).or_else(|| detect_opaque_loss(before?, &snapshot.statistics, classified_bytes));
-        if let Some((sign, text)) = loss {
-            let last_good = self.last_before_encryption(time).filter(|_| files > 0).unwrap_or(last);
+        let (loss, encrypted_files) = comparison.map_or((None, 0), |it| {
+            detect_file_loss(snapshot, it, (encrypted_count(false), encrypted_count(true)))
+        });
+        self.noise.extend((encrypted_files > 0).then_some(EncryptedBatch {
+            time,
+            files: encrypted_files,
+            sound: last,
+            is_told: false,
+        }));
+        let loss = loss
+            .or(dump_loss)
+            .or_else(|| detect_opaque_loss(task_history?, &snapshot.statistics, classified_bytes));
+        if let Some((suspicion, text)) = loss {
+            let last_good = self.last_before_encryption(time).filter(|_| encrypted_files > 0).unwrap_or(last);
             self.open_loss(&text, last_good, snapshot.id);
             (snapshot.statistics.suspicion, snapshot.statistics.lost_after) =
-                (Some(sign), Some(last_good.time));
+                (Some(suspicion), Some(last_good.time));
         } else {
             snapshot.statistics.lost_after =
                 self.last_before_encryption(time).map(|last_good| last_good.time);
@@ -131,27 +139,34 @@ impl LossHistory {
         recent().find(|one| one.is_told && Some(one.sound) == open).or(first).map(|one| one.sound)
     }
 
-    fn open_loss(&mut self, what: &str, last_good: FinishedSnapshot, own: SnapshotId) {
-        let name = |one: FinishedSnapshot| format!("{}, taken {}", one.id.short(), format::timestamp(one.time));
-        let before = format!("the last snapshot before it is {}", name(last_good));
+    fn open_loss(&mut self, description: &str, last_good: FinishedSnapshot, current_id: SnapshotId) {
+        let name =
+            |one: FinishedSnapshot| format!("{}, taken {}", one.id.short(), format::timestamp(one.time));
+        let last_good_text = format!("the last snapshot before it is {}", name(last_good));
         let (mut text, marked) = match self.open.as_ref().filter(|open| open.sound == last_good) {
-            Some(open) => (format!("data loss continues; {before}; in {}, {what}", own.short()), open.marked),
-            None => (format!("{what}; {before}"), own),
+            Some(open) => (
+                format!("data loss continues; {last_good_text}; in {}, {description}", current_id.short()),
+                open.marked,
+            ),
+            None => (format!("{description}; {last_good_text}"), current_id),
         };
         let earlier = self.last_good_snapshot().filter(|earlier| earlier.time < last_good.time);
         // Somebody may acknowledge an attack that has not ended.
-        let noise = self.noise.first().map(|one| one.sound).filter(|first| first.time < last_good.time);
+        let before_encryption =
+            self.noise.first().map(|one| one.sound).filter(|first| first.time < last_good.time);
         text.extend(
-            earlier.or(noise).map(|one| format!("; other files were lost earlier, after {}", name(one))),
+            earlier
+                .or(before_encryption)
+                .map(|one| format!("; other files were lost earlier, after {}", name(one))),
         );
         self.open = Some(OpenLoss { text, sound: last_good, marked, earlier });
-        for one in self.noise.iter_mut().filter(|one| !one.is_told) {
-            (one.is_told, one.sound) =
-                (true, if one.sound.time < last_good.time { one.sound } else { last_good });
+        for batch in self.noise.iter_mut().filter(|one| !one.is_told) {
+            (batch.is_told, batch.sound) =
+                (true, if batch.sound.time < last_good.time { batch.sound } else { last_good });
         }
     }
 }
 
-fn path(state: &Path, job: &str) -> PathBuf {
-    state.join("trails").join(format!("{}.json", &blake3::hash(job.as_bytes()).to_hex()[..32]))
+fn path(state_dir: &Path, job: &str) -> PathBuf {
+    state_dir.join("trails").join(format!("{}.json", &blake3::hash(job.as_bytes()).to_hex()[..32]))
 }

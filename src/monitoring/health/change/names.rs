@@ -1,12 +1,12 @@
 //! Estimates the importance of files and directories from their names.
 
 /// Folders whose files are installed, built, downloaded or thrown away, so that deleting them loses nothing.
-const REPLACEABLE: &str = "usr boot lib64 snap nix flatpak apt dpkg log logs spool tmp temp trash downloads node_modules vendor \
+const REPLACEABLE_DIRS: &str = "usr boot lib64 snap nix flatpak apt dpkg log logs spool tmp temp trash downloads node_modules vendor \
     target build dist venv site-packages releases sessions overlay2 steamapps";
 /// Documents and media. They never begin with high-entropy data.
-const DOCUMENTS: &str = "txt md csv rtf pdf doc docx xls xlsx ppt pptx odt ods odp zip gz jpg jpeg png gif heic webp tif tiff raw \
+const DOCUMENT_EXTENSIONS: &str = "txt md csv rtf pdf doc docx xls xlsx ppt pptx odt ods odp zip gz jpg jpeg png gif heic webp tif tiff raw \
     cr2 nef dng mp3 flac mp4 mov mkv avi";
-const CIPHERTEXTS: &str = "gpg pgp asc age enc aes kdbx c9r pem crt key br 7z";
+const CIPHERTEXT_EXTENSIONS: &str = "gpg pgp asc age enc aes kdbx c9r pem crt key br 7z";
 /// Encrypting file systems and backup programs give their files names of at least this length.
 const CIPHER_NAME_MIN_BYTES: usize = 22;
 
@@ -24,7 +24,7 @@ impl Importance {
     pub(crate) fn of_folder(self, name: &[u8]) -> Self {
         if name.windows(5).any(|part| part.eq_ignore_ascii_case(b"cache")) {
             Importance::Cache
-        } else if name.starts_with(b".") || is_among(name, REPLACEABLE) {
+        } else if name.starts_with(b".") || is_among(name, REPLACEABLE_DIRS) {
             self.min(Importance::Replaceable)
         } else {
             self
@@ -55,7 +55,7 @@ pub(crate) fn is_archive(name: &[u8]) -> bool {
 }
 
 pub(crate) fn is_document(name: &[u8]) -> bool {
-    is_among(extension(name), DOCUMENTS)
+    is_among(extension(name), DOCUMENT_EXTENSIONS)
 }
 
 pub(crate) fn is_dump(name: &[u8]) -> bool {
@@ -67,7 +67,7 @@ pub(crate) fn is_database(name: &[u8]) -> bool {
 }
 
 pub(crate) fn is_ciphertext(name: &[u8]) -> bool {
-    is_among(extension(name), CIPHERTEXTS)
+    is_among(extension(name), CIPHERTEXT_EXTENSIONS)
         || name.split(|byte| *byte == b'.').any(|part| part.len() >= CIPHER_NAME_MIN_BYTES)
 }
 

@@ -11,13 +11,7 @@ const PANELS: &[(&str, &str, &str, &str, &str)] = &[
         "sum by (host, kind) (lifeboat_problem{host=~\"$host\"})",
         "{{host}} {{kind}}",
     ),
-    (
-        "Age of other hosts' status",
-        "stat",
-        "s",
-        "time() - lifeboat_view_timestamp_seconds",
-        "{{repository}}",
-    ),
+    ("Age of other hosts' status", "stat", "s", "time() - lifeboat_view_timestamp_seconds", "{{repository}}"),
     (
         "Age of the newest backup",
         "bargauge",
@@ -63,7 +57,13 @@ const PANELS: &[(&str, &str, &str, &str, &str)] = &[
     ),
     ("Size of repositories", "timeseries", "bytes", "lifeboat_repository_stored_bytes", "{{repository}}"),
     ("Damaged objects", "stat", "short", "lifeboat_check_damaged_objects", "{{repository}}"),
-    ("Objects that need or needed repair", "stat", "short", "lifeboat_repository_mended_objects", "{{repository}}"),
+    (
+        "Objects that need or needed repair",
+        "stat",
+        "short",
+        "lifeboat_repository_mended_objects",
+        "{{repository}}",
+    ),
     (
         "Recovery time in drills",
         "timeseries",

@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine::text::{escape, format};
 
 use crate::health::overview::{ProblemSubjects, hosts};
-use crate::health::report::{HealthProblem, HealthReport, JobHealth, ago};
+use crate::health::report::{HealthProblem, HealthReport, JobHealth, format_elapsed};
 
 /// With more remote jobs than this, their performance data is omitted, because agents truncate long lines.
 const REMOTE_PERFDATA_MAX: usize = 10;
@@ -47,31 +47,33 @@ pub fn check(health: &HealthReport, limits: AgeThresholds) -> (NagiosState, Stri
             problem.text
         ),
     };
-    let mut found: Vec<NagiosFinding> = health.problems.iter().map(finding).collect();
-    found.extend(health.jobs.iter().filter_map(|job| over_limit(job, limits, health)));
-    found.sort_by_key(|one| Reverse(one.state));
-    let state = found.first().map_or(NagiosState::Ok, |worst| worst.state);
-    if health.jobs.is_empty() && found.is_empty() {
+    let mut findings: Vec<NagiosFinding> = health.problems.iter().map(finding).collect();
+    findings.extend(health.jobs.iter().filter_map(|job| over_limit(job, limits, health)));
+    findings.sort_by_key(|one| Reverse(one.state));
+    let state = findings.first().map_or(NagiosState::Ok, |worst| worst.state);
+    if health.jobs.is_empty() && findings.is_empty() {
         return (NagiosState::Unknown, line(NagiosState::Unknown, "there is no job to check"));
     }
-    let mut sentences: Vec<String> = found.iter().map(|one| one.text.clone()).collect();
+    let mut sentences: Vec<String> = findings.iter().map(|one| one.text.clone()).collect();
     if hosts.len() > 1 {
         // The names come first, so that they survive truncation.
-        let names: BTreeSet<&str> = found.iter().map(|one| one.host.as_str()).collect();
-        let all = format::counted(hosts.len() as u64, "host", "hosts");
+        let names: BTreeSet<&str> = findings.iter().map(|one| one.host.as_str()).collect();
+        let host_count = format::pluralize(hosts.len() as u64, "host", "hosts");
         sentences.insert(
             0,
             match names.len() {
-                0 => format!("{all}, no problem"),
-                count => format!("{count} of {all}: {}", Vec::from_iter(names).join(", ")),
+                0 => format!("{host_count}, no problem"),
+                count => format!("{count} of {host_count}: {}", Vec::from_iter(names).join(", ")),
             },
         );
-    } else if found.is_empty() {
-        let each = |job: &JobHealth| {
-            let when = job.backed_up.map_or("never".into(), |time| format!("{} ago", ago(time, health.time)));
+    } else if findings.is_empty() {
+        let describe_job = |job: &JobHealth| {
+            let when = job
+                .backed_up
+                .map_or("never".into(), |time| format!("{} ago", format_elapsed(time, health.time)));
             format!("{} backed up {when}", job.title())
         };
-        sentences = health.jobs.iter().map(each).collect();
+        sentences = health.jobs.iter().map(describe_job).collect();
     }
     (state, format!("{} | {}", line(state, &sentences.join("; ")), perfdata(health, limits)))
 }
@@ -83,20 +85,23 @@ struct NagiosFinding {
 }
 
 /// The age of the job's newest backup in seconds, as of the last time that it was known.
-fn age(job: &JobHealth) -> Option<u64> {
+fn age_seconds(job: &JobHealth) -> Option<u64> {
     Some((job.known_at.seconds - job.backed_up?.seconds).max(0).unsigned_abs())
 }
 
 fn over_limit(job: &JobHealth, limits: AgeThresholds, health: &HealthReport) -> Option<NagiosFinding> {
-    let is_over =
-        |limit: Option<Duration>| limit.is_some_and(|limit| age(job).is_none_or(|age| age > limit.as_secs()));
+    let is_over = |limit: Option<Duration>| {
+        limit.is_some_and(|limit| age_seconds(job).is_none_or(|age| age > limit.as_secs()))
+    };
     let state = match (is_over(limits.critical), is_over(limits.warning)) {
         (true, _) => NagiosState::Critical,
         (_, true) => NagiosState::Warning,
         _ => return None,
     };
     let text = match job.backed_up {
-        Some(time) => format!("{}: the last backup is {} old", job.title(), ago(time, health.time)),
+        Some(time) => {
+            format!("{}: the last backup is {} old", job.title(), format_elapsed(time, health.time))
+        }
         None => format!("{}: there is no backup yet", job.title()),
     };
     Some(NagiosFinding { state, host: job.host.clone(), text })
@@ -112,7 +117,7 @@ fn perfdata(health: &HealthReport, limits: AgeThresholds) -> String {
         let name =
             if job.host == health.host { job.job.clone() } else { format!("{}@{}", job.job, job.host) };
         let name = label(&name);
-        let age = age(job).map(|age| format!("'{name} age'={age}s;{warning};{critical};0"));
+        let age = age_seconds(job).map(|age| format!("'{name} age'={age}s;{warning};{critical};0"));
         let size = job.figures.source_bytes.map(|bytes| format!("'{name} size'={bytes}B;;;0"));
         age.into_iter().chain(size)
     });

@@ -24,7 +24,7 @@ fn number(value: Option<u64>) -> Option<f64> {
     value.map(|value| value as f64)
 }
 
-const JOB: &[Metric<JobHealth>] = &[
+const JOB_METRICS: &[Metric<JobHealth>] = &[
     ("backup_last_attempt_timestamp_seconds", "Start of the last backup, successful or not.", |job| {
         seconds(job.last_attempt.as_ref().map(|last| last.began))
     }),
@@ -46,11 +46,15 @@ const JOB: &[Metric<JobHealth>] = &[
         number(job.figures.source_bytes)
     }),
     ("backup_source_files", "Files in the newest snapshot.", |job| number(job.figures.source_files)),
-    ("backup_changed_files", "New and changed files in the newest snapshot.", |job| number(job.figures.changed_files)),
+    ("backup_changed_files", "New and changed files in the newest snapshot.", |job| {
+        number(job.figures.changed_files)
+    }),
     ("backup_unreadable_files", "Sources that could not be read completely.", |job| {
         number(job.figures.unreadable_files)
     }),
-    ("backup_stored_bytes", "Bytes that the backup added to the repository.", |job| number(job.figures.stored_bytes)),
+    ("backup_stored_bytes", "Bytes that the backup added to the repository.", |job| {
+        number(job.figures.stored_bytes)
+    }),
     ("backup_cpu_seconds", "CPU time of the backup.", |job| job.figures.cpu_seconds),
     ("backup_peak_memory_bytes", "Peak memory use of the backup.", |job| {
         number(job.figures.peak_memory_bytes)
@@ -80,14 +84,18 @@ const JOB: &[Metric<JobHealth>] = &[
     }),
 ];
 
-const REPOSITORY: &[Metric<RepositoryHealth>] = &[
+const REPOSITORY_METRICS: &[Metric<RepositoryHealth>] = &[
     ("repository_snapshots", "Snapshots in the repository.", |one| number(one.snapshots)),
     ("view_timestamp_seconds", "When the other hosts' status was last read from the repository.", |one| {
         seconds(one.asked)
     }),
-    ("view_objective_seconds", "Maximum allowed age of the other hosts' status.", |one| number(one.view_limit_seconds)),
+    ("view_objective_seconds", "Maximum allowed age of the other hosts' status.", |one| {
+        number(one.view_limit_seconds)
+    }),
     ("repository_stored_bytes", "Size of the repository.", |one| number(one.stored_bytes)),
-    ("repository_unused_bytes", "Bytes in the repository that no snapshot needs.", |one| number(one.unused_bytes)),
+    ("repository_unused_bytes", "Bytes in the repository that no snapshot needs.", |one| {
+        number(one.unused_bytes)
+    }),
     ("check_last_success_timestamp_seconds", "When the last check without damage began.", |one| {
         seconds(one.checked)
     }),
@@ -105,60 +113,78 @@ const REPOSITORY: &[Metric<RepositoryHealth>] = &[
     }),
 ];
 
-const LOG: &[Metric<WalHealth>] = &[
+const WAL_METRICS: &[Metric<WalHealth>] = &[
     ("wal_window_start_timestamp_seconds", "Start of the point-in-time recovery window.", |log| {
         seconds(log.from)
     }),
-    ("wal_window_end_timestamp_seconds", "End of the recovery window, as of the last repository query.", |log| {
-        seconds(log.until)
-    }),
+    (
+        "wal_window_end_timestamp_seconds",
+        "End of the recovery window, as of the last repository query.",
+        |log| seconds(log.until),
+    ),
     ("wal_gaps", "Gaps in the WAL within the recovery window.", |log| Some(log.gaps.len() as f64)),
     ("wal_waiting_segments", "Segments that the server has yet to archive.", |log| number(log.waiting)),
     ("wal_lag_seconds", "Age of the oldest unarchived segment.", |log| number(log.lag_seconds)),
 ];
 
 pub fn metrics(health: &HealthReport) -> String {
-    let mut text = MetricsWriter::default();
-    for (name, help, value) in JOB {
-        text.family(name, help, health.jobs.iter().map(|job| (labels(job), value(job))));
+    let mut writer = MetricsWriter::default();
+    for (name, help, value) in JOB_METRICS {
+        writer.write_family(name, help, health.jobs.iter().map(|job| (labels(job), value(job))));
     }
-    let of_log = |log: &WalHealth| {
+    let wal_labels = |log: &WalHealth| {
         let values = [&log.job, &log.host, &log.repository, &log.name].map(String::clone);
         ["job_name", "host", "repository", "database"].into_iter().zip(values).collect::<Labels>()
     };
-    for (name, help, value) in LOG {
-        text.family(name, help, health.logs.iter().map(|log| (of_log(log), value(log))));
+    for (name, help, value) in WAL_METRICS {
+        writer.write_family(name, help, health.logs.iter().map(|log| (wal_labels(log), value(log))));
     }
     let label = |one: &RepositoryHealth| vec![("repository", one.repository.clone())];
-    for (name, help, value) in REPOSITORY {
-        text.family(name, help, health.repositories.iter().map(|one| (label(one), value(one))));
+    for (name, help, value) in REPOSITORY_METRICS {
+        writer.write_family(name, help, health.repositories.iter().map(|one| (label(one), value(one))));
     }
     let age = |one: &RepositoryHealth| Some((health.time.seconds - one.asked?.seconds).max(0) as f64);
     let ages = health.repositories.iter().map(|one| (label(one), age(one)));
-    text.family("view_age_seconds", "Age of the other hosts' status when these metrics were generated.", ages);
-    let found = problems(health).into_iter().map(|(labels, count)| (labels, Some(count)));
-    text.family("problem", "The problems that `lifeboat status` shows.", found);
+    writer.write_family(
+        "view_age_seconds",
+        "Age of the other hosts' status when these metrics were generated.",
+        ages,
+    );
+    let problem_samples = problem_counts(health).into_iter().map(|(labels, count)| (labels, Some(count)));
+    writer.write_family("problem", "The problems that `lifeboat status` shows.", problem_samples);
     let replicas = health.repositories.iter().flat_map(|repository| {
-        let of = move |name: &String| [label(repository), vec![("replica", name.clone())]].concat();
-        repository.replicas.iter().flatten().map(move |one| (of(&one.name), one))
+        let replica_labels =
+            move |name: &String| [label(repository), vec![("replica", name.clone())]].concat();
+        repository.replicas.iter().flatten().map(move |one| (replica_labels(&one.name), one))
     });
     let up = replicas.clone().map(|(labels, one)| (labels, Some(f64::from(u8::from(one.is_up)))));
-    text.family("replica_up", "1 if the replica could be reached.", up);
+    writer.write_family("replica_up", "1 if the replica could be reached.", up);
     let missing = replicas.map(|(labels, one)| (labels, Some(one.missing_objects as f64)));
-    text.family("replica_missing_objects", "Objects missing from the replica.", missing);
-    let mut one = |name, help, labels, value| text.family(name, help, [(labels, Some(value))].into_iter());
-    one(
+    writer.write_family("replica_missing_objects", "Objects missing from the replica.", missing);
+    let mut write_single =
+        |name, help, labels, value| writer.write_family(name, help, [(labels, Some(value))].into_iter());
+    write_single(
         "notifications_undelivered",
         "Messages that have not been delivered yet.",
         vec![],
         health.undelivered as f64,
     );
     let is_inactive = health.problems.iter().any(|problem| problem.kind == ProblemKind::ScheduleInactive);
-    one("schedule_inactive", "1 if an installed task will not start.", vec![], u8::from(is_inactive).into());
-    one("state_timestamp_seconds", "When these metrics were generated.", vec![], health.time.seconds as f64);
+    write_single(
+        "schedule_inactive",
+        "1 if an installed task will not start.",
+        vec![],
+        u8::from(is_inactive).into(),
+    );
+    write_single(
+        "state_timestamp_seconds",
+        "When these metrics were generated.",
+        vec![],
+        health.time.seconds as f64,
+    );
     let version = vec![("version", env!("CARGO_PKG_VERSION").to_owned())];
-    one("build_info", "The version of the program.", version, 1.0);
-    text.0
+    write_single("build_info", "The version of the program.", version, 1.0);
+    writer.0
 }
 
 type Labels = Vec<(&'static str, String)>;
@@ -168,24 +194,24 @@ fn labels(job: &JobHealth) -> Labels {
 }
 
 /// How many problems there are with each set of labels. Their texts are left out: those change every minute.
-fn problems(health: &HealthReport) -> BTreeMap<Labels, f64> {
+fn problem_counts(health: &HealthReport) -> BTreeMap<Labels, f64> {
     let subjects = ProblemSubjects::of(health);
     let mut counts = BTreeMap::new();
     for problem in &health.problems {
-        let mut all =
+        let mut problem_labels =
             subjects.job(problem).map_or_else(|| vec![("host", subjects.host(problem).to_owned())], labels);
         if subjects.job(problem).is_none() && health.repository(&problem.about).is_some() {
-            all.push(("repository", problem.about.clone()));
+            problem_labels.push(("repository", problem.about.clone()));
         }
         let severity = if problem.is_critical { "critical" } else { "warning" };
-        let more = [
+        let extra_labels = [
             ("kind", problem.kind.as_str()),
             ("severity", severity),
             ("about", &problem.about),
             ("command", &problem.command),
         ];
-        all.extend(more.map(|(name, value)| (name, value.to_owned())));
-        *counts.entry(all).or_default() += 1.0;
+        problem_labels.extend(extra_labels.map(|(name, value)| (name, value.to_owned())));
+        *counts.entry(problem_labels).or_default() += 1.0;
     }
     counts
 }
@@ -195,7 +221,7 @@ struct MetricsWriter(String);
 
 impl MetricsWriter {
     /// One metric with all its values; nothing if there are none. Writing to a string cannot fail.
-    fn family(&mut self, name: &str, help: &str, samples: impl Iterator<Item = (Labels, Option<f64>)>) {
+    fn write_family(&mut self, name: &str, help: &str, samples: impl Iterator<Item = (Labels, Option<f64>)>) {
         let mut is_first = true;
         for (labels, value) in samples {
             let Some(value) = value else { continue };

@@ -11,19 +11,19 @@ const COMPUTED_RULES: &str = include_str!("rules.yml");
 const FALLBACK_ALERT: &str = "LifeboatProblem";
 
 /// The computed alerts that may cover a problem of this kind, and the labels to match them on.
-fn computed(kind: ProblemKind) -> Option<(&'static str, &'static str)> {
-    const JOB: &str = "instance, host, job_name";
-    const REPOSITORY: &str = "instance, repository";
+fn computed_alerts(kind: ProblemKind) -> Option<(&'static str, &'static str)> {
+    const JOB_LABELS: &str = "instance, host, job_name";
+    const REPOSITORY_LABELS: &str = "instance, repository";
     Some(match kind {
-        ProblemKind::BackupOverdue => ("BackupOverdue|BackupNeverSucceeded", JOB),
-        ProblemKind::BackupFailed => ("BackupFailed|BackupPartial", JOB),
-        ProblemKind::MassChange => ("BackupMassChange", JOB),
-        ProblemKind::DrillOverdue | ProblemKind::RecoverySlow => ("DrillDueOrTooSlow", JOB),
-        ProblemKind::CheckOverdue => ("VerificationOld", REPOSITORY),
-        ProblemKind::CheckFailed => ("RepositoryDamaged", REPOSITORY),
-        ProblemKind::Replicas => ("ReplicaBehind", REPOSITORY),
-        ProblemKind::Locks => ("LockExpiring", REPOSITORY),
-        ProblemKind::ViewStale => ("ViewStale", REPOSITORY),
+        ProblemKind::BackupOverdue => ("BackupOverdue|BackupNeverSucceeded", JOB_LABELS),
+        ProblemKind::BackupFailed => ("BackupFailed|BackupPartial", JOB_LABELS),
+        ProblemKind::MassChange => ("BackupMassChange", JOB_LABELS),
+        ProblemKind::DrillOverdue | ProblemKind::RecoverySlow => ("DrillDueOrTooSlow", JOB_LABELS),
+        ProblemKind::CheckOverdue => ("VerificationOld", REPOSITORY_LABELS),
+        ProblemKind::CheckFailed => ("RepositoryDamaged", REPOSITORY_LABELS),
+        ProblemKind::Replicas => ("ReplicaBehind", REPOSITORY_LABELS),
+        ProblemKind::Locks => ("LockExpiring", REPOSITORY_LABELS),
+        ProblemKind::ViewStale => ("ViewStale", REPOSITORY_LABELS),
         ProblemKind::ScheduleInactive => ("ScheduleInactive", "instance"),
         _ => return None,
     })
@@ -31,8 +31,8 @@ fn computed(kind: ProblemKind) -> Option<(&'static str, &'static str)> {
 
 /// The problems of this kind that no computed alert covers.
 fn expression(kind: ProblemKind) -> String {
-    let unless =
-        computed(kind).map(|(names, on)| format!(" unless on ({on}) ALERTS{{alertname=~\"{names}\"}}"));
+    let unless = computed_alerts(kind)
+        .map(|(names, on)| format!(" unless on ({on}) ALERTS{{alertname=~\"{names}\"}}"));
     format!("(lifeboat_problem{{kind=\"{}\"}}{})", kind.as_str(), unless.unwrap_or_default())
 }
 
@@ -49,17 +49,18 @@ fn rule(name: &str, lines: &[String], summary: &str) -> String {
 /// Whether the kind has an alert of its own name, which must not be that of a computed one.
 fn has_own_alert(kind: ProblemKind) -> bool {
     let is_taken =
-        computed(kind).is_some_and(|(names, _)| names.split('|').any(|name| name == kind.names().1));
+        computed_alerts(kind).is_some_and(|(names, _)| names.split('|').any(|name| name == kind.names().1));
     !is_taken && !matches!(kind, ProblemKind::Other | ProblemKind::ScheduleOutdated)
 }
 
 pub fn rules() -> String {
-    let (own, others): (Vec<ProblemKind>, Vec<ProblemKind>) =
+    let (with_alert, without_alert): (Vec<ProblemKind>, Vec<ProblemKind>) =
         ProblemKind::ALL.iter().copied().partition(|kind| has_own_alert(*kind));
     let mut text = format!("{COMPUTED_RULES}      # The other problems that `lifeboat status` shows.\n");
-    text.extend(own.iter().map(|kind| rule(kind.names().1, &[expression(*kind)], kind.names().2)));
+    text.extend(with_alert.iter().map(|kind| rule(kind.names().1, &[expression(*kind)], kind.names().2)));
     let known: Vec<&str> = ProblemKind::ALL.iter().map(|kind| kind.as_str()).collect();
     let unknown = format!("lifeboat_problem{{kind!~\"{}\"}}", known.join("|"));
-    let rest: Vec<String> = others.into_iter().map(expression).chain([unknown]).collect();
-    text + &rule(FALLBACK_ALERT, &rest, "{{ $labels.kind }}")
+    let fallback_expressions: Vec<String> =
+        without_alert.into_iter().map(expression).chain([unknown]).collect();
+    text + &rule(FALLBACK_ALERT, &fallback_expressions, "{{ $labels.kind }}")
 }

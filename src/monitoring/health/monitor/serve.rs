@@ -17,27 +17,29 @@ use tokio::sync::oneshot;
 /// The channel on which a request receives the metrics or an error.
 type MetricsReply = oneshot::Sender<Result<String, String>>;
 
-/// Serves the output of `make` at /metrics until it is interrupted; `ready` gets the address.
+/// Serves the output of `render` at /metrics until it is interrupted; `on_ready` gets the address.
 pub fn serve(
     address: SocketAddr,
     content_type: &'static str,
     interrupt: &Interrupt,
-    ready: impl FnOnce(SocketAddr),
-    mut make: impl FnMut() -> Result<String, String>,
+    on_ready: impl FnOnce(SocketAddr),
+    mut render: impl FnMut() -> Result<String, String>,
 ) -> io::Result<()> {
     let listener = TcpListener::bind(address)?;
-    ready(listener.local_addr()?);
-    let (ask, asked) = unbounded::<MetricsReply>();
+    on_ready(listener.local_addr()?);
+    let (request_sender, request_receiver) = unbounded::<MetricsReply>();
     let interrupt = interrupt.clone();
     let server = thread::spawn(move || {
-        web::serve(listener, &interrupt, move |request| handle_request(request, content_type, ask.clone()))
+        web::serve(listener, &interrupt, move |request| {
+            handle_request(request, content_type, request_sender.clone())
+        })
     });
-    while let Ok(first) = asked.recv() {
+    while let Ok(first) = request_receiver.recv() {
         // All waiting requests get the same response, so many requests cost no more than one.
-        let waiting: Vec<MetricsReply> = asked.try_iter().chain([first]).collect();
-        let made = make();
+        let waiting: Vec<MetricsReply> = request_receiver.try_iter().chain([first]).collect();
+        let metrics = render();
         // The client may have disconnected.
-        waiting.into_iter().for_each(|one| drop(one.send(made.clone())));
+        waiting.into_iter().for_each(|one| drop(one.send(metrics.clone())));
     }
     server.join().unwrap_or_else(|_| Err(io::Error::other("the server has failed")))
 }
@@ -45,13 +47,13 @@ pub fn serve(
 async fn handle_request(
     request: Request<Incoming>,
     content_type: &'static str,
-    ask: Sender<MetricsReply>,
+    request_sender: Sender<MetricsReply>,
 ) -> WebResponse {
     let (status, body) = if request.method() == Method::GET && request.uri().path() == "/metrics" {
-        let (waiting, made) = oneshot::channel();
+        let (reply_sender, reply_receiver) = oneshot::channel();
         // If this fails, so does the wait.
-        let _ = ask.send(waiting);
-        match made.await.unwrap_or_else(|error| Err(error.to_string())) {
+        let _ = request_sender.send(reply_sender);
+        match reply_receiver.await.unwrap_or_else(|error| Err(error.to_string())) {
             Ok(metrics) => (StatusCode::OK, metrics),
             Err(why) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{why}\n")),
         }

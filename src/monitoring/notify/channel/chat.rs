@@ -36,7 +36,7 @@ const SLACK_PERMANENT_ERRORS: [&str; 6] = [
     "channel_not_found",
 ];
 
-pub(crate) fn slack(
+pub(crate) fn send_slack(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     message: &ChannelMessage<'_>,
@@ -45,12 +45,12 @@ pub(crate) fn slack(
     let escaped = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     let title = escaped(&message.content.title);
     let text = truncate_chars(&escaped(&message.content.text), SLACK_MAX_CHARS);
-    let (mark, short) = (severity_emoji(message), truncate_chars(&title, 2900));
+    let (emoji, short_title) = (severity_emoji(message), truncate_chars(&title, 2900));
     // Slack's markup has no escapes, so a title that looks like markup is not bold.
     let heading = if title.contains(['*', '_', '~', '`', '@', '#', '\n']) {
-        json!({ "type": "plain_text", "text": format!("{mark} {short}"), "emoji": false })
+        json!({ "type": "plain_text", "text": format!("{emoji} {short_title}"), "emoji": false })
     } else {
-        json!({ "type": "mrkdwn", "text": format!("{mark} *{short}*") })
+        json!({ "type": "mrkdwn", "text": format!("{emoji} *{short_title}*") })
     };
     let mut blocks = vec![json!({ "type": "section", "text": heading })];
     if !text.is_empty() {
@@ -80,7 +80,7 @@ pub(crate) fn slack(
 }
 
 /// Posts to a Teams workflow ("When a Teams webhook request is received").
-pub(crate) fn teams(
+pub(crate) fn send_teams(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     message: &ChannelMessage<'_>,
@@ -121,7 +121,7 @@ pub(crate) fn teams(
 }
 
 /// Posts to a Discord webhook. `wait=true` makes Discord return the created message.
-pub(crate) fn discord(
+pub(crate) fn send_discord(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     message: &ChannelMessage<'_>,
@@ -138,19 +138,19 @@ pub(crate) fn discord(
     let separator = if url.expose().contains('?') { '&' } else { '?' };
     let request = HttpRequest::new("POST", format!("{}{separator}wait=true", url.expose()));
     let response = attempt.request(&json_body(request, &body))?;
-    let verdict = classify_response(&response, message.now);
-    Ok(match verdict {
+    let result = classify_response(&response, message.now);
+    Ok(match result {
         SendResult::Delivered(_) => SendResult::Delivered(text_at(&response, &["id"])),
         SendResult::Retry(None, why) => {
-            let after = number_at(&response, &["retry_after"]);
-            SendResult::Retry(after.map(std::time::Duration::from_secs_f64), why)
+            let retry_after = number_at(&response, &["retry_after"]);
+            SendResult::Retry(retry_after.map(std::time::Duration::from_secs_f64), why)
         }
         other => other,
     })
 }
 
 /// Posts to a Telegram chat. Bold text is marked with entities, so nothing is mistaken for markup.
-pub(crate) fn telegram(
+pub(crate) fn send_telegram(
     attempt: &SendAttempt<'_>,
     message: &ChannelMessage<'_>,
 ) -> Result<SendResult, SendResult> {
@@ -158,8 +158,8 @@ pub(crate) fn telegram(
         return Ok(SendResult::Refused("not a telegram channel".into()));
     };
     let (base, token) = (attempt.base_url(url)?, attempt.secret(token)?);
-    let own = message.contact.and_then(|contact| contact.telegram.as_ref());
-    let Some(chat) = own.or(chat.as_ref()) else {
+    let contact_chat = message.contact.and_then(|contact| contact.telegram.as_ref());
+    let Some(chat) = contact_chat.or(chat.as_ref()) else {
         return Ok(SendResult::Refused("this recipient has no telegram chat".into()));
     };
     let post = |button: Option<&str>| {
@@ -175,8 +175,8 @@ pub(crate) fn telegram(
     Ok(match classify_response(&response, message.now) {
         SendResult::Delivered(_) => SendResult::Delivered(text_at(&response, &["result", "message_id"])),
         SendResult::Retry(_, why) => {
-            let after = number_at(&response, &["parameters", "retry_after"]);
-            SendResult::Retry(after.map(std::time::Duration::from_secs_f64), why)
+            let retry_after = number_at(&response, &["parameters", "retry_after"]);
+            SendResult::Retry(retry_after.map(std::time::Duration::from_secs_f64), why)
         }
         other => other,
     })
@@ -185,10 +185,10 @@ pub(crate) fn telegram(
 /// A message for Telegram. Without a `button`, the acknowledgement link is appended to the text.
 fn telegram_body(chat: &str, message: &ChannelMessage<'_>, button: Option<&str>) -> Value {
     let title = truncate_utf16(&message.content.title, 1000);
-    let whole = format!("{title}\n\n{}", message.content.text);
+    let full_text = format!("{title}\n\n{}", message.content.text);
     let link = message.ack_url.as_ref().filter(|_| button.is_none());
     let link = link.map(|link| truncate_utf16(&format!("\nAcknowledge: {link}"), 2000)).unwrap_or_default();
-    let text = truncate_utf16(whole.trim_end(), TELEGRAM_MAX_UTF16 - link.encode_utf16().count());
+    let text = truncate_utf16(full_text.trim_end(), TELEGRAM_MAX_UTF16 - link.encode_utf16().count());
     let mut body = json!({
         "chat_id": chat,
         "text": format!("{text}{link}"),
@@ -205,8 +205,8 @@ fn telegram_body(chat: &str, message: &ChannelMessage<'_>, button: Option<&str>)
 /// The message's links, for acknowledging an event or answering a run's question.
 fn links<'m>(message: &'m ChannelMessage<'_>) -> Vec<(&'m str, &'m str)> {
     let ack = message.ack_url.as_deref().map(|url| ("Acknowledge", url));
-    let own = message.event.links.iter().map(|link| (link.label.as_str(), link.url.as_str()));
-    ack.into_iter().chain(own).collect()
+    let event_links = message.event.links.iter().map(|link| (link.label.as_str(), link.url.as_str()));
+    ack.into_iter().chain(event_links).collect()
 }
 
 /// An emoji for the severity.
@@ -221,8 +221,8 @@ fn severity_emoji(message: &ChannelMessage<'_>) -> &'static str {
 
 /// A field of the JSON response.
 fn json_field(response: &HttpResponse, path: &[&str]) -> Option<Value> {
-    let whole: Value = serde_json::from_slice(&response.body).ok()?;
-    path.iter().try_fold(&whole, |value, name| value.get(name)).cloned()
+    let document: Value = serde_json::from_slice(&response.body).ok()?;
+    path.iter().try_fold(&document, |value, name| value.get(name)).cloned()
 }
 
 pub(crate) fn text_at(response: &HttpResponse, path: &[&str]) -> Option<String> {

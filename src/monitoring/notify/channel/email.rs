@@ -37,8 +37,8 @@ pub(crate) fn send(
     let ChannelKind::Email { server, tls, login, from, to } = &attempt.channel.kind else {
         return Ok(SendResult::Refused("not an email channel".into()));
     };
-    let own = message.contact.and_then(|contact| contact.email.clone());
-    let to = own.map_or_else(|| to.clone(), |address| vec![address]);
+    let contact_email = message.contact.and_then(|contact| contact.email.clone());
+    let to = contact_email.map_or_else(|| to.clone(), |address| vec![address]);
     let valid: Vec<Mailbox> = to.iter().filter_map(|one| mailbox(one).ok()).collect();
     if valid.is_empty() {
         let why = to.first().and_then(|first| mailbox(first).err());
@@ -46,12 +46,12 @@ pub(crate) fn send(
     }
     let mail = compose(from, valid, message).map_err(SendResult::Refused)?;
     let (host, port) = host_and_port(server, *tls);
-    let limit = attempt.timeout.min(STEP_TIMEOUT);
-    let address =
-        resolve_host(host, port, limit).map_err(|why| SendResult::Retry(None, format!("{server}: {why}")))?;
+    let timeout = attempt.timeout.min(STEP_TIMEOUT);
+    let address = resolve_host(host, port, timeout)
+        .map_err(|why| SendResult::Retry(None, format!("{server}: {why}")))?;
     let mut builder = SmtpTransport::builder_dangerous(address.to_string())
         .port(port)
-        .timeout(Some(limit))
+        .timeout(Some(timeout))
         .hello_name(ClientId::Domain(ehlo_name(&message.event.host)));
     if *tls != SmtpTls::None {
         let parameters = tls_parameters(attempt, host)?;
@@ -66,14 +66,14 @@ pub(crate) fn send(
     }
     let failed = |error: &SmtpError| {
         let why = if is_timeout(error) {
-            format!("{server} did not respond within {} s", limit.as_secs_f64())
+            format!("{server} did not respond within {} s", timeout.as_secs_f64())
         } else {
             format!("{server}: {}", chain(error))
         };
         if error.is_permanent() { SendResult::Refused(why) } else { SendResult::Retry(None, why) }
     };
     let transport = builder.build();
-    if message.reached.is_empty() && to.iter().all(|one| mailbox(one).is_ok()) {
+    if message.reached_addresses.is_empty() && to.iter().all(|one| mailbox(one).is_ok()) {
         match transport.send(&mail) {
             Ok(reply) => {
                 return Ok(SendResult::Delivered(reply.first_line().map(|line| truncate_chars(line, 200))));
@@ -83,9 +83,9 @@ pub(crate) fn send(
         }
     }
     let (sender, text) = (mail.envelope().from().cloned(), mail.formatted());
-    let begun = Instant::now();
-    Ok(send_individually(&to, message.reached, |address| {
-        if begun.elapsed() > attempt.timeout {
+    let started = Instant::now();
+    Ok(send_individually(&to, message.reached_addresses, |address| {
+        if started.elapsed() > attempt.timeout {
             return Err(SendResult::Retry(None, "timed out before sending".into()));
         }
         let envelope =
@@ -97,18 +97,18 @@ pub(crate) fn send(
 
 /// Whether the SMTP error may be caused by a recipient, rather than by authentication (RFC 4954) or the server's state.
 fn may_concern_an_address(error: &SmtpError) -> bool {
-    let others = [421, 432, 454, 530, 534, 535, 538];
-    error.status().is_some_and(|code| !others.contains(&u16::from(code)))
+    let unrelated_codes = [421, 432, 454, 530, 534, 535, 538];
+    error.status().is_some_and(|code| !unrelated_codes.contains(&u16::from(code)))
 }
 
-/// Sends a separate copy to each address that was not reached `before`.
+/// Sends a separate copy to each address that was not reached `already_reached`.
 fn send_individually(
     to: &[String],
-    before: &[String],
+    already_reached: &[String],
     send: impl Fn(&str) -> Result<(), SendResult>,
 ) -> SendResult {
-    let (mut reached, mut errors, mut is_final) = (before.to_vec(), Vec::new(), true);
-    for address in to.iter().filter(|address| !before.contains(address)) {
+    let (mut reached, mut errors, mut is_final) = (already_reached.to_vec(), Vec::new(), true);
+    for address in to.iter().filter(|address| !already_reached.contains(address)) {
         match send(address) {
             Ok(()) => reached.push(address.clone()),
             Err(verdict) => {
@@ -120,36 +120,37 @@ fn send_individually(
     let why = errors.join("; ");
     match (errors.is_empty(), reached.is_empty()) {
         (true, _) => SendResult::Delivered(None),
-        (false, false) => SendResult::Partial { reached, why, is_final },
+        (false, false) => SendResult::Partial { reached, reason: why, is_final },
         (false, true) if is_final => SendResult::Refused(why),
         (false, true) => SendResult::Retry(None, why),
     }
 }
 
-/// Resolves the server's address within `limit`. The system resolver has no timeout, so it runs on a thread
+/// Resolves the server's address within `timeout`. The system resolver has no timeout, so it runs on a thread
 /// that is abandoned if it takes too long. If there are several addresses, returns the first that accepts a
 /// connection.
-fn resolve_host(host: &str, port: u16, limit: Duration) -> Result<IpAddr, String> {
+fn resolve_host(host: &str, port: u16, timeout: Duration) -> Result<IpAddr, String> {
     let (sender, receiver) = mpsc::channel();
     let name = host.to_owned();
     thread::spawn(move || {
-        let found = (name.as_str(), port).to_socket_addrs().map(Iterator::collect::<Vec<SocketAddr>>);
+        let result = (name.as_str(), port).to_socket_addrs().map(Iterator::collect::<Vec<SocketAddr>>);
         // The receiver is gone if the lookup timed out.
-        let _ = sender.send(found);
+        let _ = sender.send(result);
     });
-    let seconds = limit.as_secs_f64();
+    let seconds = timeout.as_secs_f64();
     let addresses = receiver
-        .recv_timeout(limit)
+        .recv_timeout(timeout)
         .map_err(|_| format!("the host name was not resolved within {seconds} s"))?
         .map_err(|error| format!("the host name cannot be resolved: {error}"))?;
     match addresses.as_slice() {
         [] => Err("the host name resolves to no address".into()),
         [one] => Ok(one.ip()),
         several => {
-            let each = limit / u32::try_from(several.len()).unwrap_or(u32::MAX);
-            let answers = |address: &&SocketAddr| TcpStream::connect_timeout(address, each).is_ok();
+            let timeout_per_address = timeout / u32::try_from(several.len()).unwrap_or(u32::MAX);
+            let is_reachable =
+                |address: &&SocketAddr| TcpStream::connect_timeout(address, timeout_per_address).is_ok();
             // If no address responds, return the first, so that the real connection reports the error.
-            Ok(several.iter().find(answers).unwrap_or(&several[0]).ip())
+            Ok(several.iter().find(is_reachable).unwrap_or(&several[0]).ip())
         }
     }
 }
@@ -157,20 +158,20 @@ fn resolve_host(host: &str, port: u16, limit: Duration) -> Result<IpAddr, String
 /// Whether the error is a socket timeout.
 fn is_timeout(error: &SmtpError) -> bool {
     let source = std::error::Error::source(error).and_then(|source| source.downcast_ref::<io::Error>());
-    let would_wait = source.is_some_and(|error| error.kind() == io::ErrorKind::WouldBlock);
-    error.is_timeout() || would_wait
+    let would_block = source.is_some_and(|error| error.kind() == io::ErrorKind::WouldBlock);
+    error.is_timeout() || would_block
 }
 
 /// Parses `HOST:PORT`, `[ADDRESS]:PORT` or a bare host name.
 pub fn host_and_port(server: &str, tls: SmtpTls) -> (&str, u16) {
-    let usual = match tls {
+    let default_port = match tls {
         SmtpTls::StartTls => 587,
         SmtpTls::Tls => 465,
         SmtpTls::None => 25,
     };
     match server.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?))) {
         Some((host, port)) => (host.trim_start_matches('[').trim_end_matches(']'), port),
-        None => (server, usual),
+        None => (server, default_port),
     }
 }
 
@@ -189,9 +190,9 @@ fn tls_parameters(attempt: &SendAttempt<'_>, host: &str) -> Result<TlsParameters
 
 /// A valid host name for EHLO.
 fn ehlo_name(host: &str) -> String {
-    let fits =
+    let is_valid =
         !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
-    if fits { host.to_owned() } else { "lifeboat.invalid".into() }
+    if is_valid { host.to_owned() } else { "lifeboat.invalid".into() }
 }
 
 fn mailbox(text: &str) -> Result<Mailbox, String> {
@@ -208,11 +209,11 @@ fn compose(from: &str, to: Vec<Mailbox>, message: &ChannelMessage<'_>) -> Result
         .date(time)
         .message_id(Some(id(&message.key)))
         .subject(truncate_chars(&message.content.title, SUBJECT_MAX_CHARS));
-    for one in to {
-        builder = builder.to(one);
+    for recipient in to {
+        builder = builder.to(recipient);
     }
-    if let Some(first) = message.in_reply_to.map(id) {
-        builder = builder.in_reply_to(first.clone()).references(first);
+    if let Some(original_id) = message.in_reply_to.map(id) {
+        builder = builder.in_reply_to(original_id.clone()).references(original_id);
     }
     builder = with_raw_header(builder, "Auto-Submitted", "auto-generated");
     builder = with_raw_header(builder, "X-Lifeboat-Event", event.id.as_str());
@@ -220,7 +221,7 @@ fn compose(from: &str, to: Vec<Mailbox>, message: &ChannelMessage<'_>) -> Result
         builder = with_raw_header(builder, "Importance", "high");
     }
     let mut body = message.content.text.clone();
-    body.extend(message.acknowledgement().map(|how| format!("\n\n{how}")));
+    body.extend(message.ack_instruction().map(|how| format!("\n\n{how}")));
     body.push('\n');
     builder.header(ContentType::TEXT_PLAIN).body(body).map_err(|error| error.to_string())
 }

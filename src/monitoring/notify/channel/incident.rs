@@ -25,7 +25,7 @@ const OPSGENIE_ALIAS_MAX_BYTES: usize = 512;
 const OPSGENIE_TEXT_MAX_CHARS: usize = 15_000;
 
 /// Posts to PagerDuty's Events API, version 2.
-pub(crate) fn pagerduty(
+pub(crate) fn send_pagerduty(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     key: &SecretSource,
@@ -72,7 +72,7 @@ pub(crate) fn pagerduty(
 }
 
 /// Posts to the alert API of Jira Service Management Operations or Opsgenie.
-pub(crate) fn opsgenie(
+pub(crate) fn send_opsgenie(
     attempt: &SendAttempt<'_>,
     url: &SecretSource,
     key: &SecretSource,
@@ -81,13 +81,13 @@ pub(crate) fn opsgenie(
     let (base, key) = (attempt.base_url(url)?, attempt.secret(key)?);
     let event = message.event;
     let alias = message.problem_key(OPSGENIE_ALIAS_MAX_BYTES);
-    let on_alert = |verb: &str| {
+    let alert_url = |verb: &str| {
         format!("{base}/v2/alerts/{}/{verb}?identifierType=alias", percent_encode_component(&alias))
     };
-    let by = json!({ "source": event.host, "user": "lifeboat", "note": truncate_chars(&message.content.title, 1000) });
+    let action_body = json!({ "source": event.host, "user": "lifeboat", "note": truncate_chars(&message.content.title, 1000) });
     let (url, body) = match message.action {
-        AlertAction::Acknowledge => (on_alert("acknowledge"), by),
-        AlertAction::Resolve => (on_alert("close"), by),
+        AlertAction::Acknowledge => (alert_url("acknowledge"), action_body),
+        AlertAction::Resolve => (alert_url("close"), action_body),
         AlertAction::Trigger | AlertAction::Notice => {
             let priority = match event.severity {
                 EventSeverity::Critical => "P1",

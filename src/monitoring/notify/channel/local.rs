@@ -18,7 +18,7 @@ const SYSLOG_MAX_BYTES: usize = 8 << 10;
 const EX_TEMPFAIL: i32 = 75;
 
 /// Runs a program with the event as JSON on stdin. Exit status 0 means success, 75 "retry later".
-pub(crate) fn command(
+pub(crate) fn run_command(
     attempt: &SendAttempt<'_>,
     program: &[String],
     message: &ChannelMessage<'_>,
@@ -34,9 +34,9 @@ pub(crate) fn command(
     let invocation = Invocation::new(name, arguments)
         .with_timeout(attempt.timeout)
         .without_secrets()
-        .variable("LIFEBOAT_EVENT", message.event.id.as_str())
-        .variable("LIFEBOAT_EMAIL", address(contact.and_then(|contact| contact.email.as_ref())))
-        .variable("LIFEBOAT_PHONE", address(contact.and_then(|contact| contact.phone.as_ref())));
+        .with_env("LIFEBOAT_EVENT", message.event.id.as_str())
+        .with_env("LIFEBOAT_EMAIL", address(contact.and_then(|contact| contact.email.as_ref())))
+        .with_env("LIFEBOAT_PHONE", address(contact.and_then(|contact| contact.phone.as_ref())));
     let finished = match invocation.run(ChildInput::Bytes(&document), None) {
         Ok(finished) => finished,
         Err(error) => {
@@ -57,7 +57,7 @@ pub(crate) fn command(
 }
 
 /// Writes the event to systemd's journal as structured fields, in the native format.
-pub(crate) fn journald(socket: &Path, message: &ChannelMessage<'_>) -> SendResult {
+pub(crate) fn send_journald(socket: &Path, message: &ChannelMessage<'_>) -> SendResult {
     let event = message.event;
     let mut entry = Vec::new();
     let mut field = |name: &str, value: &str| {
@@ -85,10 +85,10 @@ pub(crate) fn journald(socket: &Path, message: &ChannelMessage<'_>) -> SendResul
 }
 
 /// Writes one line to syslog, in the format of its local socket.
-pub(crate) fn syslog(socket: &Path, facility: u8, message: &ChannelMessage<'_>) -> SendResult {
+pub(crate) fn send_syslog(socket: &Path, facility: u8, message: &ChannelMessage<'_>) -> SendResult {
     let priority = u32::from(facility) * 8 + u32::from(priority(message));
-    let whole: Vec<&str> = message.content.text.lines().filter(|line| !line.is_empty()).collect();
-    let line = format!("{}; {}", message.content.title, whole.join("; "));
+    let lines: Vec<&str> = message.content.text.lines().filter(|line| !line.is_empty()).collect();
+    let line = format!("{}; {}", message.content.title, lines.join("; "));
     let line: String = line.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     let time = chrono::Local::now().format("%b %e %H:%M:%S");
     let text = format!(
@@ -111,10 +111,10 @@ fn priority(message: &ChannelMessage<'_>) -> u8 {
 
 fn send_datagram(socket: &Path, datagram: &[u8]) -> SendResult {
     let send = || -> io::Result<()> {
-        let from = UnixDatagram::unbound()?;
+        let sender = UnixDatagram::unbound()?;
         // Do not block if the log daemon has stopped reading.
-        from.set_nonblocking(true)?;
-        from.send_to(datagram, socket).map(drop)
+        sender.set_nonblocking(true)?;
+        sender.send_to(datagram, socket).map(drop)
     };
     match send() {
         Ok(()) => SendResult::Delivered(None),

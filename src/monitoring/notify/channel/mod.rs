@@ -46,7 +46,7 @@ pub enum SendResult {
     /// The message may or may not have been accepted.
     InDoubt(String),
     /// Only the addresses in `reached` have the message. The others may be tried again unless `is_final`.
-    Partial { reached: Vec<String>, why: String, is_final: bool },
+    Partial { reached: Vec<String>, reason: String, is_final: bool },
 }
 
 impl SendResult {
@@ -58,7 +58,7 @@ impl SendResult {
             | SendResult::Refused(why)
             | SendResult::Gone(why)
             | SendResult::InDoubt(why)
-            | SendResult::Partial { why, .. } => Some(why),
+            | SendResult::Partial { reason: why, .. } => Some(why),
         }
     }
 }
@@ -88,7 +88,7 @@ pub struct ChannelMessage<'a> {
     /// The recipient, if it is a person.
     pub contact: Option<&'a Contact>,
     /// The channel's addresses that an earlier attempt has reached.
-    pub reached: &'a [String],
+    pub reached_addresses: &'a [String],
     pub check_down: Option<ping::CheckDownReason>,
     pub now: Timestamp,
 }
@@ -123,11 +123,11 @@ impl ChannelMessage<'_> {
     }
 
     /// The link or command that acknowledges the event; `None` if no acknowledgement is expected.
-    fn acknowledgement(&self) -> Option<String> {
+    fn ack_instruction(&self) -> Option<String> {
         let command = || format!("lifeboat notify ack {}", self.event.id);
         // A question's links already include one for acknowledging.
-        let is_awaited = self.action == AlertAction::Trigger && self.event.links.is_empty();
-        self.ack_url.clone().or_else(|| is_awaited.then(command)).map(|how| format!("Acknowledge: {how}"))
+        let expects_ack = self.action == AlertAction::Trigger && self.event.links.is_empty();
+        self.ack_url.clone().or_else(|| expects_ack.then(command)).map(|how| format!("Acknowledge: {how}"))
     }
 
     /// The title followed by the body text.
@@ -169,10 +169,10 @@ fn truncate(text: &str, max: usize, width: impl Fn(char) -> usize) -> String {
         return text.to_owned();
     }
     let room = max.saturating_sub(width('…'));
-    let mut taken = 0;
+    let mut used_width = 0;
     let kept = text.chars().take_while(|c| {
-        taken += width(*c);
-        taken <= room
+        used_width += width(*c);
+        used_width <= room
     });
     kept.chain(['…']).collect()
 }
@@ -203,24 +203,24 @@ pub struct SendAttempt<'a> {
 impl SendAttempt<'_> {
     /// Sends the message once.
     pub fn send(&self, message: &ChannelMessage<'_>) -> SendResult {
-        let sent = match &self.channel.kind {
+        let result = match &self.channel.kind {
             ChannelKind::Email { .. } => email::send(self, message),
             ChannelKind::Twilio { .. } => sms::send(self, message),
-            ChannelKind::Slack { url } => chat::slack(self, url, message),
-            ChannelKind::Teams { url } => chat::teams(self, url, message),
-            ChannelKind::Discord { url } => chat::discord(self, url, message),
-            ChannelKind::Telegram { .. } => chat::telegram(self, message),
-            ChannelKind::PagerDuty { url, key } => incident::pagerduty(self, url, key, message),
-            ChannelKind::Opsgenie { url, key } => incident::opsgenie(self, url, key, message),
+            ChannelKind::Slack { url } => chat::send_slack(self, url, message),
+            ChannelKind::Teams { url } => chat::send_teams(self, url, message),
+            ChannelKind::Discord { url } => chat::send_discord(self, url, message),
+            ChannelKind::Telegram { .. } => chat::send_telegram(self, message),
+            ChannelKind::PagerDuty { url, key } => incident::send_pagerduty(self, url, key, message),
+            ChannelKind::Opsgenie { url, key } => incident::send_opsgenie(self, url, key, message),
             ChannelKind::Ntfy { .. } => ntfy::send(self, message),
             ChannelKind::Webhook { .. } => webhook::send(self, message),
             ChannelKind::Healthchecks { url } => ping::send(self, url, message),
             ChannelKind::OpenTelemetry { url, token } => traces::send(self, url, token.as_ref(), message),
-            ChannelKind::Command { program } => local::command(self, program, message),
-            ChannelKind::Journald { socket } => Ok(local::journald(socket, message)),
-            ChannelKind::Syslog { socket, facility } => Ok(local::syslog(socket, *facility, message)),
+            ChannelKind::Command { program } => local::run_command(self, program, message),
+            ChannelKind::Journald { socket } => Ok(local::send_journald(socket, message)),
+            ChannelKind::Syslog { socket, facility } => Ok(local::send_syslog(socket, *facility, message)),
         };
-        sent.unwrap_or_else(|verdict| verdict)
+        result.unwrap_or_else(|verdict| verdict)
     }
 
     /// Reads a secret. Failures are treated as temporary: a credential may be mid-rotation, or a password
@@ -249,11 +249,11 @@ impl SendAttempt<'_> {
             response_max_bytes: 64 << 10,
             ca_file: self.channel.ca_file.clone(),
             proxy: proxy.map(|proxy| proxy.expose().to_owned()),
-            redirects: 0,
+            redirects_max: 0,
         };
         let failed = |error: HttpError| match &error {
-            HttpError::Request { .. } => SendResult::Refused(error.to_string()),
-            _ if error.is_in_doubt() => SendResult::InDoubt(error.to_string()),
+            HttpError::InvalidRequest { .. } => SendResult::Refused(error.to_string()),
+            _ if error.may_have_been_processed() => SendResult::InDoubt(error.to_string()),
             _ => SendResult::Retry(None, error.to_string()),
         };
         HttpClient::new(options).and_then(|client| client.send(request)).map_err(failed)
@@ -263,11 +263,11 @@ impl SendAttempt<'_> {
 /// The default handling of HTTP statuses: 2xx is success; 408, 425, 429 and 5xx are retried; 3xx and other
 /// 4xx are permanent failures.
 fn classify_response(response: &HttpResponse, now: Timestamp) -> SendResult {
-    let why = response_text(response);
+    let reason = response_text(response);
     match response.status {
         200..=299 => SendResult::Delivered(None),
-        408 | 425 | 429 | 500..=599 => SendResult::Retry(response.retry_after(now.seconds), why),
-        _ => SendResult::Refused(why),
+        408 | 425 | 429 | 500..=599 => SendResult::Retry(response.retry_after(now.seconds), reason),
+        _ => SendResult::Refused(reason),
     }
 }
 

@@ -32,15 +32,16 @@ pub(crate) fn send(
 ) -> Result<SendResult, SendResult> {
     let url = attempt.secret(url)?;
     let event = message.event;
-    let lasting = message
+    let open_problem = message
         .check_down
         .as_ref()
         .map(|down| &down.text)
         .filter(|_| matches!(event.outcome, EventOutcome::Ok | EventOutcome::Degraded));
-    let reason = lasting.map(|words| format!("{words}\n\nThe problem above keeps this check down, despite this result:\n"));
+    let reason = open_problem
+        .map(|words| format!("{words}\n\nThe problem above keeps this check down, despite this result:\n"));
     let body = reason.unwrap_or_default() + &message.full_text();
-    let what = match event.outcome {
-        _ if lasting.is_some() || event.is_lasting => "/fail",
+    let endpoint = match event.outcome {
+        _ if open_problem.is_some() || event.is_lasting => "/fail",
         EventOutcome::Started => "/start",
         EventOutcome::Ok => "",
         // A notice is only logged, and counts as neither success nor failure.
@@ -48,16 +49,16 @@ pub(crate) fn send(
         EventOutcome::Degraded => "",
         EventOutcome::Partial | EventOutcome::Failed | EventOutcome::Missed | EventOutcome::Damage => "/fail",
     };
-    if what == "/fail"
-        && lasting.is_none()
+    if endpoint == "/fail"
+        && open_problem.is_none()
         && message.check_down.as_ref().is_some_and(|down| down.masks_new_problem)
     {
-        let up = HttpRequest::new("POST", extend_url(url.expose(), "", None));
-        attempt.request(&up.body("text/plain; charset=utf-8", RESET_PING_BODY))?;
+        let reset_request = HttpRequest::new("POST", extend_url(url.expose(), "", None));
+        attempt.request(&reset_request.body("text/plain; charset=utf-8", RESET_PING_BODY))?;
     }
     let rid = event.details.get("run").filter(|run| is_uuid(run));
     let rid = rid.map(|rid| format!("rid={rid}"));
-    let request = HttpRequest::new("POST", extend_url(url.expose(), what, rid.as_deref()))
+    let request = HttpRequest::new("POST", extend_url(url.expose(), endpoint, rid.as_deref()))
         .body("text/plain; charset=utf-8", truncate_bytes(&body, BODY_MAX_BYTES));
     let response = attempt.request(&request)?;
     Ok(match response.status {

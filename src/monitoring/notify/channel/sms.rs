@@ -24,24 +24,24 @@ pub(crate) fn send(
     let ChannelKind::Twilio { url, account, token, from, to } = &attempt.channel.kind else {
         return Ok(SendResult::Refused("not a twilio channel".into()));
     };
-    let own = message.contact.and_then(|contact| contact.phone.as_ref());
-    let numbers = own.map_or(to.as_slice(), std::slice::from_ref);
+    let contact_phone = message.contact.and_then(|contact| contact.phone.as_ref());
+    let numbers = contact_phone.map_or(to.as_slice(), std::slice::from_ref);
     if numbers.is_empty() {
         return Ok(SendResult::Refused("this recipient has no phone number".into()));
     }
     let (base, token) = (attempt.base_url(url)?, attempt.secret(token)?);
-    let how = message.acknowledgement().map(|how| format!("\n{how}")).unwrap_or_default();
+    let how = message.ack_instruction().map(|how| format!("\n{how}")).unwrap_or_default();
     // Allow more room if there are links, as a truncated link is useless.
-    let usual = if message.event.links.is_empty() { BODY_PREFERRED_CHARS } else { BODY_MAX_CHARS };
-    let room = usual.max(message.content.title.chars().count()).min(BODY_MAX_CHARS - 200);
+    let preferred_chars = if message.event.links.is_empty() { BODY_PREFERRED_CHARS } else { BODY_MAX_CHARS };
+    let room = preferred_chars.max(message.content.title.chars().count()).min(BODY_MAX_CHARS - 200);
     let text = format!("{}{how}", truncate_chars(&message.full_text(), room));
-    let sender = if from.starts_with("MG") { "MessagingServiceSid" } else { "From" };
+    let sender_field = if from.starts_with("MG") { "MessagingServiceSid" } else { "From" };
     let body = percent_encode_component(&truncate_chars(&text, BODY_MAX_CHARS));
     let url = format!("{base}/2010-04-01/Accounts/{}/Messages.json", percent_encode_component(account));
     let attempt = SendAttempt { timeout: attempt.timeout.div_f64(numbers.len() as f64), ..*attempt };
     let send_to = |number: &String| {
         let form = format!(
-            "To={}&{sender}={}&Body={body}",
+            "To={}&{sender_field}={}&Body={body}",
             percent_encode_component(number),
             percent_encode_component(from)
         );
@@ -65,13 +65,13 @@ pub(crate) fn send(
 }
 
 /// Combines the results for one or more numbers. A partial success is in doubt, as a retry would text somebody twice.
-fn combine_results(numbers: &[String], mut verdicts: Vec<SendResult>) -> SendResult {
-    let failure = |(number, verdict): (&String, &SendResult)| Some(format!("{number}: {}", verdict.error()?));
-    let failures: Vec<String> = numbers.iter().zip(&verdicts).filter_map(failure).collect();
-    let is_sent = verdicts.iter().any(|one| matches!(one, SendResult::Delivered(_) | SendResult::InDoubt(_)));
+fn combine_results(numbers: &[String], mut results: Vec<SendResult>) -> SendResult {
+    let failure = |(number, result): (&String, &SendResult)| Some(format!("{number}: {}", result.error()?));
+    let failures: Vec<String> = numbers.iter().zip(&results).filter_map(failure).collect();
+    let is_sent = results.iter().any(|one| matches!(one, SendResult::Delivered(_) | SendResult::InDoubt(_)));
     if is_sent && !failures.is_empty() {
         return SendResult::InDoubt(failures.join("; "));
     }
-    let retry = verdicts.iter().position(|one| matches!(one, SendResult::Retry(..)));
-    verdicts.swap_remove(retry.unwrap_or(0))
+    let retry = results.iter().position(|one| matches!(one, SendResult::Retry(..)));
+    results.swap_remove(retry.unwrap_or(0))
 }

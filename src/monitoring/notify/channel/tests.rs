@@ -48,7 +48,7 @@ impl Sample {
     fn message(&self) -> ChannelMessage<'_> {
         let words = MessageContent { title: self.event.title.clone(), text: self.text.clone() };
         ChannelMessage {
-            reached: &[],
+            reached_addresses: &[],
             check_down: None,
             event: &self.event,
             trigger: None,

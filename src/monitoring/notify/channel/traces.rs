@@ -27,7 +27,7 @@ pub(crate) fn send(
     }
     let response = attempt.request(&request)?;
     Ok(match response.status {
-        200..=299 => match rejected(&response.text()) {
+        200..=299 => match rejection_message(&response.text()) {
             Some(why) => SendResult::Refused(why),
             None => SendResult::Delivered(None),
         },
@@ -40,7 +40,7 @@ pub(crate) fn send(
 }
 
 /// The error message, if the server accepted the request but rejected the span (`partialSuccess`).
-fn rejected(response: &str) -> Option<String> {
+fn rejection_message(response: &str) -> Option<String> {
     let response: Value = serde_json::from_str(response).ok()?;
     let partial = &response["partialSuccess"];
     // OTLP's JSON encodes 64-bit numbers as strings, but not every server complies.
@@ -84,8 +84,8 @@ fn document(message: &ChannelMessage<'_>) -> Value {
 
 /// The trace id and parent span id from the run's `traceparent`. Without one, the run gets its own trace.
 fn trace_context(event: &NotifyEvent) -> (String, Option<String>) {
-    let given = event.details.get("traceparent").and_then(|text| parse_traceparent(text));
-    if let Some((trace, parent)) = given {
+    let inherited = event.details.get("traceparent").and_then(|text| parse_traceparent(text));
+    if let Some((trace, parent)) = inherited {
         return (trace, Some(parent));
     }
     let run = event.details.get("run").map(|run| run.replace('-', "")).filter(|run| is_id(run, 32));
@@ -97,9 +97,9 @@ fn trace_context(event: &NotifyEvent) -> (String, Option<String>) {
 pub fn parse_traceparent(text: &str) -> Option<(String, String)> {
     let parts: Vec<&str> = text.trim().split('-').collect();
     let [version, trace, parent, _, ..] = parts[..] else { return None };
-    let fits = is_id(version, 2) && version != "ff" && is_id(trace, 32) && is_id(parent, 16);
-    let is_set = |id: &str| id.bytes().any(|byte| byte != b'0');
-    (fits && is_set(trace) && is_set(parent)).then(|| (trace.to_owned(), parent.to_owned()))
+    let is_well_formed = is_id(version, 2) && version != "ff" && is_id(trace, 32) && is_id(parent, 16);
+    let is_nonzero = |id: &str| id.bytes().any(|byte| byte != b'0');
+    (is_well_formed && is_nonzero(trace) && is_nonzero(parent)).then(|| (trace.to_owned(), parent.to_owned()))
 }
 
 fn is_id(text: &str, digits: usize) -> bool {

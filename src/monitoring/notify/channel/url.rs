@@ -61,6 +61,6 @@ pub(crate) fn extend_url(url: &str, path: &str, parameter: Option<&str>) -> Stri
     let url = url.split_once('#').map_or(url, |(url, _)| url);
     let (base, query) = url.split_once('?').unwrap_or((url, ""));
     let query: Vec<&str> = [query].into_iter().chain(parameter).filter(|part| !part.is_empty()).collect();
-    let mark = if query.is_empty() { "" } else { "?" };
-    format!("{}{path}{mark}{}", base.trim_end_matches('/'), query.join("&"))
+    let separator = if query.is_empty() { "" } else { "?" };
+    format!("{}{path}{separator}{}", base.trim_end_matches('/'), query.join("&"))
 }

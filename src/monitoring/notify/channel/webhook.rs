@@ -37,7 +37,9 @@ pub(crate) fn send(
     }
     let response = attempt.request(&request.body("application/json", body))?;
     Ok(match response.status {
-        410 => SendResult::Gone(format!("{}: the receiver accepts no more messages", response_text(&response))),
+        410 => {
+            SendResult::Gone(format!("{}: the receiver accepts no more messages", response_text(&response)))
+        }
         // Only these statuses refuse the message itself. Others may come from a proxy or during a deployment.
         400 | 401 | 403 | 404 | 405 | 413 | 415 | 422 => SendResult::Refused(response_text(&response)),
         200..=299 => SendResult::Delivered(None),

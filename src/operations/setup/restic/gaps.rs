@@ -19,13 +19,14 @@ pub(crate) fn check_sources(recent: &[&ResticSnapshot], context: &Context) -> Re
     let jobs = &context.settings()?.job;
     let is_covered =
         |path: &PathBuf| jobs.values().flat_map(|job| &job.sources).any(|source| path.starts_with(source));
-    let (mut here, absent): (Vec<PathBuf>, Vec<PathBuf>) =
+    let (mut existing, absent): (Vec<PathBuf>, Vec<PathBuf>) =
         paths(recent).into_iter().partition(|path| path.symlink_metadata().is_ok());
-    here.retain(|path| !is_covered(path));
-    if !here.is_empty() {
-        context
-            .output
-            .warning(&format!("restic saves {}, which no job has among its `sources`", format_paths(&here)));
+    existing.retain(|path| !is_covered(path));
+    if !existing.is_empty() {
+        context.output.warning(&format!(
+            "restic saves {}, which no job has among its `sources`",
+            format_paths(&existing)
+        ));
     }
     if !absent.is_empty() {
         context.output.warning(&format!(
@@ -34,7 +35,7 @@ pub(crate) fn check_sources(recent: &[&ResticSnapshot], context: &Context) -> Re
             format_paths(&absent)
         ));
     }
-    Ok(here.is_empty() && absent.is_empty())
+    Ok(existing.is_empty() && absent.is_empty())
 }
 
 /// Warns of the files of `recent` that the newest backup lacks: those that still exist, and those of directories that
@@ -43,38 +44,38 @@ pub(crate) fn check_files(recent: &[&ResticSnapshot], context: &Context) -> Resu
     if join::cannot_restore(context) {
         return Ok(true);
     }
-    let opened = BrowseSession::new(context, Role::Maintainer, "comparing with restic's snapshots")?;
-    let (host, top, reading) = (own_host(context)?, path_of(None)?, opened.browse_context()?);
-    let mut imports = opened.snapshots(&[], &FilterArgs::default())?;
+    let session = BrowseSession::new(context, Role::Maintainer, "comparing with restic's snapshots")?;
+    let (host, root, browse_context) = (own_host(context)?, path_of(None)?, session.browse_context()?);
+    let mut imports = session.snapshots(&[], &FilterArgs::default())?;
     imports.retain(|one| {
         one.imported.as_ref().is_some_and(|mark| recent.iter().any(|one| one.identity == mark.identity))
     });
     let (mut missing, mut emptied) = (BTreeSet::new(), BTreeSet::new());
-    for new in opened.newest_of_each()?.iter().filter(|one| one.host == host && one.job.is_some()) {
+    for new in session.newest_of_each()?.iter().filter(|one| one.host == host && one.job.is_some()) {
         for old in &imports {
-            let mut found = SnapshotGaps::default();
+            let mut gaps = SnapshotGaps::default();
             let mut visit = |change: DiffEntry| {
                 let is_in = |sources: &[String]| {
                     sources.iter().any(|source| Path::new(&change.path).starts_with(source))
                 };
                 if is_in(&new.sources) && is_in(&old.sources) {
-                    found.add(&change);
+                    gaps.add(&change);
                 }
                 Ok(())
             };
             diff_snapshots(
-                &reading,
+                &browse_context,
                 old,
                 new,
-                &top,
+                &root,
                 DiffOptions { contents_only: true, is_brief: false },
                 &mut visit,
             )?;
-            emptied.extend(found.emptied());
-            missing.append(&mut found.missing);
+            emptied.extend(gaps.emptied_dirs());
+            missing.append(&mut gaps.missing);
         }
     }
-    opened.finish();
+    session.finish();
     if !emptied.is_empty() {
         context.output.warning(&format!(
             "everything that restic saved in {} is missing now; is a disk not mounted?",
@@ -95,7 +96,7 @@ struct SnapshotGaps {
     /// The topmost paths that exist and are no longer saved.
     missing: BTreeSet<PathBuf>,
     /// How many entries of each directory are gone, and how many are new.
-    turnover: BTreeMap<PathBuf, (usize, usize)>,
+    removed_and_added: BTreeMap<PathBuf, (usize, usize)>,
 }
 
 impl SnapshotGaps {
@@ -103,10 +104,10 @@ impl SnapshotGaps {
         let path = Path::new(&change.path);
         let parent = path.parent().unwrap_or(path);
         match change.change {
-            DiffKind::Added => self.turnover.entry(parent.into()).or_default().1 += 1,
+            DiffKind::Added => self.removed_and_added.entry(parent.into()).or_default().1 += 1,
             DiffKind::Removed if path.ancestors().any(|above| self.missing.contains(above)) => {}
             DiffKind::Removed if path.symlink_metadata().is_err() => {
-                self.turnover.entry(parent.into()).or_default().0 += 1
+                self.removed_and_added.entry(parent.into()).or_default().0 += 1
             }
             // Files behind a symlink are saved at its real path.
             DiffKind::Removed if parent.canonicalize().is_ok_and(|real| real == parent) => {
@@ -117,8 +118,8 @@ impl SnapshotGaps {
     }
 
     /// The directories that have shrunk, and kept none of their entries.
-    fn emptied(&self) -> impl Iterator<Item = PathBuf> {
-        let all = self.turnover.iter();
+    fn emptied_dirs(&self) -> impl Iterator<Item = PathBuf> {
+        let all = self.removed_and_added.iter();
         all.filter(|(path, (gone, new))| {
             gone > new && path.read_dir().is_ok_and(|entries| entries.count() == *new)
         })

@@ -12,11 +12,11 @@ use engine::filter::read_exclude_file;
 use engine::text::escape;
 
 /// Translates restic's exclude options to Lifeboat's. The lines of exclude files become patterns.
-pub(crate) fn translate_options(given: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Failure> {
-    let mut patterns = given.exclude.clone();
-    for file in &given.exclude_file {
+pub(crate) fn translate_options(args: &ExcludeArgs, context: &Context) -> Result<ExcludeArgs, Failure> {
+    let mut patterns = args.exclude.clone();
+    for file in &args.exclude_file {
         let (file, text) = read_exclude_file(&context.environment.home().resolve_argument(file))
-            .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
+            .map_err(|error| Failure::from_error(ErrorKind::Usage, &error))?;
         for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
             match expand(line, |name| environment::named(name)?.into_string().ok()) {
                 Ok(pattern) => patterns.push(pattern),
@@ -34,8 +34,8 @@ pub(crate) fn translate_options(given: &ExcludeArgs, context: &Context) -> Resul
             }
         }
     }
-    let (exclude, iexclude) = (translate(&patterns), translate(&given.iexclude));
-    Ok(ExcludeArgs { exclude, iexclude, exclude_file: Vec::new(), ..given.clone() })
+    let (exclude, iexclude) = (translate(&patterns), translate(&args.iexclude));
+    Ok(ExcludeArgs { exclude, iexclude, exclude_file: Vec::new(), ..args.clone() })
 }
 
 pub(crate) fn translate(patterns: &[String]) -> Vec<String> {
@@ -54,30 +54,30 @@ fn translate_one(pattern: &str) -> Vec<String> {
     while is_exception && names.len() > 1 && names.ends_with(&["**"]) {
         names.pop();
     }
-    let start = match names.first() {
+    let prefix = match names.first() {
         None => return Vec::from_iter((is_exception && path.starts_with('/')).then(|| "!**".to_owned())),
         Some(_) if path.starts_with('/') => "/",
         Some(first) if first.starts_with(['~', '$', '!']) => "\\",
         Some(_) => "",
     };
-    let path = format!("{start}{}", names.join("/").replace("[!", "[\\!"));
+    let path = format!("{prefix}{}", names.join("/").replace("[!", "[\\!"));
     if is_exception { vec![format!("!{path}"), format!("!{path}/**")] } else { vec![path] }
 }
 
 /// Replaces `$NAME`, `${NAME}` and `$$`. The error is the name of a variable without a value.
-fn expand(line: &str, value: impl Fn(&str) -> Option<String>) -> Result<String, &str> {
+fn expand(line: &str, lookup: impl Fn(&str) -> Option<String>) -> Result<String, &str> {
     let (mut text, mut rest) = (String::new(), line);
     while let Some((before, after)) = rest.split_once('$') {
         text.push_str(before);
-        let word = after.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(after.len());
+        let name_len = after.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(after.len());
         let name;
         (name, rest) = match after.strip_prefix('{').and_then(|braced| braced.split_once('}')) {
             Some(braced) => braced,
-            None => after.split_at(if after.starts_with('$') { 1 } else { word }),
+            None => after.split_at(if after.starts_with('$') { 1 } else { name_len }),
         };
         match name {
             "" | "$" => text.push('$'),
-            _ => text.push_str(&value(name).filter(|value| !value.is_empty()).ok_or(name)?),
+            _ => text.push_str(&lookup(name).filter(|value| !value.is_empty()).ok_or(name)?),
         }
     }
     Ok(text + rest)

@@ -37,13 +37,13 @@ impl GuestChannel<'_> {
         lock(&output)
             .write_all(&wire::encode(&ServerHello { lifeboat: VERSION, ..ServerHello::default() }))?;
         let reply = |request: ServeRequest| {
-            let answer = self.answer(&request);
-            let (fault, body) = (answer.as_ref().err().cloned(), answer.unwrap_or_default());
+            let result = self.handle_request(&request);
+            let (error, body) = (result.as_ref().err().cloned(), result.unwrap_or_default());
             let mut output = lock(&output);
             output.write_all(&wire::encode(&ServeReply {
                 id: request.id,
                 bytes: body.len() as u64,
-                fault,
+                fault: error,
                 lax: false,
             }))?;
             output.write_all(&body)
@@ -61,13 +61,13 @@ impl GuestChannel<'_> {
         })
     }
 
-    fn answer(&self, request: &ServeRequest) -> Result<Bytes, RemoteError> {
+    fn handle_request(&self, request: &ServeRequest) -> Result<Bytes, RemoteError> {
         let (client, key) = (self.client, || ObjectKey::new(request.key.as_str()));
         let entries = |objects: Vec<ObjectMeta>| {
             let all = objects.into_iter().map(|meta| (meta.key.to_string(), meta.size, meta.modified));
             Bytes::from(wire::encode(&all.collect::<Vec<ListedObject>>()))
         };
-        let answer = match request.op {
+        let result = match request.op {
             ServeOp::Get => client.get_bounded(&key()?, request.end.min(RESPONSE_MAX_BYTES)),
             ServeOp::Range
                 if request
@@ -81,12 +81,12 @@ impl GuestChannel<'_> {
             ServeOp::List => check_prefix(&request.key).and_then(|()| client.list(&request.key)).map(entries),
             _ => return Err(RemoteError::Denied { why: "a drill's guest only reads".into() }),
         };
-        answer.map_err(|error| {
-            let is_answer = matches!(
+        result.map_err(|error| {
+            let is_object_error = matches!(
                 error,
                 StoreError::NotFound { .. } | StoreError::ShortRead { .. } | StoreError::TooLarge { .. }
             );
-            if !is_answer && !error.is_unreadable() {
+            if !is_object_error && !error.is_unreadable() {
                 *lock(&self.outage) = Some(chain(&error));
             }
             error.into()

@@ -25,13 +25,15 @@ use machine::model::storage::content::DeviceContent;
 use crate::boot_image::overlay::InitrdOverlay;
 use crate::boot_image::{BootImageError, INITRD, KERNEL, RESCUE_SYSTEM_DIR, RescueSystemBuilder};
 use crate::drill::boot::channel::GuestChannel;
-use crate::drill::boot::qemu::{self, COMBINED_INITRD, CONSOLE, Guest, PORTS, REPORT, VmHardware};
-use crate::drill::boot::watch::{POLL_INTERVAL, tail};
+use crate::drill::boot::qemu::{
+    self, COMBINED_INITRD, CONSOLE_FILE, Guest, PORT_COUNT, REPORT_FILE, VmHardware,
+};
+use crate::drill::boot::watch::{POLL_INTERVAL, read_tail};
 use crate::drill::boot::{RebuildResult, RebuildSpec};
 use crate::drill::error::DrillError;
 use crate::drill::saved::RECORD_MAX_BYTES;
 use crate::plan::error::PlanError;
-use crate::plan::files::{entry_at, reading};
+use crate::plan::files::{entry_at, new_browse_context};
 use crate::plan::forecast::SpaceRequirement;
 use crate::record::RecoveryRecord;
 use crate::rescue::context::RescueContext;
@@ -43,90 +45,95 @@ use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 const MEMORY_MIN_BYTES: u64 = 1536 << 20;
 /// A rebuild has no overall timeout. It is aborted after this long without disk I/O or console output.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
-const LAST_LINES: usize = 4;
+const CONSOLE_TAIL_LINES: usize = 4;
 
-/// Puts a rescue system into `place`, and describes its origin. The inner error says why there is none.
+/// Puts a rescue system into `vm_dir`, and describes its origin. The inner error says why there is none.
 pub(crate) fn provide_rescue_system(
     context: &RescueContext<'_>,
     original: &OriginalHost<'_>,
-    place: &Path,
+    vm_dir: &Path,
 ) -> Result<Result<&'static str, String>, DrillError> {
-    let (reading, files) = (
-        reading(context.indexed, context.interrupt),
-        [KERNEL, INITRD].map(|name| (format!("{RESCUE_SYSTEM_DIR}/{name}"), place.join(name))),
+    let (browse_context, files) = (
+        new_browse_context(context.indexed, context.interrupt),
+        [KERNEL, INITRD].map(|name| (format!("{RESCUE_SYSTEM_DIR}/{name}"), vm_dir.join(name))),
     );
     if original.snapshot.host == context.host
-        && files.iter().all(|(kept, here)| std::fs::copy(kept, here).is_ok())
+        && files.iter().all(|(source, destination)| std::fs::copy(source, destination).is_ok())
     {
         return Ok(Ok("its rescue system"));
     }
-    if files.iter().all(|(kept, _)| entry_at(&reading, original.snapshot, kept.as_ref()).is_some()) {
-        for (kept, here) in &files {
-            let mut file = File::create(here).map_err(|error| SysError::at("create", here, error))?;
-            cat(&reading, original.snapshot, &SnapPath::parse(kept.as_bytes())?, &mut file)?;
+    if files.iter().all(|(source, _)| entry_at(&browse_context, original.snapshot, source.as_ref()).is_some())
+    {
+        for (source, destination) in &files {
+            let mut file =
+                File::create(destination).map_err(|error| SysError::at("create", destination, error))?;
+            cat(&browse_context, original.snapshot, &SnapPath::parse(source.as_bytes())?, &mut file)?;
         }
         return Ok(Ok("its rescue system"));
     }
     context.monitor.event(MonitorEvent::Stage("building a rescue system"));
-    match RescueSystemBuilder::find(&[]).and_then(|maker| maker.build(place, context.interrupt)) {
+    match RescueSystemBuilder::find(&[]).and_then(|maker| maker.build(vm_dir, context.interrupt)) {
         Err(BootImageError::Interrupted) => Err(PlanError::Interrupted.into()),
-        made => Ok(made.map(|()| "a rescue system built on the drilling machine").map_err(|error| chain(&error))),
+        made => {
+            Ok(made.map(|()| "a rescue system built on the drilling machine").map_err(|error| chain(&error)))
+        }
     }
 }
 
-/// Boots the rescue system that `provide_rescue_system` has put into `place`.
+/// Boots the rescue system that `provide_rescue_system` has put into `vm_dir`.
 pub(super) fn rebuild(
     context: &RescueContext<'_>,
     original: &OriginalHost<'_>,
     spec: &RebuildSpec<'_>,
-    place: &Path,
+    vm_dir: &Path,
 ) -> Result<RebuildResult, DrillError> {
-    ensure_space(original, place)?;
+    ensure_space(original, vm_dir)?;
     let images: Vec<&PathBuf> = spec.hardware.disks.iter().map(|(image, _)| image).collect();
     for (image, disk) in images.iter().zip(&spec.disks) {
         File::create(image)
             .and_then(|file| file.set_len(disk.size.unwrap_or(0)))
             .map_err(|error| SysError::at("create", image, error))?;
     }
-    let mut jobs = original.host(context, &place.to_string_lossy(), None).jobs;
-    overlay(context, &jobs, spec)?.append(&place.join(INITRD), &place.join(COMBINED_INITRD))?;
-    let memory_bytes = spec.limits.memory_bytes.unwrap_or(spec.hardware.memory_bytes.max(MEMORY_MIN_BYTES));
+    let mut jobs = original.initial_rescue(context, &vm_dir.to_string_lossy(), None).jobs;
+    build_overlay(context, &jobs, spec)?.append_to(&vm_dir.join(INITRD), &vm_dir.join(COMBINED_INITRD))?;
+    let memory_bytes =
+        spec.vm_options.memory_bytes.unwrap_or(spec.hardware.memory_bytes.max(MEMORY_MIN_BYTES));
     let channel = GuestChannel { client: context.indexed.repository().client(), outage: Mutex::default() };
-    let begun = Instant::now();
+    let started = Instant::now();
     let report = thread::scope(|scope| {
         let mut guest = Guest::start(
             &VmHardware { is_rescue: true, memory_bytes, ..spec.hardware.clone() },
-            place,
+            vm_dir,
             context.interrupt,
         )?;
         // The initrd contains the keys, and QEMU has already loaded it.
-        remove_if_present(&place.join(COMBINED_INITRD))?;
-        for number in 0..PORTS {
-            let (port, channel) = (qemu::connect(place, &qemu::port(number))?, &channel);
+        remove_if_present(&vm_dir.join(COMBINED_INITRD))?;
+        for number in 0..PORT_COUNT {
+            let (port, channel) = (qemu::connect(vm_dir, &qemu::port_socket_name(number))?, &channel);
             scope.spawn(move || channel.serve(&port));
         }
-        monitor_guest(context, &mut guest, place)
+        monitor_guest(context, &mut guest, vm_dir)
     })?;
     let record = report.lines().find_map(|line| {
         serde_json::from_str::<RecoveryRecord>(line.split_once("lifeboat: record ")?.1).ok()
     });
     let record = record
         .filter(|record| jobs.iter().all(|job| record.jobs.iter().any(|reported| reported.name == job.name)));
-    let end = match (record, lock(&channel.outage).take()) {
+    let outcome = match (record, lock(&channel.outage).take()) {
         (Some(record), outage) if outage.is_none() || record.result < RecoveryVerdict::Damage => {
             record
                 .jobs
                 .into_iter()
-                .for_each(|reported| merge_guest_result(reported, &mut jobs, begun.elapsed()));
+                .for_each(|reported| merge_guest_result(reported, &mut jobs, started.elapsed()));
             RebuildOutcome::Built
         }
         (_, Some(why)) => RebuildOutcome::Waiting(format!("the repository could not be read: {why}")),
         _ => {
-            let console = tail(&place.join(CONSOLE));
+            let console = read_tail(&vm_dir.join(CONSOLE_FILE));
             let lines = Vec::from_iter(console.lines());
             let why = format!(
                 "last output of the rescue system: {}",
-                lines[lines.len().saturating_sub(LAST_LINES)..].join(" ")
+                lines[lines.len().saturating_sub(CONSOLE_TAIL_LINES)..].join(" ")
             );
             let has_begun = images.iter().any(|image| image.metadata().is_ok_and(|found| found.blocks() > 0));
             if report.contains("ended with 4.") || has_begun && report.contains("ended with 1.") {
@@ -136,20 +143,20 @@ pub(super) fn rebuild(
             }
         }
     };
-    Ok((jobs, end))
+    Ok((jobs, outcome))
 }
 
-fn ensure_space(original: &OriginalHost<'_>, place: &Path) -> Result<(), DrillError> {
-    let used = original.state.storage.devices.iter().filter_map(|device| match &device.content {
+fn ensure_space(original: &OriginalHost<'_>, vm_dir: &Path) -> Result<(), DrillError> {
+    let used_sizes = original.state.storage.devices.iter().filter_map(|device| match &device.content {
         Some(DeviceContent::FileSystem(fs)) => fs.used_bytes,
         _ => None,
     });
     // Both figures overestimate: the snapshot size includes holes in sparse files, and disk usage includes excluded files.
-    let saved = original.jobs.iter().map(|job| job.newest.statistics.total_bytes);
-    let needed_bytes = used.fold(0, u64::saturating_add).min(saved.fold(0, u64::saturating_add));
-    let free_bytes = space::free(place)?.bytes;
+    let backup_sizes = original.jobs.iter().map(|job| job.newest.statistics.total_bytes);
+    let needed_bytes = used_sizes.fold(0, u64::saturating_add).min(backup_sizes.fold(0, u64::saturating_add));
+    let free_bytes = space::free(vm_dir)?.free_bytes;
     let space = SpaceRequirement {
-        place: place.display().to_string(),
+        place: vm_dir.display().to_string(),
         needed_bytes,
         free_bytes,
         needed_inodes: 0,
@@ -163,7 +170,7 @@ fn ensure_space(original: &OriginalHost<'_>, place: &Path) -> Result<(), DrillEr
     }
 }
 
-fn overlay(
+fn build_overlay(
     context: &RescueContext<'_>,
     jobs: &[JobRecovery],
     spec: &RebuildSpec<'_>,
@@ -171,45 +178,55 @@ fn overlay(
     let (repository, mut overlay) = (context.indexed.repository(), InitrdOverlay::default());
     let keys = export_text(repository.keyring(), repository.config())
         .map_err(|error| DrillError::Infeasible(chain(&error)))?;
-    overlay.file("root/keys", keys.expose());
-    overlay.file("usr/local/bin/ssh", include_str!("relay.sh"));
-    let mut words = vec![format!("--then={}", spec.probe)];
+    overlay.add_file("root/keys", keys.expose());
+    overlay.add_file("usr/local/bin/ssh", include_str!("relay.sh"));
+    let mut words = vec![format!("--then={}", spec.probe_script)];
     words.extend(context.safeguards.trusts_removed_keys.then(|| "--trusted".into()));
-    words.extend(spec.limits.before.map(|time| format!("--before={}", format::rfc3339(time))));
+    words.extend(spec.vm_options.before.map(|time| format!("--before={}", format::rfc3339(time))));
     words.extend(
         (0..spec.disks.len())
             .flat_map(|number| ["to-disk", "confirm"].map(|flag| format!("--{flag}=drill{number}"))),
     );
     words.extend(spec.interfaces.iter().map(|card| format!("--interface={}={}", card.name, card.mac)));
     for (number, (name, passphrase)) in spec.passphrases.iter().enumerate() {
-        overlay.file(&format!("root/secret{number}"), passphrase.expose());
+        overlay.add_file(&format!("root/secret{number}"), passphrase.expose());
         words.push(format!("--secret={name}=/root/secret{number}"));
     }
     words.push("--".into());
     words.extend(jobs.iter().map(|job| job.name.clone()));
     let words = Vec::from_iter(words.iter().map(|word| quote::for_script(word))).join(" ");
-    overlay.file("task", format!("set -- {words}\n{}", include_str!("task.sh")));
+    overlay.add_file("task", format!("set -- {words}\n{}", include_str!("task.sh")));
     Ok(overlay)
 }
 
 /// Relays the guest's console output until it finishes or times out. Returns its report.
-fn monitor_guest(context: &RescueContext<'_>, guest: &mut Guest, place: &Path) -> Result<String, DrillError> {
-    let (mut shown, mut moved) = (String::new(), (Instant::now(), 0));
+fn monitor_guest(
+    context: &RescueContext<'_>,
+    guest: &mut Guest,
+    vm_dir: &Path,
+) -> Result<String, DrillError> {
+    let (mut shown_console, mut last_activity) = (String::new(), (Instant::now(), 0));
     loop {
         thread::sleep(POLL_INTERVAL);
         if context.interrupt.is_set() {
             return Err(PlanError::Interrupted.into());
         }
         let report =
-            String::from_utf8_lossy(&read_bounded(&place.join(REPORT), RECORD_MAX_BYTES)?).into_owned();
-        let (console, traffic) = (tail(&place.join(CONSOLE)), guest.disk_traffic_bytes()?);
-        console.lines().filter(|line| !shown.contains(line)).for_each(|line| context.operator.note(line));
-        if console != shown || traffic != moved.1 {
-            (shown, moved) = (console, (Instant::now(), traffic));
+            String::from_utf8_lossy(&read_bounded(&vm_dir.join(REPORT_FILE), RECORD_MAX_BYTES)?).into_owned();
+        let (console, traffic) = (read_tail(&vm_dir.join(CONSOLE_FILE)), guest.disk_traffic_bytes()?);
+        console
+            .lines()
+            .filter(|line| !shown_console.contains(line))
+            .for_each(|line| context.operator.note(line));
+        if console != shown_console || traffic != last_activity.1 {
+            (shown_console, last_activity) = (console, (Instant::now(), traffic));
         }
         let has_ended =
             report.lines().any(|line| line.starts_with("lifeboat: ended with") && line.ends_with('.'));
-        if has_ended || guest.is_off()? || shown.contains("Kernel panic") || moved.0.elapsed() > IDLE_TIMEOUT
+        if has_ended
+            || guest.is_off()?
+            || shown_console.contains("Kernel panic")
+            || last_activity.0.elapsed() > IDLE_TIMEOUT
         {
             return Ok(report);
         }
@@ -217,12 +234,12 @@ fn monitor_guest(context: &RescueContext<'_>, guest: &mut Guest, place: &Path) -
 }
 
 /// Merges the guest's result into the matching entry of `jobs`. Times and objectives are the drill's own.
-fn merge_guest_result(mut reported: JobRecovery, jobs: &mut [JobRecovery], took: Duration) {
+fn merge_guest_result(mut reported: JobRecovery, jobs: &mut [JobRecovery], elapsed: Duration) {
     let Some(job) = jobs.iter_mut().find(|job| job.name == reported.name) else { return };
     reported.findings.retain(|finding| finding.verdict != RecoveryVerdict::ObjectiveMissed);
     reported.snapshots.retain(|tested| job.snapshots.iter().any(|own| own.host == tested.host));
     let JobRecovery { snapshots, checks, compared, not_compared, not_backed_up, findings, .. } = reported;
-    let (rto_seconds, machine_seconds) = (took.as_secs_f64(), took.as_secs_f64());
+    let (rto_seconds, machine_seconds) = (elapsed.as_secs_f64(), elapsed.as_secs_f64());
     *job = JobRecovery {
         snapshots,
         checks,

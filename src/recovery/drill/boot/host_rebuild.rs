@@ -28,8 +28,8 @@ impl Operator for DrillOperator<'_> {
         self.user.step_started(step, attempt);
     }
 
-    fn step_finished(&self, step: &PlanStep, ending: &PlanStepOutcome, seconds: f64) {
-        self.user.step_finished(step, ending, seconds);
+    fn step_finished(&self, step: &PlanStep, outcome: &PlanStepOutcome, seconds: f64) {
+        self.user.step_finished(step, outcome, seconds);
     }
 
     fn note(&self, text: &str) {
@@ -45,7 +45,7 @@ impl Operator for DrillOperator<'_> {
     }
 
     fn secret(&self, name: &str) -> Option<SecretText> {
-        let (_, passphrase) = self.passphrases.iter().find(|(own, _)| own == name)?;
+        let (_, passphrase) = self.passphrases.iter().find(|(secret_name, _)| secret_name == name)?;
         Some(SecretText::new(passphrase.expose().to_owned()))
     }
 }
@@ -54,20 +54,23 @@ pub(super) fn rebuild(
     context: &RescueContext<'_>,
     original: &OriginalHost<'_>,
     spec: &RebuildSpec<'_>,
-    place: &Path,
+    vm_dir: &Path,
 ) -> Result<RebuildResult, DrillError> {
     let context = &RescueContext {
         operator: &DrillOperator { user: context.operator, passphrases: &spec.passphrases },
         ..*context
     };
-    let mut host =
-        original.prepare(context, (&spec.disks, &spec.interfaces, &place.join("root")), Some(&spec.probe))?;
+    let mut host = original.prepare(
+        context,
+        (&spec.disks, &spec.interfaces, &vm_dir.join("root")),
+        Some(&spec.probe_script),
+    )?;
     if let Some(space) = host.plan.iter().flat_map(|plan| &plan.forecast.space).find(|space| !space.fits) {
         return Err(DrillError::NoSpace { name: original.name.to_owned(), space: space.clone() });
     }
-    let end = match execute(context, original, &mut host, &[]) {
+    let outcome = match execute(context, original, &mut host, &[]) {
         Err(error) if !context.interrupt.is_set() => RebuildOutcome::Waiting(chain(&error)),
         end => end?,
     };
-    Ok((host.jobs, end))
+    Ok((host.jobs, outcome))
 }

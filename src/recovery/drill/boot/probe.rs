@@ -11,42 +11,43 @@ use machine::rebuild::interfaces;
 
 use crate::rescue::record::{JobRecovery, RecoveryVerdict};
 
-const INSTALL: &str = include_str!("install.sh");
-const PROBE: &str = include_str!("probe.sh");
+const INSTALL_SCRIPT: &str = include_str!("install.sh");
+const PROBE_SCRIPT: &str = include_str!("probe.sh");
 /// The start of each line of the report. The firmware may write to that port too.
 const LINE_PREFIX: &str = "lifeboat: ";
-const UNITS: &str = "units";
-const NETWORK: &str = "network";
+const UNITS_CHECK: &str = "units";
+const NETWORK_CHECK: &str = "network";
 
 /// The script that installs the probe in the rebuilt system.
 pub(crate) fn script(checks: &[String], network: &NetworkState) -> String {
-    let cards = interfaces::used_interfaces(network).into_iter().map(|card| format!("{}\n", card.name));
+    let interface_names =
+        interfaces::used_interfaces(network).into_iter().map(|interface| format!("{}\n", interface.name));
     let wired = network.connected().into_iter().filter(|one| !one.name.starts_with("wl"));
     let addresses = wired.filter_map(|one| {
         Some(format!("{}\n", one.addresses.iter().find(|address| address.is_static())?.address))
     });
-    let fixed = [
-        ("PROBE".to_owned(), PROBE.to_owned()),
-        ("CARDS".into(), cards.collect()),
+    let variables = [
+        ("PROBE".to_owned(), PROBE_SCRIPT.to_owned()),
+        ("CARDS".into(), interface_names.collect()),
         ("ADDRESSES".into(), addresses.collect()),
     ];
     let checks = checks.iter().enumerate().map(|(number, check)| (format!("CHECK_{number}"), check.clone()));
-    fixed
+    variables
         .into_iter()
         .chain(checks)
         .map(|(name, value)| format!("export {name}={}\n", quote::for_script(&value)))
         .collect::<String>()
-        + INSTALL
+        + INSTALL_SCRIPT
 }
 
 /// The probe's report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ProbeReport {
     /// Units that have failed or keep restarting, each with the end of its log.
-    failed: BTreeMap<String, String>,
+    failed_units: BTreeMap<String, String>,
     /// Units that need a network, and so were masked or have failed.
-    offline: BTreeSet<String>,
-    active: BTreeSet<String>,
+    offline_units: BTreeSet<String>,
+    active_units: BTreeSet<String>,
     /// The original's network interfaces and configured addresses, each with whether the copy has it.
     network: BTreeMap<String, bool>,
     /// The exit status and the last output of each check, by its number.
@@ -60,13 +61,13 @@ impl ProbeReport {
         let mut report: Option<Self> = None;
         for line in text.lines().filter_map(|line| Some(line.split_once(LINE_PREFIX)?.1)) {
             let mut words = line.splitn(3, ' ');
-            let [what, name, rest] = [(); 3].map(|()| words.next().unwrap_or_default().to_owned());
-            match (what.as_str(), &mut report) {
+            let [kind, name, rest] = [(); 3].map(|()| words.next().unwrap_or_default().to_owned());
+            match (kind.as_str(), &mut report) {
                 ("up", _) => report = Some(Self::default()),
-                ("failed", Some(report)) => drop(report.failed.insert(name, rest)),
-                ("offline", Some(report)) => drop(report.offline.insert(name)),
-                ("active", Some(report)) => drop(report.active.insert(name)),
-                ("has" | "lacks", Some(report)) => drop(report.network.insert(name, what == "has")),
+                ("failed", Some(report)) => drop(report.failed_units.insert(name, rest)),
+                ("offline", Some(report)) => drop(report.offline_units.insert(name)),
+                ("active", Some(report)) => drop(report.active_units.insert(name)),
+                ("has" | "lacks", Some(report)) => drop(report.network.insert(name, kind == "has")),
                 ("check", Some(report)) => {
                     let (status, output) = rest.split_once(' ').unwrap_or((&rest, ""));
                     report.checks.extend(name.parse().map(|number| (number, (status.into(), output.into()))));
@@ -100,52 +101,62 @@ pub(crate) fn evaluate_report(
         }
     }
     let Some(report) = report else { return recovery.not_compared.push("the machine's units".into()) };
-    let (before, failed) =
-        (&original.services.failed, report.failed.iter().filter(|(unit, _)| !report.offline.contains(*unit)));
-    recovery.register_check(UNITS);
+    let (failed_originally, failed) = (
+        &original.services.failed,
+        report.failed_units.iter().filter(|(unit, _)| !report.offline_units.contains(*unit)),
+    );
+    recovery.register_check(UNITS_CHECK);
     if !report.is_complete {
-        recovery.report(RecoveryVerdict::Partial, UNITS, "the machine's report", "the report is truncated");
+        recovery.report(
+            RecoveryVerdict::Partial,
+            UNITS_CHECK,
+            "the machine's report",
+            "the report is truncated",
+        );
     }
-    for (name, is_there) in &report.network {
-        recovery.register_check(NETWORK);
-        if !is_there {
+    for (name, is_present) in &report.network {
+        recovery.register_check(NETWORK_CHECK);
+        if !is_present {
             recovery.report(
                 RecoveryVerdict::Partial,
-                NETWORK,
+                NETWORK_CHECK,
                 name,
                 "missing when the machine boots with different network hardware",
             );
         }
     }
-    let is_excused = |unit: &String| {
+    let may_fail = |unit: &String| {
         boot_checks.may_fail.iter().any(|one| one == unit || unit.strip_suffix(".service") == Some(one))
     };
-    for (unit, log) in failed.clone().filter(|(unit, _)| !before.contains(unit) && !is_excused(unit)) {
+    for (unit, log) in failed.clone().filter(|(unit, _)| !failed_originally.contains(unit) && !may_fail(unit))
+    {
         let why = format!(
             "the unit failed, but had not failed on the original machine: {log}; if it needs hardware or a network, \
              add it to `boot_may_fail`"
         );
-        recovery.report(RecoveryVerdict::Partial, UNITS, unit, why);
+        recovery.report(RecoveryVerdict::Partial, UNITS_CHECK, unit, why);
     }
-    let was_running =
+    let running_originally =
         original.services.units.iter().filter(|unit| unit.is_active == Some(true) && unit.state == "enabled");
     let is_idle = |name: &&String| {
-        name.ends_with(".service") && !report.active.contains(*name) && !report.failed.contains_key(*name)
+        name.ends_with(".service")
+            && !report.active_units.contains(*name)
+            && !report.failed_units.contains_key(*name)
     };
     let idle: BTreeSet<&String> =
-        was_running.map(|unit| &unit.name).filter(is_idle).chain(&report.offline).collect();
+        running_originally.map(|unit| &unit.name).filter(is_idle).chain(&report.offline_units).collect();
     if !idle.is_empty() {
         let names: Vec<&str> = idle.into_iter().map(String::as_str).collect();
         recovery.not_compared.push(format!("units that did not run in the copy: {}", names.join(", ")));
     }
     if let Some(boot) = &mut recovery.boot {
         (boot.failed_units, boot.failed_before) =
-            (failed.map(|(unit, _)| unit.clone()).collect(), before.clone());
+            (failed.map(|(unit, _)| unit.clone()).collect(), failed_originally.clone());
     }
 }
 
 pub(crate) fn is_probe_check(name: &str) -> bool {
-    [UNITS, NETWORK].contains(&name) || name.starts_with("check ")
+    [UNITS_CHECK, NETWORK_CHECK].contains(&name) || name.starts_with("check ")
 }
 
 #[cfg(test)]

@@ -27,13 +27,13 @@ use crate::plan::packages::UEFI_FIRMWARE;
 const PROGRAM: &str = "qemu-system-x86_64";
 const RED_HAT_PROGRAM: &str = "/usr/libexec/qemu-kvm";
 /// The number of connections that a rescue system can open to the repository.
-pub(crate) const PORTS: usize = 12;
+pub(crate) const PORT_COUNT: usize = 12;
 /// Files in the machine's directory.
-pub(crate) const CONSOLE: &str = "console.txt";
+pub(crate) const CONSOLE_FILE: &str = "console.txt";
 pub(crate) const CONSOLE_SOCKET: &str = "console.socket";
-pub(crate) const REPORT: &str = "report.txt";
+pub(crate) const REPORT_FILE: &str = "report.txt";
 pub(crate) const COMBINED_INITRD: &str = "initrd.whole";
-const SCREEN: &str = "screen.png";
+const SCREENSHOT_FILE: &str = "screen.png";
 
 const SCREEN_MAX_BYTES: u64 = 2 << 20;
 const MEMORY_MIN_BYTES: u64 = 1 << 30;
@@ -78,18 +78,18 @@ pub fn program() -> Option<PathBuf> {
 }
 
 /// The socket of a port to the repository.
-pub(crate) fn port(number: usize) -> String {
+pub(crate) fn port_socket_name(number: usize) -> String {
     format!("port{number}.socket")
 }
 
 /// Connects to the machine's socket `name`. The path of a socket must be short, and `place` may not be.
-pub(crate) fn connect(place: &Path, name: &str) -> Result<UnixStream, DrillError> {
-    File::open(place)
+pub(crate) fn connect(vm_dir: &Path, name: &str) -> Result<UnixStream, DrillError> {
+    File::open(vm_dir)
         .and_then(|place| UnixStream::connect(format!("/proc/self/fd/{}/{name}", place.as_raw_fd())))
         .map_err(failed)
 }
 
-fn firmware() -> Option<&'static str> {
+fn find_ovmf() -> Option<&'static str> {
     OVMF.into_iter().find(|code| Path::new(code).exists())
 }
 
@@ -100,7 +100,7 @@ impl VmHardware {
             .into_iter()
             .filter_map(|(name, found)| found.is_none().then_some(name));
         programs
-            .chain((self.is_uefi && firmware().is_none()).then_some(UEFI_FIRMWARE))
+            .chain((self.is_uefi && find_ovmf().is_none()).then_some(UEFI_FIRMWARE))
             .map(str::to_owned)
             .collect()
     }
@@ -109,14 +109,14 @@ impl VmHardware {
         // Without graphics, the BIOS and the boot loader write to the serial console as well.
         let mut line = format!(
             "{} -machine q35,graphics=off -m {}M -smp {} -device VGA -device virtio-rng-pci -qmp stdio -no-shutdown \
-             -chardev socket,id=console,path={CONSOLE_SOCKET},server=on,wait=off,logfile={CONSOLE} -serial chardev:console \
-             -serial file:{REPORT}",
+             -chardev socket,id=console,path={CONSOLE_SOCKET},server=on,wait=off,logfile={CONSOLE_FILE} -serial chardev:console \
+             -serial file:{REPORT_FILE}",
             base_args(has_kvm),
             self.memory_bytes >> 20,
             // Emulated processors spin while one of them waits for a core.
-            (process::cpus() / if has_kvm { 1 } else { 2 }).clamp(1, PROCESSORS_MAX),
+            (process::cpu_count() / if has_kvm { 1 } else { 2 }).clamp(1, PROCESSORS_MAX),
         );
-        if let Some(code) = firmware().filter(|_| self.is_uefi) {
+        if let Some(code) = find_ovmf().filter(|_| self.is_uefi) {
             line += &format!(" -drive if=pflash,format=raw,readonly=on,file={code}");
             line +=
                 &format!(" -drive if=pflash,format=raw,snapshot=on,file={}", code.replace("CODE", "VARS"));
@@ -128,15 +128,15 @@ impl VmHardware {
             line += &format!(
                 " -no-reboot -kernel {KERNEL} -initrd {COMBINED_INITRD} -device virtio-serial-pci,addr=0x1e"
             );
-            for name in (0..PORTS).map(port) {
+            for name in (0..PORT_COUNT).map(port_socket_name) {
                 line += &format!(
                     " -chardev socket,id={name},path={name},server=on,wait=off -device virtserialport,chardev={name}"
                 );
             }
         }
-        let mut words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
+        let mut args: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
         // Everything in the rescue system runs as root, so hardening would only cost time.
-        words.extend(
+        args.extend(
             self.is_rescue
                 .then(|| {
                     [
@@ -149,20 +149,20 @@ impl VmHardware {
         );
         for (number, (image, bus)) in self.disks.iter().enumerate() {
             let file = image.to_string_lossy().replace(',', ",,");
-            words.extend(["-drive".into(), format!("if=none,id=d{number},format=raw,cache=unsafe,discard=unmap,detect-zeroes=unmap,file={file}")]);
+            args.extend(["-drive".into(), format!("if=none,id=d{number},format=raw,cache=unsafe,discard=unmap,detect-zeroes=unmap,file={file}")]);
             let device = match bus {
                 DiskBus::Virtio => "virtio-blk-pci".to_owned(),
                 DiskBus::Sata => {
-                    words.extend(["-device".into(), format!("ahci,id=sata{number}")]);
+                    args.extend(["-device".into(), format!("ahci,id=sata{number}")]);
                     format!("ide-hd,bus=sata{number}.0")
                 }
             };
-            words.extend([
+            args.extend([
                 "-device".into(),
                 format!("{device},drive=d{number},serial=drill{number},bootindex={}", number + 1),
             ]);
         }
-        words
+        args
     }
 }
 
@@ -174,28 +174,28 @@ fn base_args(has_kvm: bool) -> String {
     format!("-no-user-config -nodefaults -nic none -display none {processor}")
 }
 
-/// QEMU with `words`, in the directory `place`. QEMU exits with this process, even if this process is killed.
-fn invocation(words: Vec<String>, place: &Path) -> Invocation {
+/// QEMU with `args`, in the directory `vm_dir`. QEMU exits with this process, even if this process is killed.
+fn invocation(args: Vec<String>, vm_dir: &Path) -> Invocation {
     let program = program().unwrap_or(PROGRAM.into()).display().to_string();
-    let before = ["--pdeathsig".to_owned(), "KILL".to_owned(), program];
-    let mut invocation = Invocation::new("setpriv", before.into_iter().chain(words)).without_secrets();
-    invocation.environment.directory = Some(place.to_owned());
-    invocation.variable("TMPDIR", place)
+    let setpriv_args = ["--pdeathsig".to_owned(), "KILL".to_owned(), program];
+    let mut invocation = Invocation::new("setpriv", setpriv_args.into_iter().chain(args)).without_secrets();
+    invocation.environment.directory = Some(vm_dir.to_owned());
+    invocation.with_env("TMPDIR", vm_dir)
 }
 
 /// /dev/kvm may exist and not work, as in some virtual machines. So a boot sector is run, which makes QEMU exit with
 /// status 33.
-fn has_kvm(place: &Path) -> bool {
+fn has_kvm(vm_dir: &Path) -> bool {
     let mut sector = [0; 512];
     sector[..7].copy_from_slice(b"\xb0\x10\xba\x01\x05\xee\xf4");
     sector[510..].copy_from_slice(b"\x55\xaa");
     let line = base_args(true)
         + " -m 64 -device isa-debug-exit,iobase=0x501,iosize=1 -drive file=sector,format=raw,if=virtio";
-    let trial =
-        invocation(line.split(' ').map(str::to_owned).collect(), place).with_timeout(Duration::from_secs(10));
+    let trial = invocation(line.split(' ').map(str::to_owned).collect(), vm_dir)
+        .with_timeout(Duration::from_secs(10));
     Path::new("/dev/kvm").exists()
         && std::fs::read_to_string("/proc/cpuinfo").is_ok_and(|text| can_virtualize(&text))
-        && atomic_write(&place.join("sector"), &sector).is_ok()
+        && atomic_write(&vm_dir.join("sector"), &sector).is_ok()
         && trial.run(ChildInput::Nothing, None).is_ok_and(|finished| finished.exit == ExitReason::Exited(33))
 }
 
@@ -207,19 +207,19 @@ fn can_virtualize(cpuinfo: &str) -> bool {
 /// A running machine. Dropping it switches it off.
 pub(crate) struct Guest {
     monitor: ChildSession,
-    place: PathBuf,
+    vm_dir: PathBuf,
     pub has_kvm: bool,
 }
 
 impl Guest {
     pub(crate) fn start(
         hardware: &VmHardware,
-        place: &Path,
+        vm_dir: &Path,
         interrupt: &Interrupt,
     ) -> Result<Self, DrillError> {
-        let has_kvm = has_kvm(place);
-        let monitor = ChildSession::start(&invocation(hardware.qemu_args(has_kvm), place), interrupt)?;
-        let mut guest = Self { monitor, place: place.to_owned(), has_kvm };
+        let has_kvm = has_kvm(vm_dir);
+        let monitor = ChildSession::start(&invocation(hardware.qemu_args(has_kvm), vm_dir), interrupt)?;
+        let mut guest = Self { monitor, vm_dir: vm_dir.to_owned(), has_kvm };
         // If QEMU fails to start, this read returns its error.
         guest.monitor.next_line().map_err(failed)?;
         guest.execute("qmp_capabilities", json!({}))?;
@@ -232,10 +232,10 @@ impl Guest {
             .send(&format!("{}\n", json!({"execute": command, "arguments": arguments})))
             .map_err(failed)?;
         loop {
-            let mut answer: Value =
+            let mut response: Value =
                 serde_json::from_str(&self.monitor.next_line().map_err(failed)?).unwrap_or_default();
-            if answer.get("return").or(answer.get("error")).is_some() {
-                return Ok(answer["return"].take());
+            if response.get("return").or(response.get("error")).is_some() {
+                return Ok(response["return"].take());
             }
         }
     }
@@ -253,8 +253,8 @@ impl Guest {
     /// The total bytes that the machine has read from and written to its disks.
     pub(crate) fn disk_traffic_bytes(&mut self) -> Result<u64, DrillError> {
         let disks = self.execute("query-blockstats", json!({}))?;
-        let both = |disk: &Value| ["rd_bytes", "wr_bytes"].map(|name| disk["stats"][name].as_u64());
-        Ok(disks.as_array().into_iter().flatten().flat_map(both).flatten().sum())
+        let byte_counts = |disk: &Value| ["rd_bytes", "wr_bytes"].map(|name| disk["stats"][name].as_u64());
+        Ok(disks.as_array().into_iter().flatten().flat_map(byte_counts).flatten().sum())
     }
 
     pub(crate) fn press_power_button(&mut self) -> Result<(), DrillError> {
@@ -262,9 +262,9 @@ impl Guest {
     }
 
     /// The screen as a PNG; `None` from a QEMU before 7.1.
-    pub(crate) fn screen(&mut self) -> Result<Option<Vec<u8>>, DrillError> {
-        self.execute("screendump", json!({"filename": SCREEN, "format": "png"}))?;
-        Ok(read_bounded(&self.place.join(SCREEN), SCREEN_MAX_BYTES).ok())
+    pub(crate) fn screenshot(&mut self) -> Result<Option<Vec<u8>>, DrillError> {
+        self.execute("screendump", json!({"filename": SCREENSHOT_FILE, "format": "png"}))?;
+        Ok(read_bounded(&self.vm_dir.join(SCREENSHOT_FILE), SCREEN_MAX_BYTES).ok())
     }
 }
 

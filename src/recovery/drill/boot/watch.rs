@@ -18,7 +18,7 @@ use engine::text::format;
 
 use crate::drill::boot::VmOptions;
 use crate::drill::boot::probe::ProbeReport;
-use crate::drill::boot::qemu::{CONSOLE, CONSOLE_SOCKET, Guest, REPORT, VmHardware, connect};
+use crate::drill::boot::qemu::{CONSOLE_FILE, CONSOLE_SOCKET, Guest, REPORT_FILE, VmHardware, connect};
 use crate::drill::error::DrillError;
 use crate::plan::error::PlanError;
 use crate::rescue::record::BootResult;
@@ -43,7 +43,7 @@ const FATAL_MESSAGES: [&str; 9] = [
     "UEFI Interactive Shell",
 ];
 
-fn asks_for_login(console: &str) -> bool {
+fn has_login_prompt(console: &str) -> bool {
     console.lines().any(|line| line.contains(" login:") && !line.contains("Last login:"))
         && !FATAL_MESSAGES.iter().any(|end| console.contains(end))
 }
@@ -58,86 +58,89 @@ pub(crate) struct BootObservation {
 
 struct BootWatcher<'a> {
     guest: Guest,
-    place: &'a Path,
-    begun: Instant,
+    vm_dir: &'a Path,
+    started: Instant,
     /// The hashes of all that the screen has shown, so that a blinking cursor is nothing new.
-    frames: BTreeSet<[u8; 32]>,
-    changed: Instant,
+    frame_hashes: BTreeSet<[u8; 32]>,
+    last_screen_change: Instant,
     screen: Option<Vec<u8>>,
     /// When the screen last changed before the power button was last pressed, and what it showed.
-    pressed: Option<(Instant, Option<Vec<u8>>)>,
+    last_power_press: Option<(Instant, Option<Vec<u8>>)>,
     /// The length of the console when a passphrase was last typed, and how many were.
-    typed: (usize, usize),
+    passphrase_input: (usize, usize),
 }
 
-/// Boots the machine with its files in `place`. It is given the `passphrases` in turn when it asks for one.
+/// Boots the machine with its files in `vm_dir`. It is given the `passphrases` in turn when it asks for one.
 pub(crate) fn boot(
     hardware: &VmHardware,
-    place: &Path,
+    vm_dir: &Path,
     (has_probe, passphrases): (bool, &[&SecretText]),
-    limits: &VmOptions,
+    vm_options: &VmOptions,
     interrupt: &Interrupt,
 ) -> Result<BootObservation, DrillError> {
-    let (guest, begun) = (Guest::start(hardware, place, interrupt)?, Instant::now());
-    let limit = limits.boot_timeout.unwrap_or(if guest.has_kvm { BOOT_TIMEOUTS.0 } else { BOOT_TIMEOUTS.1 });
-    let frames = BTreeSet::new();
-    let mut watch = BootWatcher {
+    let (guest, started) = (Guest::start(hardware, vm_dir, interrupt)?, Instant::now());
+    let timeout =
+        vm_options.boot_timeout.unwrap_or(if guest.has_kvm { BOOT_TIMEOUTS.0 } else { BOOT_TIMEOUTS.1 });
+    let frame_hashes = BTreeSet::new();
+    let mut watcher = BootWatcher {
         guest,
-        place,
-        begun,
-        frames,
-        changed: begun,
+        vm_dir,
+        started,
+        frame_hashes,
+        last_screen_change: started,
         screen: None,
-        pressed: None,
-        typed: (0, 0),
+        last_power_press: None,
+        passphrase_input: (0, 0),
     };
-    let mut up = None;
+    let mut booted_at = None;
     let result = loop {
         sleep(POLL_INTERVAL);
         if interrupt.is_set() {
             return Err(PlanError::Interrupted.into());
         }
-        let (console, probe_report) =
-            (tail(&place.join(CONSOLE)), ProbeReport::parse(&tail(&place.join(REPORT))));
-        up = up.or(probe_report.as_ref().map(|_| Instant::now()));
-        if watch.guest.is_off()? {
-            let Some((at, screen)) = watch.pressed.take() else {
+        let (console, probe_report) = (
+            read_tail(&vm_dir.join(CONSOLE_FILE)),
+            ProbeReport::parse(&read_tail(&vm_dir.join(REPORT_FILE))),
+        );
+        booted_at = booted_at.or(probe_report.as_ref().map(|_| Instant::now()));
+        if watcher.guest.is_off()? {
+            let Some((changed_at, screen)) = watcher.last_power_press.take() else {
                 break Err("the machine powered off unexpectedly".to_owned());
             };
-            (up, watch.screen) = (Some(at), screen);
+            (booted_at, watcher.screen) = (Some(changed_at), screen);
             break Ok("the machine shut down when the power button was pressed");
         }
-        watch.poll_screen(!has_probe)?;
-        match (probe_report, up) {
-            (Some(probe_report), Some(up)) if probe_report.is_complete || up.elapsed() > limit => {
+        watcher.poll_screen(!has_probe)?;
+        match (probe_report, booted_at) {
+            (Some(probe_report), Some(up)) if probe_report.is_complete || up.elapsed() > timeout => {
                 break Ok("systemd finished starting up");
             }
             (Some(_), _) => continue,
-            _ if !has_probe && asks_for_login(&console) => break Ok("a login prompt appeared"),
-            _ => watch.answer_prompt(&console, passphrases),
+            _ if !has_probe && has_login_prompt(&console) => break Ok("a login prompt appeared"),
+            _ => watcher.answer_prompt(&console, passphrases),
         }
         if let Some(line) = console.lines().find(|line| FATAL_MESSAGES.iter().any(|end| line.contains(end))) {
             break Err(format!("the console shows: {}", line.trim()));
         }
-        if begun.elapsed() > limit {
+        if started.elapsed() > timeout {
             let last = console.lines().last().unwrap_or("nothing");
-            break Err(format!("timed out after {}; last console output: {last}", format::duration(limit)));
+            break Err(format!("timed out after {}; last console output: {last}", format::duration(timeout)));
         }
     };
     let boot = BootResult {
         firmware: if hardware.is_uefi { "UEFI" } else { "BIOS" }.into(),
-        has_kvm: watch.guest.has_kvm,
+        has_kvm: watcher.guest.has_kvm,
         sign: result.as_ref().ok().map(|sign| (*sign).to_owned()),
-        seconds: (up.unwrap_or_else(Instant::now) - watch.begun).as_secs_f64(),
-        console: passphrases
-            .iter()
-            .fold(tail(&place.join(CONSOLE)), |text, one| text.replace(one.expose(), "(a secret)")),
-        screen: watch.screen.as_ref().map(|png| BASE64.encode(png)),
+        seconds: (booted_at.unwrap_or_else(Instant::now) - watcher.started).as_secs_f64(),
+        console: passphrases.iter().fold(read_tail(&vm_dir.join(CONSOLE_FILE)), |text, one| {
+            text.replace(one.expose(), "(a secret)")
+        }),
+        screen: watcher.screen.as_ref().map(|png| BASE64.encode(png)),
         ..BootResult::default()
     };
     Ok(BootObservation {
         boot,
-        probe_report: ProbeReport::parse(&tail(&place.join(REPORT))),
+        probe_report: ProbeReport::parse(&read_tail(&vm_dir.join(REPORT_FILE))),
         failure: result.err(),
     })
 }
@@ -145,17 +148,17 @@ pub(crate) fn boot(
 impl BootWatcher<'_> {
     /// Takes a screenshot, and presses the power button if `may_press` is set and the screen is idle.
     fn poll_screen(&mut self, may_press: bool) -> Result<(), DrillError> {
-        self.screen = self.guest.screen()?;
-        let console = self.place.join(CONSOLE).metadata().map_or(0, |file| file.len()).to_le_bytes();
+        self.screen = self.guest.screenshot()?;
+        let console = self.vm_dir.join(CONSOLE_FILE).metadata().map_or(0, |file| file.len()).to_le_bytes();
         let frame = blake3::Hasher::new()
             .update(&console)
             .update(self.screen.as_deref().unwrap_or_default())
             .finalize();
-        if self.frames.insert(frame.into()) {
-            self.changed = Instant::now();
-        } else if may_press && self.changed.elapsed() > SCREEN_IDLE_TIME {
-            self.pressed = Some((self.changed, self.screen.clone()));
-            self.changed = Instant::now();
+        if self.frame_hashes.insert(frame.into()) {
+            self.last_screen_change = Instant::now();
+        } else if may_press && self.last_screen_change.elapsed() > SCREEN_IDLE_TIME {
+            self.last_power_press = Some((self.last_screen_change, self.screen.clone()));
+            self.last_screen_change = Instant::now();
             self.guest.press_power_button()?;
         }
         Ok(())
@@ -163,21 +166,22 @@ impl BootWatcher<'_> {
 
     fn answer_prompt(&mut self, console: &str, passphrases: &[&SecretText]) {
         let last = console.lines().last().unwrap_or_default().to_lowercase();
-        let asks = ["unlock disk", "enter passphrase"].iter().any(|prompt| last.contains(prompt));
-        if !asks || passphrases.is_empty() || console.len() == self.typed.0 {
+        let is_prompt = ["unlock disk", "enter passphrase"].iter().any(|prompt| last.contains(prompt));
+        if !is_prompt || passphrases.is_empty() || console.len() == self.passphrase_input.0 {
             return;
         }
-        let line = format!("{}\n", passphrases[self.typed.1 % passphrases.len()].expose());
-        if connect(self.place, CONSOLE_SOCKET).is_ok_and(|mut keyboard| {
+        let line = format!("{}\n", passphrases[self.passphrase_input.1 % passphrases.len()].expose());
+        if connect(self.vm_dir, CONSOLE_SOCKET).is_ok_and(|mut keyboard| {
             keyboard.write_all(line.as_bytes()).map(|()| sleep(POLL_INTERVAL)).is_ok()
         }) {
-            self.typed = (tail(&self.place.join(CONSOLE)).len(), self.typed.1 + 1);
+            self.passphrase_input =
+                (read_tail(&self.vm_dir.join(CONSOLE_FILE)).len(), self.passphrase_input.1 + 1);
         }
     }
 }
 
 /// The end of what a serial port has written to `file`, as plain lines.
-pub(crate) fn tail(file: &Path) -> String {
+pub(crate) fn read_tail(file: &Path) -> String {
     let mut bytes = Vec::new();
     // A port that has written nothing may have no file.
     let _ = File::open(file).and_then(|mut file| {
@@ -189,15 +193,15 @@ pub(crate) fn tail(file: &Path) -> String {
 
 /// `text` without a terminal's control sequences, and without empty lines.
 fn strip_control_sequences(text: &str) -> String {
-    let (mut plain, mut letters) = (String::new(), text.chars());
-    while let Some(letter) = letters.next() {
-        match letter {
-            '\x1b' if letters.next() == Some('[') => {
+    let (mut plain, mut chars) = (String::new(), text.chars());
+    while let Some(ch) = chars.next() {
+        match ch {
+            '\x1b' if chars.next() == Some('[') => {
                 // Treat a cursor movement as a line break.
-                plain.extend((letters.find(|last| ('@'..='~').contains(last)) == Some('H')).then_some('\n'));
+                plain.extend((chars.find(|last| ('@'..='~').contains(last)) == Some('H')).then_some('\n'));
             }
             '\r' | '\n' => plain.push('\n'),
-            _ => plain.extend((!letter.is_control()).then_some(letter)),
+            _ => plain.extend((!ch.is_control()).then_some(ch)),
         }
     }
     plain.lines().map(str::trim_end).filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
@@ -209,7 +213,7 @@ mod tests {
     fn only_a_prompt_on_a_living_machine_counts() {
         let consoles =
             ["web1 login: [5.1] late", "Last login: Mon", "web1 login:\nKernel panic - not syncing"];
-        assert_eq!(consoles.map(super::asks_for_login), [true, false, false]);
+        assert_eq!(consoles.map(super::has_login_prompt), [true, false, false]);
     }
 
     #[test]

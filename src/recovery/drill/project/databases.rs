@@ -12,7 +12,7 @@ use database::sqlite::integrity;
 use engine::base::check::{CheckRecord, CheckResult};
 use engine::base::monitor::Interrupt;
 use engine::repo::snapshot::Snapshot;
-use engine::repo::snapshot::attachment::{Attachment, dumps_in_instant};
+use engine::repo::snapshot::attachment::{Attachment, dumps_covered_by_files};
 use engine::repo::tree::live_servers::ServerFamily;
 use engine::sys::exact_path::bytes_of;
 use engine::text::escape;
@@ -21,7 +21,7 @@ use machine::container::record::{ProjectRecord, outermost};
 use machine::model::containers::Container;
 
 use crate::plan::apply::record::{PlanStepState, RunRecord};
-use crate::plan::files::below;
+use crate::plan::files::path_under_root;
 use crate::rescue::record::JobRecovery;
 
 /// The name of the component in which the server of `container` reads its files.
@@ -50,7 +50,7 @@ struct StatefulService {
     directories: Vec<PathBuf>,
     contents: ServiceDataKind,
     /// False if it did not run at the backup, so that a recovery does not start it.
-    is_wanted: bool,
+    was_running: bool,
 }
 
 pub(crate) struct ProjectDatabases {
@@ -65,13 +65,14 @@ pub(crate) struct ProjectDatabases {
 impl ProjectDatabases {
     /// `record` has one container for each service.
     pub(crate) fn of(record: &ProjectRecord, snapshot: &Snapshot, root: &str) -> Self {
-        let instant = dumps_in_instant(&snapshot.attachments).unwrap_or_default();
-        let loaded = || snapshot.attachments.iter().filter(|dump| !instant.contains(&dump.name.as_str()));
+        let point_in_time_dumps = dumps_covered_by_files(&snapshot.attachments).unwrap_or_default();
+        let loaded_dumps =
+            || snapshot.attachments.iter().filter(|dump| !point_in_time_dumps.contains(&dump.name.as_str()));
         let file_of = |dump: &Attachment| {
             dump.engine()?.is_file().then(|| dump.details.get("path").map(PathBuf::from))?
         };
         let service = |container: &Container| {
-            let dumps = loaded().filter(|dump| dump.details.get("container") == Some(&container.name));
+            let dumps = loaded_dumps().filter(|dump| dump.details.get("container") == Some(&container.name));
             let contents = dumps.filter_map(Attachment::engine).map(|engine| match () {
                 () if engine.is_base_backup() => ServiceDataKind::SqlServer,
                 () if engine.is_file() => ServiceDataKind::SqliteFiles,
@@ -82,7 +83,7 @@ impl ProjectDatabases {
                 component: component_of(container),
                 directories: record.writable_by(container).collect(),
                 contents: contents.max().unwrap_or(ServiceDataKind::Unknown),
-                is_wanted: record.containers_to_start().any(|one| one.name == container.name),
+                was_running: record.containers_to_start().any(|one| one.name == container.name),
             }
         };
         Self {
@@ -90,7 +91,7 @@ impl ProjectDatabases {
             directories: outermost(
                 record.mounted_paths().filter(|path| record.saves(path) && !record.is_shared_directory(path)),
             ),
-            replaced: loaded().filter_map(file_of).collect(),
+            replaced: loaded_dumps().filter_map(file_of).collect(),
             services: record
                 .containers
                 .iter()
@@ -103,11 +104,13 @@ impl ProjectDatabases {
     /// Checks every SQLite file among the restored data, and finds the files of servers.
     pub(crate) fn check_files(&mut self, interrupt: &Interrupt, recovery: &mut JobRecovery) {
         let Ok(root) = Path::new(&self.root).canonicalize() else { return };
-        let mut open = self.directories.clone();
+        let mut pending = self.directories.clone();
         // A link in the snapshot could lead to this machine's own files.
-        open.retain(|path| below(&self.root, path).canonicalize().is_ok_and(|real| real.starts_with(&root)));
-        while let Some(path) = open.pop().filter(|_| !interrupt.is_set()) {
-            let result = match self.visit(&path, &mut open, interrupt) {
+        pending.retain(|path| {
+            path_under_root(&self.root, path).canonicalize().is_ok_and(|real| real.starts_with(&root))
+        });
+        while let Some(path) = pending.pop().filter(|_| !interrupt.is_set()) {
+            let result = match self.visit(&path, &mut pending, interrupt) {
                 Ok(None) => continue,
                 // SQLite removes a journal once it has applied it.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
@@ -122,49 +125,51 @@ impl ProjectDatabases {
         }
     }
 
-    /// The result for `path`, if it is a SQLite file. The entries of a directory are added to `open`.
+    /// The result for `path`, if it is a SQLite file. The entries of a directory are added to `pending`.
     fn visit(
         &mut self,
         path: &Path,
-        open: &mut Vec<PathBuf>,
+        pending: &mut Vec<PathBuf>,
         interrupt: &Interrupt,
     ) -> io::Result<Option<CheckResult>> {
-        let restored = below(&self.root, path);
-        let found = fs::symlink_metadata(&restored)?;
-        if found.is_dir() {
+        let restored = path_under_root(&self.root, path);
+        let metadata = fs::symlink_metadata(&restored)?;
+        if metadata.is_dir() {
             let names: BTreeSet<PathBuf> = fs::read_dir(&restored)?
                 .map(|entry| Ok(entry?.file_name().into()))
                 .collect::<io::Result<_>>()?;
             match ServerFamily::stored_in(|mark| names.iter().any(|name| bytes_of(name) == mark)) {
                 Some(ServerFamily::Postgres | ServerFamily::Mysql) => {
-                    self.attribute(path, ServiceDataKind::SqlServer)
+                    self.assign_to_services(path, ServiceDataKind::SqlServer)
                 }
-                Some(_) => self.attribute(path, ServiceDataKind::OtherServer),
+                Some(_) => self.assign_to_services(path, ServiceDataKind::OtherServer),
                 None => {}
             }
-            open.extend(names.iter().rev().map(|name| path.join(name)));
+            pending.extend(names.iter().rev().map(|name| path.join(name)));
         }
-        let is_used = found.is_file() && !self.replaced.contains(path);
-        let result = is_used.then(|| integrity::check(&restored, found.len(), interrupt)).flatten();
+        let is_used = metadata.is_file() && !self.replaced.contains(path);
+        let result = is_used.then(|| integrity::check(&restored, metadata.len(), interrupt)).flatten();
         if result.is_some() {
-            self.attribute(path, ServiceDataKind::SqliteFiles);
+            self.assign_to_services(path, ServiceDataKind::SqliteFiles);
         }
         Ok(result)
     }
 
     /// Records `contents` at `path` for the services that mount the nearest directory above it.
-    fn attribute(&mut self, path: &Path, contents: ServiceDataKind) {
-        let nearness = |service: &StatefulService| {
+    fn assign_to_services(&mut self, path: &Path, contents: ServiceDataKind) {
+        let mount_depth = |service: &StatefulService| {
             service.directories.iter().filter(|own| path.starts_with(own)).map(|own| own.iter().count()).max()
         };
-        let nearest = self.services.iter().filter_map(nearness).max();
-        for service in self.services.iter_mut().filter(|one| nearest.is_some() && nearness(one) == nearest) {
+        let max_depth = self.services.iter().filter_map(mount_depth).max();
+        for service in
+            self.services.iter_mut().filter(|one| max_depth.is_some() && mount_depth(one) == max_depth)
+        {
             service.contents = service.contents.max(contents);
         }
     }
 
     /// The components of the services that have turned out to have no server's files.
-    pub(crate) fn needless_components(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn unneeded_components(&self) -> impl Iterator<Item = &String> {
         self.services
             .iter()
             .filter(|one| one.contents != ServiceDataKind::SqlServer)
@@ -179,7 +184,7 @@ impl ProjectDatabases {
             let result = match (service.contents, step.map(|step| (step.state, step.cause))) {
                 (ServiceDataKind::SqliteFiles | ServiceDataKind::Dumped, _) => continue,
                 (ServiceDataKind::Unknown | ServiceDataKind::OtherServer, Some(_)) => {
-                    CheckResult::not_checked(if service.is_wanted {
+                    CheckResult::not_checked(if service.was_running {
                         "the drill only tests that the service starts"
                     } else {
                         "the service was not started"

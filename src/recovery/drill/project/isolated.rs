@@ -13,11 +13,11 @@ use machine::model::containers::Container;
 use serde_json::{Map, Value, json};
 use yaml_rust2::Yaml;
 
-use crate::plan::files::below;
+use crate::plan::files::path_under_root;
 use crate::rescue::project::steps::ComposeCommands;
 
 /// The keys of a service that reach nothing outside its container.
-const ALLOWED: [&str; 19] = [
+const ALLOWED_KEYS: [&str; 19] = [
     "command",
     "domainname",
     "entrypoint",
@@ -63,7 +63,7 @@ pub(crate) struct ComposeSandbox<'a> {
     /// Marks the copy's containers and networks.
     pub label: &'a str,
     /// Whether the sandbox has this path of the original.
-    pub is_there: &'a dyn Fn(&PathBuf) -> bool,
+    pub path_exists: &'a dyn Fn(&PathBuf) -> bool,
     pub is_podman: bool,
 }
 
@@ -83,16 +83,17 @@ pub(crate) fn compose(
     steps: &ComposeCommands<'_>,
     sandbox: &ComposeSandbox<'_>,
 ) -> IsolatedCompose {
-    let (resolved, mut isolated) = (value_of(resolved), IsolatedCompose::default());
+    let (resolved, mut isolated) = (yaml_to_json(resolved), IsolatedCompose::default());
     let (mut services, mut networks, labels) =
-        (Map::new(), Map::new(), json!({ SANDBOX_LABEL: literal(sandbox.label) }));
+        (Map::new(), Map::new(), json!({ SANDBOX_LABEL: escape_interpolation(sandbox.label) }));
     for container in &record.containers {
-        let given = &resolved["services"][container.service()];
-        let mut service = if given.is_object() { allowed(given) } else { recorded(container) };
+        let definition = &resolved["services"][container.service()];
+        let mut service =
+            if definition.is_object() { allowed_settings(definition) } else { recorded_settings(container) };
         let variables = container
             .environment
             .iter()
-            .filter_map(|(name, value)| Some((name.clone(), json!(literal(value.expose()?)))));
+            .filter_map(|(name, value)| Some((name.clone(), json!(escape_interpolation(value.expose()?)))));
         service.extend([
             ("image".into(), json!(steps.image_of(container))),
             ("container_name".into(), json!(steps.name_of(container))),
@@ -103,23 +104,24 @@ pub(crate) fn compose(
                 "restart".into(),
                 json!(if ["", "no"].contains(&container.restart.as_str()) { "no" } else { "on-failure:20" }),
             ),
-            ("depends_on".into(), needs(given, record)),
+            ("depends_on".into(), dependencies(definition, record)),
         ]);
         for kind in ["configs", "secrets"] {
             let is_inline = |one: &&Value| {
                 is_inline(&resolved[kind][one["source"].as_str().or(one.as_str()).unwrap_or_default()])
             };
             let inline: Vec<&Value> =
-                given[kind].as_array().into_iter().flatten().filter(is_inline).collect();
+                definition[kind].as_array().into_iter().flatten().filter(is_inline).collect();
             service.extend((!inline.is_empty()).then(|| (kind.into(), json!(inline))));
         }
         add_mounts(&mut service, container, record, sandbox, &mut isolated);
         match shared_network(container, record) {
             Some(mode) => service.extend([("network_mode".into(), json!(mode))]),
             None => {
-                let own = own_networks(&resolved["services"], container, record);
-                networks.extend(own.keys().map(|name| (name.clone(), network(&labels, sandbox))));
-                service.insert("networks".into(), own.into());
+                let attached_networks = service_networks(&resolved["services"], container, record);
+                networks
+                    .extend(attached_networks.keys().map(|name| (name.clone(), network(&labels, sandbox))));
+                service.insert("networks".into(), attached_networks.into());
             }
         }
         services.insert(container.service().into(), service.into());
@@ -127,7 +129,7 @@ pub(crate) fn compose(
     let mut file = json!({ "services": services, "networks": networks });
     for kind in ["configs", "secrets"] {
         let all = resolved[kind].as_object().into_iter().flatten().filter(|(_, one)| is_inline(one));
-        let bare = |one: &Value| {
+        let inline_definition = |one: &Value| {
             one.as_object()
                 .into_iter()
                 .flatten()
@@ -135,7 +137,8 @@ pub(crate) fn compose(
                 .map(|(key, value)| (key.clone(), value.clone()))
                 .collect()
         };
-        let inline: Map<String, Value> = all.map(|(name, one)| (name.clone(), bare(one))).collect();
+        let inline: Map<String, Value> =
+            all.map(|(name, one)| (name.clone(), inline_definition(one))).collect();
         if !inline.is_empty() {
             file[kind] = inline.into();
         }
@@ -148,20 +151,20 @@ fn is_inline(definition: &Value) -> bool {
     definition["file"].is_null() && !(definition["content"].is_null() && definition["environment"].is_null())
 }
 
-fn allowed(given: &Value) -> Map<String, Value> {
-    ALLOWED
+fn allowed_settings(definition: &Value) -> Map<String, Value> {
+    ALLOWED_KEYS
         .iter()
-        .filter(|key| !given[key].is_null())
-        .map(|key| ((*key).to_owned(), given[key].clone()))
+        .filter(|key| !definition[key].is_null())
+        .map(|key| ((*key).to_owned(), definition[key].clone()))
         .collect()
 }
 
 /// What is known of a service without the resolved file.
-fn recorded(container: &Container) -> Map<String, Value> {
+fn recorded_settings(container: &Container) -> Map<String, Value> {
     let list = |words: &[String]| {
-        (!words.is_empty()).then(|| words.iter().map(|word| literal(word)).collect::<Value>())
+        (!words.is_empty()).then(|| words.iter().map(|word| escape_interpolation(word)).collect::<Value>())
     };
-    let text = |text: &Option<String>| text.as_deref().map(|text| json!(literal(text)));
+    let text = |text: &Option<String>| text.as_deref().map(|text| json!(escape_interpolation(text)));
     let keys = [
         ("entrypoint", list(&container.entrypoint)),
         ("command", list(&container.command)),
@@ -172,12 +175,12 @@ fn recorded(container: &Container) -> Map<String, Value> {
 }
 
 /// The service's dependencies, limited to services that had containers.
-fn needs(given: &Value, record: &ProjectRecord) -> Value {
-    let all = given["depends_on"].as_object().into_iter().flatten();
-    let known = all.filter(|(name, _)| record.containers.iter().any(|one| one.service() == *name));
+fn dependencies(definition: &Value, record: &ProjectRecord) -> Value {
+    let all = definition["depends_on"].as_object().into_iter().flatten();
+    let with_containers = all.filter(|(name, _)| record.containers.iter().any(|one| one.service() == *name));
     let condition =
         |need: &Value| json!({ "condition": need["condition"].as_str().unwrap_or("service_started") });
-    known.map(|(name, need)| (name.clone(), condition(need))).collect()
+    with_containers.map(|(name, need)| (name.clone(), condition(need))).collect()
 }
 
 fn add_mounts(
@@ -187,45 +190,49 @@ fn add_mounts(
     sandbox: &ComposeSandbox<'_>,
     isolated: &mut IsolatedCompose,
 ) {
-    let (mut volumes, mut without) = (Vec::new(), Vec::new());
-    let mut in_memory = match service.remove("tmpfs") {
+    let (mut volumes, mut withheld) = (Vec::new(), Vec::new());
+    let mut tmpfs_mounts = match service.remove("tmpfs") {
         Some(Value::Array(all)) => all,
         one => Vec::from_iter(one),
     };
     for mount in &container.mounts {
-        let (target, mode) = (literal(&mount.target), if mount.is_writable { "z" } else { "ro,z" });
+        let (target, mode) =
+            (escape_interpolation(&mount.target), if mount.is_writable { "z" } else { "ro,z" });
         match record.path_of(mount) {
             _ if TIME_ZONE_FILES.contains(&mount.source.as_str()) => {
                 volumes.extend(
                     PathBuf::from(&mount.source).exists().then(|| format!("{}:{target}:ro", mount.source)),
                 );
             }
-            Some(path) if holds_data(&path) && (sandbox.is_there)(&path) => {
-                let path = below(sandbox.root, path).display().to_string();
-                volumes.push(format!("{}:{target}:{mode}", literal(&path)));
+            Some(path) if holds_data(&path) && (sandbox.path_exists)(&path) => {
+                let path = path_under_root(sandbox.root, path).display().to_string();
+                volumes.push(format!("{}:{target}:{mode}", escape_interpolation(&path)));
                 isolated.mounted.insert(path);
             }
-            Some(_) => without.push(mount.source.clone()),
-            None if in_memory
+            Some(_) => withheld.push(mount.source.clone()),
+            None if tmpfs_mounts
                 .iter()
                 .any(|known| known.as_str().and_then(|known| known.split(':').next()) == Some(&target)) => {}
-            None => in_memory.push(json!(target)),
+            None => tmpfs_mounts.push(json!(target)),
         }
     }
-    service.extend([("volumes".into(), json!(volumes)), ("tmpfs".into(), json!(in_memory))]);
-    let added = container.capabilities_added.iter().map(|name| name.trim_start_matches("CAP_"));
-    without
-        .extend(added.filter(|name| !DEFAULT_CAPABILITIES.contains(name)).map(|name| format!("CAP_{name}")));
-    without.extend(
+    service.extend([("volumes".into(), json!(volumes)), ("tmpfs".into(), json!(tmpfs_mounts))]);
+    let added_capabilities = container.capabilities_added.iter().map(|name| name.trim_start_matches("CAP_"));
+    withheld.extend(
+        added_capabilities
+            .filter(|name| !DEFAULT_CAPABILITIES.contains(name))
+            .map(|name| format!("CAP_{name}")),
+    );
+    withheld.extend(
         container.devices.iter().cloned().chain(container.is_privileged.then(|| "its privileges".into())),
     );
     let outside = record.networks.iter().filter(|network| container.networks.contains(&network.name));
-    without.extend(outside.map(|network| format!("other projects on the network {}", network.name)));
-    if !without.is_empty() {
+    withheld.extend(outside.map(|network| format!("other projects on the network {}", network.name)));
+    if !withheld.is_empty() {
         isolated.withheld.push(format!(
             "the behaviour of service {} with {}",
             container.service(),
-            without.join(", ")
+            withheld.join(", ")
         ));
     }
 }
@@ -233,14 +240,15 @@ fn add_mounts(
 /// The `network_mode` of a service that has no network of its own. Services that used host networking share the network
 /// of the first such service.
 fn shared_network(container: &Container, record: &ProjectRecord) -> Option<String> {
-    let first = |is_it: &dyn Fn(&Container) -> bool| record.containers.iter().find(|one| is_it(one));
+    let find_container =
+        |predicate: &dyn Fn(&Container) -> bool| record.containers.iter().find(|one| predicate(one));
     let owner = match (container.network_mode.as_str(), container.network_mode.strip_prefix("container:")) {
         ("none", _) => None,
         ("host", _) => Some(
-            first(&|one| one.network_mode == "host" && one.is_running)
+            find_container(&|one| one.network_mode == "host" && one.is_running)
                 .filter(|one| one.id != container.id)?,
         ),
-        (_, Some(other)) => first(&|one| one.id == other || one.name == other),
+        (_, Some(other)) => find_container(&|one| one.id == other || one.name == other),
         _ => return None,
     };
     Some(owner.map_or("none".into(), |owner| format!("service:{}", owner.service())))
@@ -248,27 +256,27 @@ fn shared_network(container: &Container, record: &ProjectRecord) -> Option<Strin
 
 /// The service's networks. On each, its aliases include the original container's name and the link names that other
 /// `services` use for it.
-fn own_networks(services: &Value, container: &Container, record: &ProjectRecord) -> Map<String, Value> {
+fn service_networks(services: &Value, container: &Container, record: &ProjectRecord) -> Map<String, Value> {
     let links = services.as_object().into_iter().flatten().filter_map(|(_, other)| other["links"].as_array());
     let linked = links
         .flatten()
         .filter_map(|link| link.as_str()?.strip_prefix(container.service())?.strip_prefix(':'));
     let names: Vec<&str> = linked.chain([container.name.as_str()]).collect();
-    let mut own = services[container.service()]["networks"].as_object().cloned().unwrap_or_default();
-    if own.is_empty() {
+    let mut networks = services[container.service()]["networks"].as_object().cloned().unwrap_or_default();
+    if networks.is_empty() {
         // The resolved file lists network names without the project prefix.
-        let short =
+        let strip_project =
             |name: &String| name.strip_prefix(&format!("{}_", record.name)).unwrap_or("default").to_owned();
-        own.extend(container.networks.iter().map(short).map(|name| (name, Value::Null)));
+        networks.extend(container.networks.iter().map(strip_project).map(|name| (name, Value::Null)));
     }
-    if own.is_empty() {
-        own.insert("default".into(), Value::Null);
+    if networks.is_empty() {
+        networks.insert("default".into(), Value::Null);
     }
-    for settings in own.values_mut() {
+    for settings in networks.values_mut() {
         let aliases = settings["aliases"].as_array().into_iter().flatten().filter_map(Value::as_str);
         *settings = json!({ "aliases": BTreeSet::from_iter(aliases.chain(names.iter().copied())) });
     }
-    own
+    networks
 }
 
 fn network(labels: &Value, sandbox: &ComposeSandbox<'_>) -> Value {
@@ -281,21 +289,21 @@ fn network(labels: &Value, sandbox: &ComposeSandbox<'_>) -> Value {
 }
 
 /// Escapes `text` so that compose does not interpolate variables in it.
-fn literal(text: &str) -> String {
+fn escape_interpolation(text: &str) -> String {
     text.replace('$', "$$")
 }
 
 /// JSON is YAML too, and easier to build.
-fn value_of(yaml: &Yaml) -> Value {
+fn yaml_to_json(yaml: &Yaml) -> Value {
     match yaml {
         Yaml::String(text) => json!(text),
         Yaml::Real(text) => text.parse::<f64>().map_or(Value::Null, Value::from),
         Yaml::Integer(number) => json!(number),
         Yaml::Boolean(flag) => json!(flag),
-        Yaml::Array(items) => items.iter().map(value_of).collect(),
+        Yaml::Array(items) => items.iter().map(yaml_to_json).collect(),
         Yaml::Hash(table) => table
             .iter()
-            .filter_map(|(key, value)| Some((key.as_str()?.to_owned(), value_of(value))))
+            .filter_map(|(key, value)| Some((key.as_str()?.to_owned(), yaml_to_json(value))))
             .collect(),
         Yaml::Alias(_) | Yaml::Null | Yaml::BadValue => Value::Null,
     }

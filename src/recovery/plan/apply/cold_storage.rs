@@ -19,36 +19,38 @@ use crate::plan::apply::log::RunEvent;
 use crate::plan::artefact::PlanStep;
 use crate::plan::error::PlanError;
 
-/// Warms up everything that `steps` read; returns whether that was necessary. `note` writes to the journal.
+/// Warms up everything that `steps` read; returns whether that was necessary. `log_event` writes to the journal.
 pub(crate) fn ensure_warm<'s>(
     indexed: &IndexedRepository,
     steps: impl Iterator<Item = &'s PlanStep>,
-    warming: Option<&WarmUpOptions<'_>>,
-    note: &dyn Fn(&RunEvent) -> Result<(), PlanError>,
+    warm_up_options: Option<&WarmUpOptions<'_>>,
+    log_event: &dyn Fn(&RunEvent) -> Result<(), PlanError>,
 ) -> Result<bool, PlanError> {
     let names: BTreeSet<PackName> = steps.flat_map(PlanStep::packs).map(|used| used.pack).collect();
     let source = RepositorySource::new(indexed)?;
-    let has_command = warming.is_some_and(|warming| warming.command.is_some());
-    if names.is_empty() || !source.reports_warmth() && !has_command {
+    let has_command = warm_up_options.is_some_and(|warming| warming.command.is_some());
+    if names.is_empty() || !source.reports_archive_status() && !has_command {
         return Ok(false);
     }
     let rows = indexed.pack_rows(&names).map_err(SourceError::from)?.into_iter();
-    let read: Vec<PackRef> = rows.map(|row| PackRef { name: row.name, sealed_len: row.sealed_len }).collect();
-    let mut cold = find(&source, &read)?;
+    let packs: Vec<PackRef> =
+        rows.map(|row| PackRef { name: row.name, sealed_len: row.sealed_len }).collect();
+    let mut cold = find(&source, &packs)?;
     let counts = ColdCounts::of(&cold);
-    if counts.packs == 0 && source.reports_warmth() {
+    if counts.packs == 0 && source.reports_archive_status() {
         return Ok(false);
     }
-    let Some(warming) = warming else { return Err(PlanError::Cold { counts }) };
-    let is_offered = counts.warming == counts.packs || counts.expected_wait(warming.how.speed).is_some();
-    if !has_command && !is_offered {
-        return Err(PlanError::UnsupportedSpeed { speed: warming.how.speed.as_str() });
+    let Some(warm_up_options) = warm_up_options else { return Err(PlanError::ColdStorage { counts }) };
+    let can_warm_up =
+        counts.warming == counts.packs || counts.expected_wait(warm_up_options.request.speed).is_some();
+    if !has_command && !can_warm_up {
+        return Err(PlanError::UnsupportedSpeed { speed: warm_up_options.request.speed.as_str() });
     }
-    let speed = warming.how.speed.as_str().to_owned();
-    note(&RunEvent::WarmUp { packs: counts.packs, bytes: counts.bytes, speed })?;
-    warm(&source, &read, &mut cold, warming).map_err(|source| match source {
+    let speed = warm_up_options.request.speed.as_str().to_owned();
+    log_event(&RunEvent::WarmUp { packs: counts.packs, bytes: counts.bytes, speed })?;
+    warm(&source, &packs, &mut cold, warm_up_options).map_err(|source| match source {
         error if error.kind() == ErrorKind::Interrupted => PlanError::Interrupted,
         source => PlanError::Restore { component: "warming up".to_owned(), source },
     })?;
-    if cold.is_empty() { Ok(true) } else { Err(PlanError::Cold { counts: ColdCounts::of(&cold) }) }
+    if cold.is_empty() { Ok(true) } else { Err(PlanError::ColdStorage { counts: ColdCounts::of(&cold) }) }
 }

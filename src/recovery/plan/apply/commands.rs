@@ -19,7 +19,7 @@ use crate::plan::apply::shared::StepContext;
 use crate::plan::artefact::PlanStep;
 use crate::plan::command_env::{CommandEnvironment, InheritedEnvironment};
 use crate::plan::error::StepError;
-use crate::plan::files::reading;
+use crate::plan::files::new_browse_context;
 use crate::plan::sandbox::SandboxNamespaces;
 
 /// Holds the plan id in the environment of each command and its child processes.
@@ -40,7 +40,7 @@ pub(crate) struct StepRunner<'a> {
     /// The step that the commands belong to; `None` at the end of a run.
     pub step: Option<&'a PlanStep>,
     /// The namespaces that isolate the commands, if any.
-    pub confinement: Option<Arc<SandboxNamespaces>>,
+    pub namespaces: Option<Arc<SandboxNamespaces>>,
     /// Whether an interrupt stops the commands. False when releasing resources at the end of a run.
     pub is_interruptible: bool,
 }
@@ -52,7 +52,7 @@ impl StepRunner<'_> {
         let invocation = self.prepare(&self.shared.bind_devices(command)?).map_err(StepError::from_load)?;
         let interrupt = self.is_interruptible.then_some(context.interrupt);
         let run = |input: ChildInput<'_>| invocation.run(input, interrupt);
-        let finished = match &command.stdin {
+        let output = match &command.stdin {
             StdinSource::Nothing => run(ChildInput::Nothing)?,
             StdinSource::Text(text) => run(ChildInput::Bytes(text.as_bytes()))?,
             StdinSource::Secret(name) => {
@@ -69,27 +69,27 @@ impl StepRunner<'_> {
             }
             StdinSource::Entry(path) => {
                 let path = SnapPath::parse(path.as_bytes())?;
-                let reading = reading(context.indexed, context.interrupt);
-                with_contents(&reading, &self.snapshot()?, &path, |contents| {
+                let browse_context = new_browse_context(context.indexed, context.interrupt);
+                with_contents(&browse_context, &self.snapshot()?, &path, |contents| {
                     run(ChildInput::Stream(contents))
                 })?
             }
         };
-        match finished.kill_reason {
+        match output.kill_reason {
             Some(KillReason::Interrupted) => Err(StepError::Interrupted),
-            _ => Ok(finished),
+            _ => Ok(output),
         }
     }
 
     pub(crate) fn run_checked(&self, command: &CommandLine) -> Result<CommandOutput, StepError> {
-        let finished = self.run(command)?;
-        if command.is_accepted(&finished) {
-            return Ok(finished);
+        let output = self.run(command)?;
+        if command.is_accepted(&output) {
+            return Ok(output);
         }
-        let cause = Some(FailureCause::NotChecked)
-            .filter(|cause| finished.exit == ExitReason::Exited(cause.status()));
-        let why = self.shared.bind_devices(command)?.failure_message(&finished);
-        Err(StepError::Failed { why, needs_person: false, cause: cause.filter(|_| command.is_script()) })
+        let cause =
+            Some(FailureCause::NotChecked).filter(|cause| output.exit == ExitReason::Exited(cause.status()));
+        let why = self.shared.bind_devices(command)?.failure_message(&output);
+        Err(StepError::Failed { why, needs_operator: false, cause: cause.filter(|_| command.is_script()) })
     }
 
     /// The snapshot that the step reads, or the plan's first snapshot if there is no step.
@@ -105,43 +105,44 @@ impl StepRunner<'_> {
 
     fn invocation(&self, command: &CommandLine) -> Invocation {
         let plan = self.shared.context.plan;
-        let mut words: Vec<String> = Vec::new();
-        if let Some(confinement) = &self.confinement {
-            words.extend(confinement.command_prefix(command.chroot.as_deref()));
+        let mut argv: Vec<String> = Vec::new();
+        if let Some(namespaces) = &self.namespaces {
+            argv.extend(namespaces.command_prefix(command.chroot.as_deref()));
         }
         match (&command.chroot, &command.user) {
             (Some(root), user) => {
-                words.push("chroot".into());
-                words.extend(user.as_ref().map(|user| format!("--userspec={user}")));
-                words.push(root.clone());
+                argv.push("chroot".into());
+                argv.extend(user.as_ref().map(|user| format!("--userspec={user}")));
+                argv.push(root.clone());
             }
-            (None, Some(user)) => words.extend(["runuser", "-u", user, "--"].map(str::to_owned)),
+            (None, Some(user)) => argv.extend(["runuser", "-u", user, "--"].map(str::to_owned)),
             (None, None) => {}
         }
-        words.extend(command.argv.iter().cloned());
-        let mut words = words.into_iter();
-        let mut invocation = Invocation::new(words.next().unwrap_or_default(), words);
+        argv.extend(command.argv.iter().cloned());
+        let mut argv = argv.into_iter();
+        let mut invocation = Invocation::new(argv.next().unwrap_or_default(), argv);
         invocation.clean_environment = true;
-        invocation.time_limit = command.limit_seconds.map(Duration::from_secs);
+        invocation.timeout = command.limit_seconds.map(Duration::from_secs);
         let root = if command.chroot.is_some() { "/" } else { &plan.content.target.root };
         let snapshot = self.snapshot_id();
-        let own = [
+        let builtin_env = [
             ("PATH", PATH),
             ("LANG", "C.UTF-8"),
             ("HOME", "/root"),
             ("DEBIAN_FRONTEND", "noninteractive"),
             (PLAN_VARIABLE, &plan.id),
-            (RUN_VARIABLE, &self.shared.run),
+            (RUN_VARIABLE, &self.shared.run_id),
             ("LIFEBOAT_ROOT", root),
             ("LIFEBOAT_SNAPSHOT", &snapshot),
         ];
         let step = self.step.map(|step| (STEP_VARIABLE, step.id.as_str()));
-        let given = command.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let command_env = command.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         // The command's own variables come last, so they override ours.
-        own.into_iter()
+        builtin_env
+            .into_iter()
             .chain(step)
-            .chain(given)
-            .fold(invocation, |made, (name, value)| made.variable(name, value))
+            .chain(command_env)
+            .fold(invocation, |made, (name, value)| made.with_env(name, value))
     }
 }
 
@@ -156,11 +157,11 @@ impl CommandEnvironment for StepRunner<'_> {
 }
 
 /// Redacts `secret` from a program's output, because error messages are recorded.
-fn redact(mut finished: CommandOutput, secret: &SecretText) -> CommandOutput {
+fn redact(mut output: CommandOutput, secret: &SecretText) -> CommandOutput {
     let secret = secret.expose();
     if !secret.is_empty() {
-        finished.stderr_tail = finished.stderr_tail.replace(secret, "(a secret)");
-        finished.stdout = finished.text().replace(secret, "(a secret)").into_bytes();
+        output.stderr_tail = output.stderr_tail.replace(secret, "(a secret)");
+        output.stdout = output.text().replace(secret, "(a secret)").into_bytes();
     }
-    finished
+    output
 }

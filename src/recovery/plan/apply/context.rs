@@ -34,13 +34,13 @@ pub struct ApplyOptions {
     /// Steps in doubt that should be repeated.
     pub repeat: Vec<String>,
     /// An idempotency key: if a run with the same key has already succeeded, nothing is done.
-    pub once: Option<String>,
+    pub idempotency_key: Option<String>,
 }
 
 /// The user interface: shows progress, asks for confirmations and secrets. Called from several threads.
 pub trait Operator: Send + Sync {
     fn step_started(&self, step: &PlanStep, attempt: u32);
-    fn step_finished(&self, step: &PlanStep, ending: &PlanStepOutcome, seconds: f64);
+    fn step_finished(&self, step: &PlanStep, outcome: &PlanStepOutcome, seconds: f64);
     fn note(&self, text: &str);
     /// Asks the user to confirm overwriting `disk` by typing its name.
     fn confirm_disk(&self, disk: &disks::DiskToOverwrite) -> bool;

@@ -57,7 +57,7 @@ pub struct RunVerification {
 /// The last signed copy of a run.
 #[derive(Debug, Default)]
 pub struct LatestEvidence {
-    pub found: Option<VerifiedEvidence<RunEvidence>>,
+    pub evidence: Option<VerifiedEvidence<RunEvidence>>,
     /// One message for each later object without a valid signature, starting with the object's key.
     pub ignored: Vec<String>,
 }
@@ -85,20 +85,21 @@ pub(crate) fn put(
     let host = keyring.host_or(context.host);
     // A journal is JSON, so it is UTF-8.
     let journal = String::from_utf8_lossy(lines).lines().map(str::to_owned).collect();
-    let mut proof = RunEvidence { record: record.clone(), journal };
+    let mut run_evidence = RunEvidence { record: record.clone(), journal };
     let time = context.clock.now();
     for number in (record.sessions..).take(NAME_ATTEMPTS_MAX as usize) {
         let key = key_of(&record.run, number)?;
         record.evidence = Some(key.to_string());
-        proof.record.evidence.clone_from(&record.evidence);
-        let new = NewEvidence { key: &key, audience: EvidenceAudience::Maintainers, host: &host, time };
-        match evidence::put(repository.client(), keyring, &new, &proof) {
-            Err(EvidenceError::Taken { .. }) if can_skip(repository, &key, record.sessions) => {}
+        run_evidence.record.evidence.clone_from(&record.evidence);
+        let new_evidence =
+            NewEvidence { key: &key, audience: EvidenceAudience::Maintainers, host: &host, time };
+        match evidence::put(repository.client(), keyring, &new_evidence, &run_evidence) {
+            Err(EvidenceError::AlreadyExists { .. }) if can_skip(repository, &key, record.sessions) => {}
             result => return result,
         }
     }
     let what = "cannot find an unused name for its signed copy".to_owned();
-    Err(EvidenceError::Encode { key: run_prefix(&record.run), what })
+    Err(EvidenceError::Encode { key: run_prefix(&record.run), reason: what })
 }
 
 /// Whether the object at `key` can be skipped: it is untrusted, or from a displaced earlier session.
@@ -120,15 +121,15 @@ fn read_trusted(
 /// The signed copy of a run's last session, if any.
 pub fn latest_evidence(repository: &Repository, run: &str) -> Result<LatestEvidence, EvidenceError> {
     let keys = evidence::list(repository.client(), &run_prefix(run))?;
-    let is_ours = |key: &&ObjectKey| {
+    let is_session_key = |key: &&ObjectKey| {
         let name = key.split().1;
         name.len() == 8 && name.bytes().all(|byte| byte.is_ascii_digit())
     };
     let mut last = LatestEvidence::default();
-    for key in keys.iter().rev().filter(is_ours) {
+    for key in keys.iter().rev().filter(is_session_key) {
         match read_trusted(repository, key) {
             Ok(found) => {
-                last.found = Some(found);
+                last.evidence = Some(found);
                 break;
             }
             // An untrusted object must not hide what was signed.
@@ -146,35 +147,36 @@ pub fn runs(repository: &Repository) -> Result<Vec<String>, EvidenceError> {
 
 /// Verifies that the files of `run` are unchanged, both locally and in the repository.
 pub fn verify(state_dir: &Path, repository: &Repository, run: &str) -> Result<RunVerification, PlanError> {
-    let mut finding = RunVerification { run: run.to_owned(), ..RunVerification::default() };
+    let mut verification = RunVerification { run: run.to_owned(), ..RunVerification::default() };
     let path = record::path_of(state_dir, run);
-    let here = path.exists().then(|| record::read_one(&path));
-    if let Some(None) = here {
-        finding.faults.push(format!("{} is no longer a valid run record", path.display()));
+    let local_record = path.exists().then(|| record::read_one(&path));
+    if let Some(None) = local_record {
+        verification.faults.push(format!("{} is no longer a valid run record", path.display()));
     }
-    let here = here.flatten();
-    let lines = here.as_ref().and_then(|own| verify_local(state_dir, own, &mut finding));
-    let LatestEvidence { found, ignored } = latest_evidence(repository, run).map_err(PlanError::Evidence)?;
+    let local_record = local_record.flatten();
+    let lines = local_record.as_ref().and_then(|local| verify_local(state_dir, local, &mut verification));
+    let LatestEvidence { evidence: found, ignored } =
+        latest_evidence(repository, run).map_err(PlanError::Evidence)?;
     match found {
         Some(found) => {
-            let signed = verify_signed(&found, &mut finding);
-            if let Some(own) = here.filter(|own| *own != found.record.body.record) {
-                let fault = describe_mismatch(&own, &found, &ignored, lines.as_deref(), &signed);
-                finding.faults.push(fault);
+            let signed_journal = verify_signed(&found, &mut verification);
+            if let Some(local) = local_record.filter(|own| *own != found.record.body.record) {
+                let mismatch = describe_mismatch(&local, &found, &ignored, lines.as_deref(), &signed_journal);
+                verification.faults.push(mismatch);
             }
         }
-        None if here.is_none() && finding.faults.is_empty() => {
+        None if local_record.is_none() && verification.faults.is_empty() => {
             return Err(PlanError::NoPlan {
                 what: format!("there is no run {run} on this machine, and no signed copy in the repository"),
             });
         }
-        None => finding.faults.push(match here.and_then(|own| own.evidence) {
+        None => verification.faults.push(match local_record.and_then(|own| own.evidence) {
             Some(key) => describe_missing(&key, &ignored),
             None => "the run was never signed, so this record cannot be verified".to_owned(),
         }),
     }
-    finding.remarks = evidence::summarise_ignored(ignored, &run_prefix(run));
-    Ok(finding)
+    verification.remarks = evidence::summarise_ignored(ignored, &run_prefix(run));
+    Ok(verification)
 }
 
 /// Reports that a signed copy is missing, or what is wrong with it.
@@ -185,23 +187,27 @@ fn describe_missing(key: &str, ignored: &[String]) -> String {
     }
 }
 
-/// Explains why the local record differs from the last signed copy, whose journal is `signed`. A session that
+/// Explains why the local record differs from the last signed copy, whose journal is `signed_journal`. A session that
 /// went unsigned because the repository was unreachable is not described as tampering.
 fn describe_mismatch(
-    own: &RunRecord,
-    found: &VerifiedEvidence<RunEvidence>,
+    local: &RunRecord,
+    evidence: &VerifiedEvidence<RunEvidence>,
     ignored: &[String],
-    lines: Option<&[u8]>,
-    signed: &[u8],
+    local_journal: Option<&[u8]>,
+    signed_journal: &[u8],
 ) -> String {
-    let (session, signed_session) = (own.sessions, found.record.body.record.sessions);
-    let count = found.record.body.journal.len();
-    match &own.evidence {
+    let (session, signed_session) = (local.sessions, evidence.record.body.record.sessions);
+    let count = evidence.record.body.journal.len();
+    match &local.evidence {
         Some(key) if session > signed_session => describe_missing(key, ignored),
-        None if session > signed_session && lines.is_some_and(|lines| lines.starts_with(signed)) => format!(
-            "session {session} was never signed, so its actions cannot be verified; the copy signed after \
+        None if session > signed_session
+            && local_journal.is_some_and(|lines| lines.starts_with(signed_journal)) =>
+        {
+            format!(
+                "session {session} was never signed, so its actions cannot be verified; the copy signed after \
              session {signed_session} matches the local journal up to line {count}"
-        ),
+            )
+        }
         None if session > signed_session => format!(
             "session {session} was never signed, and the local journal does not begin with the {count} lines \
              that were signed after session {signed_session}"
@@ -210,40 +216,40 @@ fn describe_mismatch(
     }
 }
 
-/// Checks the local journal against the record `own`. Returns the lines that the record covers.
-fn verify_local(state_dir: &Path, own: &RunRecord, finding: &mut RunVerification) -> Option<Vec<u8>> {
-    let away = record::path_of(state_dir, &own.run).with_extension("journal");
-    let open = housekeeping::active_journal_path(state_dir, &own.plan);
-    let (path, is_open) = if away.exists() { (away, false) } else { (open, true) };
+/// Checks the local journal against the record `record`. Returns the lines that the record covers.
+fn verify_local(state_dir: &Path, record: &RunRecord, verification: &mut RunVerification) -> Option<Vec<u8>> {
+    let archived_path = record::path_of(state_dir, &record.run).with_extension("journal");
+    let active_path = housekeeping::active_journal_path(state_dir, &record.plan);
+    let (path, is_active) = if archived_path.exists() { (archived_path, false) } else { (active_path, true) };
     let bytes = match std::fs::read(&path) {
         Ok(bytes) => bytes,
         Err(error) => {
-            finding.faults.push(format!("its journal {}: {error}", path.display()));
+            verification.faults.push(format!("its journal {}: {error}", path.display()));
             return None;
         }
     };
     // The journal of an unfinished run may have more lines than when its record was written.
-    let lines = if is_open { up_to(&bytes, &own.journal) } else { &bytes };
-    compare_journal(lines, &path.display().to_string(), (own, "here"), finding);
+    let lines = if is_active { lines_up_to(&bytes, &record.journal) } else { &bytes };
+    compare_journal(lines, &path.display().to_string(), (record, "here"), verification);
     Some(lines.to_vec())
 }
 
 /// The lines up to and including the one with hash `head`, or all lines if there is no match.
-fn up_to<'b>(bytes: &'b [u8], head: &str) -> &'b [u8] {
+fn lines_up_to<'b>(bytes: &'b [u8], head: &str) -> &'b [u8] {
     let end = format!("\"{head}\"}}\n");
     let found = bytes.windows(end.len()).position(|window| window == end.as_bytes());
     found.map_or(bytes, |at| &bytes[..at + end.len()])
 }
 
 /// Checks that the signed copy is consistent; returns the lines of its journal.
-fn verify_signed(found: &VerifiedEvidence<RunEvidence>, finding: &mut RunVerification) -> Vec<u8> {
-    let RunEvidence { record, journal } = &found.record.body;
-    finding.evidence = Some(found.record.key.clone());
-    finding.signer = Some(found.signer.label.clone());
-    finding.host = Some(found.record.host.clone());
-    finding.time = Some(found.record.time);
+fn verify_signed(evidence: &VerifiedEvidence<RunEvidence>, verification: &mut RunVerification) -> Vec<u8> {
+    let RunEvidence { record, journal } = &evidence.record.body;
+    verification.evidence = Some(evidence.record.key.clone());
+    verification.signer = Some(evidence.signer.label.clone());
+    verification.host = Some(evidence.record.host.clone());
+    verification.time = Some(evidence.record.time);
     let bytes = Vec::from_iter(journal.iter().flat_map(|line| line.bytes().chain([b'\n'])));
-    compare_journal(&bytes, &found.record.key, (record, "in the repository"), finding);
+    compare_journal(&bytes, &evidence.record.key, (record, "in the repository"), verification);
     bytes
 }
 
@@ -251,40 +257,40 @@ fn verify_signed(found: &VerifiedEvidence<RunEvidence>, finding: &mut RunVerific
 fn compare_journal(
     lines: &[u8],
     name: &str,
-    (record, place): (&RunRecord, &str),
-    finding: &mut RunVerification,
+    (record, location): (&RunRecord, &str),
+    verification: &mut RunVerification,
 ) {
     match journal::verify(lines, name) {
         Ok(contents) => {
-            finding.lines = contents.records.len() as u64;
-            finding.faults.extend(compare(&contents, record, place));
+            verification.lines = contents.records.len() as u64;
+            verification.faults.extend(compare(&contents, record, location));
         }
-        Err(error) => finding.faults.push(chain(&error)),
+        Err(error) => verification.faults.push(chain(&error)),
     }
 }
 
 /// Lists the discrepancies between `record` and the journal's `contents`.
-fn compare(contents: &JournalContents, record: &RunRecord, place: &str) -> Vec<String> {
-    let mut faults = Vec::new();
+fn compare(contents: &JournalContents, record: &RunRecord, location: &str) -> Vec<String> {
+    let mut discrepancies = Vec::new();
     if hex::encode(&contents.head) != record.journal {
-        faults.push(format!("the journal {place} does not end where its record says"));
+        discrepancies.push(format!("the journal {location} does not end where its record says"));
     }
-    let past = match RunHistory::read(&contents.records, &record.plan, Path::new(place)) {
+    let history = match RunHistory::read(&contents.records, &record.plan, Path::new(location)) {
         Ok(past) => past,
-        Err(error) => return [faults, vec![chain(&error)]].concat(),
+        Err(error) => return [discrepancies, vec![chain(&error)]].concat(),
     };
-    if past.run != record.run {
-        faults.push(format!("the journal {place} belongs to the run {}", past.run));
+    if history.run != record.run {
+        discrepancies.push(format!("the journal {location} belongs to the run {}", history.run));
     }
     for step in &record.steps {
         // A step may be done in the journal but not in the record: volatile steps are reset each session.
-        let is_done = past.steps.get(&step.id).is_some_and(|known| known.done.is_some());
+        let is_done = history.steps.get(&step.id).is_some_and(|step_history| step_history.done.is_some());
         if !is_done && step.is_done() {
-            faults.push(format!(
-                "the record {place} says that {} was {}, and the journal does not",
+            discrepancies.push(format!(
+                "the record {location} says that {} was {}, and the journal does not",
                 step.id, step.state
             ));
         }
     }
-    faults
+    discrepancies
 }

@@ -17,7 +17,7 @@ use engine::sys::mounts;
 use engine::sys::parallel::lock;
 use engine::sys::process::boot_id;
 use engine::sys::target::{TargetDir, TargetRoot};
-use engine::text::format::counted;
+use engine::text::format::pluralize;
 use machine::action::{
     ActionOperation, CommandLine, DiskLocation, DoneCheck, PlanAction, RestoreStage, TargetDisk,
 };
@@ -48,47 +48,49 @@ static FILE_EDIT_LOCK: Mutex<()> = Mutex::new(());
 /// How a step was completed and how much work it took.
 pub(crate) struct StepResult {
     pub completion: Completion,
-    pub observation: Option<StepTiming>,
+    pub timing: Option<StepTiming>,
 }
 
 impl StepContext<'_> {
-    /// Executes `step`, or its fallback `instead`. `in_doubt` means an earlier attempt was interrupted.
+    /// Executes `step`, or its fallback `fallback`. `in_doubt` means an earlier attempt was interrupted.
     pub(crate) fn execute_step(
         &self,
         step: &PlanStep,
-        instead: Option<&PlanAction>,
+        fallback: Option<&PlanAction>,
         attempt: u32,
         in_doubt: bool,
     ) -> Result<StepResult, StepError> {
-        let begun = Instant::now();
+        let started = Instant::now();
         let content = &self.context.plan.content;
         if in_doubt {
             ensure_no_orphans(&self.context.plan.id, &step.id)?;
         }
-        let mut load = workload_of(step, content);
-        let how = match &step.work {
+        let mut workload = workload_of(step, content);
+        let completion = match &step.work {
             StepWork::Verify(verify) => {
-                let is_look = matches!(verify.probe, VerifyProbe::Checksum { .. } | VerifyProbe::File { .. });
-                let runner = if is_look { self.host_runner(Some(step)) } else { self.runner(Some(step))? };
+                let is_file_probe =
+                    matches!(verify.probe, VerifyProbe::Checksum { .. } | VerifyProbe::File { .. });
+                let runner =
+                    if is_file_probe { self.host_runner(Some(step)) } else { self.runner(Some(step))? };
                 probes::verify(&runner, verify)?;
                 Completion::Now
             }
             StepWork::Files(files) => {
-                load = self.restore(step, files)?;
+                workload = self.restore(step, files)?;
                 Completion::Now
             }
             StepWork::Action(action) if action.stage == RestoreStage::Databases => {
-                self.run_database_action(step, instead.unwrap_or(action), attempt, in_doubt)?
+                self.run_database_action(step, fallback.unwrap_or(action), attempt, in_doubt)?
             }
-            StepWork::Action(action) => self.run_action(step, instead.unwrap_or(action), in_doubt)?,
+            StepWork::Action(action) => self.run_action(step, fallback.unwrap_or(action), in_doubt)?,
         };
-        let observation = (how == Completion::Now).then(|| StepTiming {
+        let timing = (completion == Completion::Now).then(|| StepTiming {
             method: timing_category(step),
             place: timing_key(content),
-            load,
-            seconds: begun.elapsed().as_secs_f64(),
+            load: workload,
+            seconds: started.elapsed().as_secs_f64(),
         });
-        Ok(StepResult { completion: how, observation })
+        Ok(StepResult { completion, timing })
     }
 
     fn run_action(
@@ -104,8 +106,8 @@ impl StepContext<'_> {
                 .authorize_author(context.indexed, &snapshot, privilege)
                 .map_err(StepError::failed)?;
         }
-        let binds = matches!(action.operation, ActionOperation::Attach(_));
-        if (in_doubt || action.volatile || action.stage == RestoreStage::Custom) && !binds {
+        let is_attach = matches!(action.operation, ActionOperation::Attach(_));
+        if (in_doubt || action.volatile || action.stage == RestoreStage::Custom) && !is_attach {
             match &action.check {
                 Some(check) if self.is_done(step, action, check)? => return Ok(Completion::Already),
                 _ if in_doubt && self.needs_decision(step, action) => return Err(in_doubt_error(step)),
@@ -126,30 +128,28 @@ impl StepContext<'_> {
             }
             ActionOperation::Attach(target) => self.attach(target)?,
             ActionOperation::WriteFile { root, path, contents, mode } => {
-                let _alone = lock(&FILE_EDIT_LOCK);
+                let _guard = lock(&FILE_EDIT_LOCK);
                 if let Some((directory, name)) = open_parent(root, path, true)? {
                     directory.replace_file(name, contents.as_bytes(), *mode, None)?;
                 }
             }
             ActionOperation::RewriteFile { root, path, rewrite } => {
-                let _alone = lock(&FILE_EDIT_LOCK);
+                let _guard = lock(&FILE_EDIT_LOCK);
                 if let Some((directory, name)) = open_parent(root, path, false)? {
                     directory.change_file(name, |old| rewrite.apply(old))?;
                 }
             }
-            ActionOperation::Inspect(inspection) => self.record_shortfall(
-                step,
-                &rebuild_steps::inspect(&self.host_runner(Some(step)), inspection)?,
-            )?,
-            ActionOperation::RestoreDisk { path, node } => self.record_shortfall(
+            ActionOperation::Inspect(inspection) => self
+                .record_problems(step, &rebuild_steps::inspect(&self.host_runner(Some(step)), inspection)?)?,
+            ActionOperation::RestoreDisk { path, node } => self.record_problems(
                 step,
                 &rebuild_steps::restore_disk(&self.host_runner(Some(step)), path, node)?,
             )?,
             ActionOperation::RestoreFiles { target, include } => {
                 // The search for these files passes Lifeboat's own directories, which needs no warning.
-                let own = self.context.safeguards.protected.left_alone();
-                let own = own.iter().filter_map(|path| path.strip_prefix(target).ok());
-                let exclude = own
+                let protected_paths = self.context.safeguards.protected.untouched_paths();
+                let relative_paths = protected_paths.iter().filter_map(|path| path.strip_prefix(target).ok());
+                let exclude = relative_paths
                     .filter(|path| !include.is_empty() && path.parent().is_some())
                     .map(literal_pattern)
                     .collect();
@@ -161,18 +161,23 @@ impl StepContext<'_> {
         Ok(Completion::Now)
     }
 
-    /// Reports `flaws` and records `step` as incomplete, if there are any.
-    fn record_shortfall(&self, step: &PlanStep, flaws: &[String]) -> Result<(), StepError> {
-        if flaws.is_empty() {
+    /// Reports `problems` and records `step` as incomplete, if there are any.
+    fn record_problems(&self, step: &PlanStep, problems: &[String]) -> Result<(), StepError> {
+        if problems.is_empty() {
             return Ok(());
         }
-        flaws.iter().for_each(|flaw| self.context.operator.note(&format!("{}: {flaw}", step.id)));
-        self.record_incomplete(step, flaws.len() as u64, Some(flaws.join("; ")))
+        problems.iter().for_each(|flaw| self.context.operator.note(&format!("{}: {flaw}", step.id)));
+        self.record_incomplete(step, problems.len() as u64, Some(problems.join("; ")))
     }
 
-    fn record_incomplete(&self, step: &PlanStep, entries: u64, why: Option<String>) -> Result<(), StepError> {
+    fn record_incomplete(
+        &self,
+        step: &PlanStep,
+        entry_count: u64,
+        why: Option<String>,
+    ) -> Result<(), StepError> {
         lock(&self.incomplete).insert(step.id.clone(), why.clone());
-        Ok(self.append_event(&RunEvent::Incomplete { step: step.id.clone(), entries, why })?)
+        Ok(self.append_event(&RunEvent::Incomplete { step: step.id.clone(), entries: entry_count, why })?)
     }
 
     /// Runs a database step with the executor that `database restore` also uses.
@@ -185,8 +190,8 @@ impl StepContext<'_> {
     ) -> Result<Completion, StepError> {
         let (context, runner) = (self.context, self.runner(Some(step))?);
         let snapshot = runner.snapshot()?;
-        let reading = files::reading(context.indexed, context.interrupt);
-        let loader = DumpLoader::new(reading, &snapshot, context.safeguards);
+        let browse_context = files::new_browse_context(context.indexed, context.interrupt);
+        let loader = DumpLoader::new(browse_context, &snapshot, context.safeguards);
         if in_doubt && self.needs_decision(step, action) {
             return if loader.is_done(action, &runner).map_err(StepError::from_load)? {
                 Ok(Completion::Already)
@@ -207,7 +212,7 @@ impl StepContext<'_> {
         for command in action.commands_mut().filter(|command| in_doubt && command.is_script()) {
             command.env.insert("IN_DOUBT".into(), "1".into());
         }
-        let flaw = match loader.execute(action, &runner).map_err(StepError::from_load)? {
+        let problem = match loader.execute(action, &runner).map_err(StepError::from_load)? {
             LoadOutcome::AlreadyDone => return Ok(Completion::Already),
             LoadOutcome::Done => None,
             LoadOutcome::DoneWithErrors(errors) => Some(format!("accepted with errors: {errors}")),
@@ -216,8 +221,8 @@ impl StepContext<'_> {
                 recovered.flaw
             }
         };
-        if let Some(flaw) = flaw {
-            context.operator.note(&format!("{}: {flaw}", step.id));
+        if let Some(problem) = problem {
+            context.operator.note(&format!("{}: {problem}", step.id));
             self.record_incomplete(step, 1, None)?;
         }
         self.sync(action)?;
@@ -226,7 +231,7 @@ impl StepContext<'_> {
 
     /// True if the user must decide whether `step` may run again after an interruption.
     fn needs_decision(&self, step: &PlanStep, action: &PlanAction) -> bool {
-        !action.repeatable && !self.repeat.contains(&step.id)
+        !action.repeatable && !self.steps_to_repeat.contains(&step.id)
     }
 
     /// Makes the work of `action` durable: the journal may say "done" only once it would survive a crash.
@@ -250,14 +255,14 @@ impl StepContext<'_> {
 
     /// A runner for the commands of `step` or of the cleanup, inside the sandbox if there is one.
     pub(crate) fn runner<'s>(&'s self, step: Option<&'s PlanStep>) -> Result<StepRunner<'s>, StepError> {
-        let makes_it = step.is_some_and(|step| step.component == sandbox::COMPONENT);
-        let confinement = if makes_it { None } else { self.confinement()? };
-        Ok(StepRunner { confinement, ..self.host_runner(step) })
+        let creates_sandbox = step.is_some_and(|step| step.component == sandbox::COMPONENT);
+        let confinement = if creates_sandbox { None } else { self.sandbox_namespaces()? };
+        Ok(StepRunner { namespaces: confinement, ..self.host_runner(step) })
     }
 
     /// A runner for commands on the host itself, regardless of the target.
     fn host_runner<'s>(&'s self, step: Option<&'s PlanStep>) -> StepRunner<'s> {
-        StepRunner { shared: self, step, confinement: None, is_interruptible: true }
+        StepRunner { shared: self, step, namespaces: None, is_interruptible: true }
     }
 
     /// A runner for undoing volatile steps. It ignores interrupts and runs outside any sandbox.
@@ -267,12 +272,12 @@ impl StepContext<'_> {
 
     /// The namespaces for the plan's commands; `None` unless the target is a sandbox. They are created on
     /// first use, because anything mounted after their creation is not visible inside.
-    fn confinement(&self) -> Result<Option<Arc<SandboxNamespaces>>, StepError> {
+    fn sandbox_namespaces(&self) -> Result<Option<Arc<SandboxNamespaces>>, StepError> {
         let target = &self.context.plan.content.target;
         if target.kind != TargetKind::Sandbox {
             return Ok(None);
         }
-        let mut confinement = lock(&self.confinement);
+        let mut confinement = lock(&self.namespaces);
         if confinement.is_none() {
             std::fs::create_dir_all(&target.root)?;
             let programs = self.context.plan.content.steps.iter().filter_map(|step| match &step.work {
@@ -288,32 +293,39 @@ impl StepContext<'_> {
     /// the commands use. The intent to overwrite a disk is recorded durably before the first write.
     fn check_target_disks(&self, action: &PlanAction) -> Result<(), StepError> {
         let content = &self.context.plan.content;
-        let mut begun = lock(&self.claimed_disks);
-        let mut first = Vec::new();
+        let mut claimed_disks = lock(&self.claimed_disks);
+        let mut newly_claimed = Vec::new();
         for name in &action.destroys {
             let Some(target) = content.target.disks.iter().find(|target| target.disk.name == *name) else {
                 return Err(StepError::failed(format!(
                     "the step overwrites the disk {name}, which the plan does not map"
                 )));
             };
-            let bound = lock(&self.bindings).device(name).map(str::to_owned);
-            let known = begun.get(name).cloned();
+            let bound_node = lock(&self.bindings).device(name).map(str::to_owned);
+            let claim = claimed_disks.get(name).cloned();
             // An image that we attached ourselves does not count as in use by others.
-            let ours = bound.as_ref().filter(|_| matches!(target.disk.place, DiskLocation::Image { .. }));
-            let known_or_ours = known.clone().or_else(|| ours.map(|_| ClaimedDisk::default()));
-            let holds = self.context.safeguards.protected.in_use();
-            let candidate =
-                disks::check_overwritable(content, target, &holds, known_or_ours.as_ref(), false)?;
-            if let Some(node) = bound {
+            let attached_image =
+                bound_node.as_ref().filter(|_| matches!(target.disk.place, DiskLocation::Image { .. }));
+            let effective_claim = claim.clone().or_else(|| attached_image.map(|_| ClaimedDisk::default()));
+            let protected_paths = self.context.safeguards.protected.dirs_in_use();
+            let candidate = disks::check_overwritable(
+                content,
+                target,
+                &protected_paths,
+                effective_claim.as_ref(),
+                false,
+            )?;
+            if let Some(node) = bound_node {
                 disks::ensure_at_node(&candidate, &node)?;
             }
-            if known.is_none() {
-                first.push((name.clone(), ClaimedDisk { identity: candidate.identity, boot: boot_id() }));
+            if claim.is_none() {
+                newly_claimed
+                    .push((name.clone(), ClaimedDisk { identity: candidate.identity, boot: boot_id() }));
             }
         }
-        for (disk, entry) in first {
+        for (disk, entry) in newly_claimed {
             self.append_event(&RunEvent::Overwriting { disk: disk.clone(), begun: entry.clone() })?;
-            begun.insert(disk, entry);
+            claimed_disks.insert(disk, entry);
         }
         Ok(())
     }
@@ -322,8 +334,8 @@ impl StepContext<'_> {
         let device = match &target.place {
             // Check the disk's identity: the remaining steps use it even if they overwrite nothing.
             DiskLocation::Device(identity) => {
-                let begun = lock(&self.claimed_disks).get(&target.name).cloned();
-                disks::find_claimed(identity, begun.as_ref())?.path
+                let claim = lock(&self.claimed_disks).get(&target.name).cloned();
+                disks::find_claimed(identity, claim.as_ref())?.path
             }
             DiskLocation::Image { path } => self.attach_image(path, target.size_bytes)?,
         };
@@ -338,13 +350,13 @@ impl StepContext<'_> {
             Some(disk) => disk.path,
             None => {
                 if disk::image_length(&file)?.unwrap_or(0) < size_bytes {
-                    let made = std::fs::OpenOptions::new().create(true).append(true).open(&file);
-                    made.and_then(|image| image.set_len(size_bytes)).map_err(|error| {
+                    let created = std::fs::OpenOptions::new().create(true).append(true).open(&file);
+                    created.and_then(|image| image.set_len(size_bytes)).map_err(|error| {
                         StepError::failed(format!("cannot create the image {path}: {error}"))
                     })?;
                 }
-                let words = ["losetup", "--find", "--show", "--partscan", "--", path];
-                runner.run_checked(&CommandLine::new(words))?.text().trim().to_owned()
+                let argv = ["losetup", "--find", "--show", "--partscan", "--", path];
+                runner.run_checked(&CommandLine::new(argv))?.text().trim().to_owned()
             }
         };
         lock(&self.attached).push(device.clone());
@@ -355,7 +367,7 @@ impl StepContext<'_> {
 
     fn restore(&self, step: &PlanStep, files: &FilesStep) -> Result<Workload, StepError> {
         let root = &self.context.plan.content.target.root;
-        files::make_directory(root, files)?;
+        files::create_destination_dir(root, files)?;
         self.restore_as(step, files, root)
     }
 
@@ -365,12 +377,14 @@ impl StepContext<'_> {
         let snapshot = self.host_runner(Some(step)).snapshot()?;
         let origin = origin_of(&snapshot)?;
         // Each step has its own journals, so that two steps never share one.
-        let state = housekeeping::restore_journal_dir(context.state_dir, &context.plan.id);
-        let mut options = files::options(root, files, &state, context.indexed);
+        let journal_dir = housekeeping::restore_journal_dir(context.state_dir, &context.plan.id);
+        let mut options = files::restore_options(root, files, &journal_dir, context.indexed);
         if context.plan.content.target.kind == TargetKind::Sandbox && !files::supports_devices(root.as_ref())?
         {
-            options.without_devices = true;
-            context.operator.note(&format!("{}: skipping device nodes: they cannot be created here", step.id));
+            options.skips_devices = true;
+            context
+                .operator
+                .note(&format!("{}: skipping device nodes: they cannot be created here", step.id));
         }
         if context.plan.content.target.kind == TargetKind::RunningSystem {
             files::configure_owners(root, &source, &origin, &mut options)?;
@@ -378,13 +392,13 @@ impl StepContext<'_> {
         let guards = RestoreGuards {
             protected: &context.safeguards.protected,
             trust: context.safeguards.trust_for_files(context.indexed, &snapshot, files),
-            typed_excludes: &files::user_excludes(files),
+            user_excludes: &files::user_excludes(files),
         };
         let planned = plan_restore(&source, &origin, &options, guards, context.monitor, context.interrupt);
         let planned = planned.map_err(restore_failure)?;
         let counts = *planned.counts();
-        let done = execute(&source, &planned, &options, context.monitor, context.interrupt);
-        let summary = done.map_err(restore_failure)?;
+        let result = execute(&source, &planned, &options, context.monitor, context.interrupt);
+        let summary = result.map_err(restore_failure)?;
         ensure_complete(&summary)?;
         for warning in summary.warnings.iter().take(LISTED_MAX) {
             context.operator.note(&format!("{}: {warning}", step.id));
@@ -397,14 +411,14 @@ impl StepContext<'_> {
                 entry.why
             ));
         }
-        for point in &files.unfilled {
+        for mount_point in &files.unfilled {
             context
                 .operator
-                .note(&format!("{}: {point} stays empty: it is not in the snapshot", step.id));
+                .note(&format!("{}: {mount_point} stays empty: it is not in the snapshot", step.id));
         }
-        let entries = summary.incomplete_count + files.unfilled.len() as u64;
-        if entries > 0 {
-            self.record_incomplete(step, entries, None)?;
+        let incomplete_count = summary.incomplete_count + files.unfilled.len() as u64;
+        if incomplete_count > 0 {
+            self.record_incomplete(step, incomplete_count, None)?;
         }
         Ok(Workload {
             bytes: counts.restore_bytes,
@@ -424,14 +438,15 @@ fn in_doubt_error(step: &PlanStep) -> StepError {
 
 /// Refuses to repeat a step while programs from an interrupted run are still working on it.
 fn ensure_no_orphans(plan: &str, step: &str) -> Result<(), StepError> {
-    let alive: Vec<String> = commands::orphaned_processes(plan, step).iter().map(u32::to_string).collect();
-    if alive.is_empty() {
+    let orphan_pids: Vec<String> =
+        commands::orphaned_processes(plan, step).iter().map(u32::to_string).collect();
+    if orphan_pids.is_empty() {
         Ok(())
     } else {
         Err(StepError::waiting(format!(
             "an earlier run was interrupted during this step, and its programs are still running (process \
              {}); wait for them or stop them, then apply the plan again",
-            alive.join(", ")
+            orphan_pids.join(", ")
         )))
     }
 }
@@ -445,7 +460,7 @@ fn restore_failure(error: RestoreError) -> StepError {
 
 /// A restore that left anything out has failed, because later steps depend on it.
 fn ensure_complete(summary: &RestoreSummary) -> Result<(), StepError> {
-    let left: Vec<String> = summary
+    let failed_entries: Vec<String> = summary
         .failed
         .iter()
         .chain(&summary.refusals)
@@ -456,24 +471,25 @@ fn ensure_complete(summary: &RestoreSummary) -> Result<(), StepError> {
     if count == 0 {
         return Ok(());
     }
-    let count = counted(count, "entry was", "entries were");
-    Err(StepError::failed(format!("{count} not restored: {}", left.join("; "))))
+    let count = pluralize(count, "entry was", "entries were");
+    Err(StepError::failed(format!("{count} not restored: {}", failed_entries.join("; "))))
 }
 
 /// Opens the parent directory of `path` below `root`, without following symlinks, and returns it with the
-/// file name. `make` creates missing directories.
+/// file name. `create_dirs` creates missing directories.
 fn open_parent<'p>(
     root: &str,
     path: &'p str,
-    make: bool,
+    create_dirs: bool,
 ) -> Result<Option<(TargetDir, &'p [u8])>, StepError> {
     let mut names: Vec<&[u8]> = path.split('/').filter(|name| !name.is_empty()).map(str::as_bytes).collect();
     let Some(name) = names.pop() else { return Err(StepError::failed(format!("{path} is not a file path"))) };
     let target = TargetRoot::create(root.as_ref())?;
-    let directory = if make && !names.is_empty() { target.make_dirs(&names) } else { target.dir(&names) };
+    let directory =
+        if create_dirs && !names.is_empty() { target.make_dirs(&names) } else { target.dir(&names) };
     match directory {
         Ok(directory) => Ok(Some((directory, name))),
-        Err(error) if error.is_not_found() && !make => Ok(None),
+        Err(error) if error.is_not_found() && !create_dirs => Ok(None),
         Err(error) => Err(error.into()),
     }
 }
@@ -500,7 +516,7 @@ mod tests {
         child.kill().unwrap();
         child.wait().unwrap();
         match told {
-            Err(StepError::Failed { why, needs_person: true, .. }) => {
+            Err(StepError::Failed { why, needs_operator: true, .. }) => {
                 assert!(why.contains(&format!("(process {})", child.id())), "{why}");
             }
             other => panic!("{other:?}"),

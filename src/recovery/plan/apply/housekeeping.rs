@@ -16,7 +16,7 @@ use engine::sys::file::read_json;
 use serde::Deserialize;
 
 use crate::plan::apply::record::directory;
-use crate::plan::apply::record::{RunRecord, list_plan_files, read_one, runs};
+use crate::plan::apply::record::{RunRecord, list_plan_files, read_one, run_record_paths};
 use crate::plan::error::PlanError;
 
 /// Runs kept per plan name. This is enough for predictions, which use the newest runs.
@@ -27,11 +27,11 @@ pub const PLANS_KEPT: usize = 100;
 const PLAN_MAX_BYTES: u64 = 256 << 20;
 pub(crate) const ID_LEN: usize = 64;
 /// How many digits of the plan id are used to name the directory of restore journals.
-const SHORT_LEN: usize = 12;
+const SHORT_ID_LEN: usize = 12;
 
 /// The directory for the restore journals of a run in progress.
 pub(crate) fn restore_journal_dir(state_dir: &Path, plan: &str) -> PathBuf {
-    directory(state_dir).join(&plan[..SHORT_LEN.min(plan.len())])
+    directory(state_dir).join(&plan[..SHORT_ID_LEN.min(plan.len())])
 }
 
 /// The journal of an unfinished run of `plan`.
@@ -49,14 +49,14 @@ pub(crate) fn remove_run_files(state_dir: &Path, plan: &str) -> Result<(), PlanE
 
 /// Removes all but the newest runs of the plan `name`.
 pub(crate) fn prune_runs(state_dir: &Path, name: &str) -> Result<(), PlanError> {
-    let mut own: Vec<PathBuf> = Vec::new();
-    for path in runs(state_dir)? {
+    let mut run_paths: Vec<PathBuf> = Vec::new();
+    for path in run_record_paths(state_dir)? {
         if read_one(&path).is_some_and(|record: RunRecord| record.name == name) {
-            own.push(path);
+            run_paths.push(path);
         }
     }
-    let over = own.len().saturating_sub(RUNS_KEPT);
-    for path in &own[..over] {
+    let excess_count = run_paths.len().saturating_sub(RUNS_KEPT);
+    for path in &run_paths[..excess_count] {
         let journal = path.with_extension("journal");
         ignore_not_found(fs::remove_file(&journal), &journal)?;
         ignore_not_found(fs::remove_file(path), path)?;
@@ -81,18 +81,18 @@ pub(crate) fn prune_plans(state_dir: &Path, name: &str) -> Result<Vec<String>, P
     let mut plans: BTreeMap<(SystemTime, String), PathBuf> = BTreeMap::new();
     for path in list_plan_files(state_dir)? {
         let Some(id) = plan_id_of(&path).map(str::to_owned) else { continue };
-        let changed = fs::metadata(&path).and_then(|stat| stat.modified());
-        plans.insert((changed.unwrap_or(SystemTime::UNIX_EPOCH), id), path);
+        let modified = fs::metadata(&path).and_then(|stat| stat.modified());
+        plans.insert((modified.unwrap_or(SystemTime::UNIX_EPOCH), id), path);
     }
     // If the total is within the limit, no single name can exceed it.
     if plans.len() <= PLANS_KEPT {
         return Ok(Vec::new());
     }
     plans.retain(|_, path| read_plan_name(path).is_some_and(|called| called == name));
-    let over = plans.len().saturating_sub(PLANS_KEPT);
+    let excess_count = plans.len().saturating_sub(PLANS_KEPT);
     let mut removed = Vec::new();
-    let applied = if over > 0 { applied_plan_ids(state_dir)? } else { BTreeSet::new() };
-    for ((_, id), path) in plans.into_iter().take(over) {
+    let applied = if excess_count > 0 { applied_plan_ids(state_dir)? } else { BTreeSet::new() };
+    for ((_, id), path) in plans.into_iter().take(excess_count) {
         if !active_journal_path(state_dir, &id).exists() && !applied.contains(&id) {
             remove_run_files(state_dir, &id)?;
             ignore_not_found(fs::remove_file(&path), &path)?;
@@ -103,13 +103,13 @@ pub(crate) fn prune_plans(state_dir: &Path, name: &str) -> Result<Vec<String>, P
 }
 
 fn read_plan_name(path: &Path) -> Option<String> {
-    let called: PlanName = read_json(path, PLAN_MAX_BYTES)?;
-    Some(called.content.name)
+    let plan: PlanName = read_json(path, PLAN_MAX_BYTES)?;
+    Some(plan.content.name)
 }
 
 /// The ids of plans with recorded runs.
 fn applied_plan_ids(state_dir: &Path) -> Result<BTreeSet<String>, PlanError> {
-    let records = runs(state_dir)?;
+    let records = run_record_paths(state_dir)?;
     Ok(records.iter().filter_map(|path| Some(read_one(path)?.plan)).collect())
 }
 
@@ -122,7 +122,7 @@ pub(crate) fn plan_id_of(path: &Path) -> Option<&str> {
 fn ignore_not_found(removed: io::Result<()>, path: &Path) -> Result<(), PlanError> {
     match removed {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(PlanError::Journal(SysError::at("remove", path, error)))
+            Err(PlanError::JournalIo(SysError::at("remove", path, error)))
         }
         _ => Ok(()),
     }
@@ -162,7 +162,7 @@ mod tests {
         }
         record("0000-b", "other");
         prune_runs(dir.path(), "one").unwrap();
-        let left = runs(dir.path()).unwrap();
+        let left = run_record_paths(dir.path()).unwrap();
         assert_eq!(left.len(), RUNS_KEPT + 1);
         assert!(left[0].ends_with("run-0000-b.json") && left[1].ends_with("run-0003-a.json"), "{left:?}");
         assert!(!plans.join("run-0002-a.journal").exists() && plans.join("run-0003-a.journal").exists());

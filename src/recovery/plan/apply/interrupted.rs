@@ -33,7 +33,7 @@ pub struct InterruptedRun {
 
 impl InterruptedRun {
     /// The command that resumes the run.
-    pub fn command(&self) -> String {
+    pub fn resume_command(&self) -> String {
         format!("lifeboat plan apply {}", &self.plan[..12.min(self.plan.len())])
     }
 }
@@ -42,13 +42,13 @@ impl InterruptedRun {
 /// the error.
 pub fn interrupted_runs(state_dir: &Path) -> Vec<InterruptedRun> {
     let plans = list_plan_files(state_dir).unwrap_or_default();
-    let mut found: Vec<InterruptedRun> = plans
+    let mut runs: Vec<InterruptedRun> = plans
         .iter()
         .filter_map(|path| housekeeping::plan_id_of(path))
         .filter_map(|id| read_interrupted_run(state_dir, id))
         .collect();
-    found.sort_by_key(|one| one.began);
-    found
+    runs.sort_by_key(|one| one.began);
+    runs
 }
 
 /// Abandons the interrupted run of plan `id`, and archives its journal.
@@ -59,7 +59,7 @@ pub fn abandon_run(state_dir: &Path, id: &str) -> Result<(), PlanError> {
     }
     match log::open(&path, id)?.1 {
         Some(past) => drop(log::archive_journal(&path, &past.run)?),
-        None => remove_if_present(&path).map_err(PlanError::Journal)?,
+        None => remove_if_present(&path).map_err(PlanError::JournalIo)?,
     }
     housekeeping::remove_run_files(state_dir, id)
 }
@@ -67,20 +67,21 @@ pub fn abandon_run(state_dir: &Path, id: &str) -> Result<(), PlanError> {
 fn read_interrupted_run(state_dir: &Path, id: &str) -> Option<InterruptedRun> {
     let path = active_journal_path(state_dir, id);
     let records = journal::read(&path).ok()?.records;
-    let past = RunHistory::read(&records, id, &path).ok().filter(|past| !past.steps.is_empty())?;
+    let history = RunHistory::read(&records, id, &path).ok().filter(|past| !past.steps.is_empty())?;
     let lock = FileLock::acquire(&directory(state_dir).join(format!("{id}.lock")));
     if matches!(lock, Err(FileLockError::Busy { .. })) {
         return None;
     }
     let plan = BuiltPlan::read(&directory(state_dir).join(format!("{id}.json"))).ok()?;
-    let acted = past.steps.iter().filter(|(_, known)| known.in_doubt || known.done.is_some());
+    let started_steps =
+        history.steps.iter().filter(|(_, step_history)| step_history.in_doubt || step_history.done.is_some());
     Some(InterruptedRun {
         plan: id.to_owned(),
         name: plan.content.name,
-        run: past.run,
-        began: past.began,
-        steps_done: past.steps.values().filter(|step| step.done.is_some()).count(),
+        run: history.run,
+        began: history.started_at,
+        steps_done: history.steps.values().filter(|step| step.done.is_some()).count(),
         steps: plan.content.steps.len(),
-        acted: acted.map(|(id, _)| id.clone()).collect(),
+        acted: started_steps.map(|(id, _)| id.clone()).collect(),
     })
 }

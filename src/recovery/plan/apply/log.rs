@@ -105,7 +105,7 @@ pub(crate) struct StepHistory {
     pub in_doubt: bool,
     pub attempts: u32,
     pub last_error: Option<String>,
-    pub begun: Option<Timestamp>,
+    pub started_at: Option<Timestamp>,
     /// Seconds spent on failed attempts.
     pub failed_seconds: f64,
 }
@@ -113,8 +113,8 @@ pub(crate) struct StepHistory {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunHistory {
     pub run: String,
-    pub began: Timestamp,
-    pub sessions: u32,
+    pub started_at: Timestamp,
+    pub session_count: u32,
     /// Total duration of the sessions in seconds, including time spent waiting for the user.
     pub seconds: f64,
     pub waited_seconds: f64,
@@ -125,44 +125,44 @@ pub(crate) struct RunHistory {
     pub disks: BTreeMap<String, ClaimedDisk>,
     /// For each step that replaces live data, the generation of that data before the last attempt.
     pub generations: BTreeMap<String, String>,
-    pub observations: Vec<StepTiming>,
+    pub timings: Vec<StepTiming>,
     /// The steps that could not restore every entry exactly.
     pub incomplete: BTreeMap<String, Option<String>>,
     pub has_ended: bool,
     /// The last name given with `--once`.
-    pub once: Option<String>,
+    pub idempotency_key: Option<String>,
 }
 
 impl RunHistory {
     /// Replays the `records` of the journal at `path`, which must belong to `plan`.
     pub(crate) fn read(records: &[JournalRecord], plan: &str, path: &Path) -> Result<Self, PlanError> {
-        let broken = |why: String| PlanError::PastRun { path: path.to_owned(), why };
-        let mut past = RunHistory::default();
+        let invalid = |why: String| PlanError::InvalidJournal { path: path.to_owned(), why };
+        let mut history = RunHistory::default();
         let mut session: Option<(Timestamp, Timestamp)> = None;
         for record in records {
-            let line: RunEvent = record.parse().map_err(|error| broken(error.to_string()))?;
-            if matches!(line, RunEvent::Begin { .. }) {
-                past.seconds += session.take().map_or(0.0, |(begin, end)| seconds_between(begin, end));
+            let event: RunEvent = record.parse().map_err(|error| invalid(error.to_string()))?;
+            if matches!(event, RunEvent::Begin { .. }) {
+                history.seconds += session.take().map_or(0.0, |(begin, end)| seconds_between(begin, end));
             }
             let begin = session.map_or(record.time, |(begin, _)| begin);
             session = Some((begin, record.time));
-            past.apply_event(line, record.time, plan).map_err(broken)?;
+            history.apply_event(event, record.time, plan).map_err(invalid)?;
         }
-        past.seconds += session.map_or(0.0, |(begin, end)| seconds_between(begin, end));
-        Ok(past)
+        history.seconds += session.map_or(0.0, |(begin, end)| seconds_between(begin, end));
+        Ok(history)
     }
 
-    fn apply_event(&mut self, line: RunEvent, time: Timestamp, own: &str) -> Result<(), String> {
-        match line {
+    fn apply_event(&mut self, event: RunEvent, time: Timestamp, plan_id: &str) -> Result<(), String> {
+        match event {
             RunEvent::Begin { plan, run, once, .. } => {
-                self.once = once.or(self.once.take());
-                if plan != own {
+                self.idempotency_key = once.or(self.idempotency_key.take());
+                if plan != plan_id {
                     return Err(format!("it belongs to the plan {plan}"));
                 }
-                if self.sessions == 0 {
-                    (self.run, self.began) = (run, time);
+                if self.session_count == 0 {
+                    (self.run, self.started_at) = (run, time);
                 }
-                self.sessions += 1;
+                self.session_count += 1;
             }
             RunEvent::Confirmed { waited_seconds, .. } => self.waited_seconds += waited_seconds,
             RunEvent::WarmUp { .. } => {}
@@ -173,7 +173,7 @@ impl RunHistory {
             }
             RunEvent::Intent { step, attempt, generation: None } => {
                 let step_history = self.steps.entry(step).or_default();
-                (step_history.in_doubt, step_history.attempts, step_history.begun) =
+                (step_history.in_doubt, step_history.attempts, step_history.started_at) =
                     (true, attempt, Some(time));
                 step_history.done = None;
             }
@@ -181,7 +181,7 @@ impl RunHistory {
                 let step_history = self.steps.entry(step).or_default();
                 (step_history.in_doubt, step_history.done, step_history.last_error) =
                     (false, Some((how, seconds)), None);
-                self.observations.extend(observation);
+                self.timings.extend(observation);
             }
             RunEvent::Failed { step, attempt, seconds, why } => {
                 let step_history = self.steps.entry(step).or_default();
@@ -197,8 +197,8 @@ impl RunHistory {
 }
 
 fn seconds_between(begin: Timestamp, end: Timestamp) -> f64 {
-    let whole = end.seconds.saturating_sub(begin.seconds) as f64;
-    (whole + (f64::from(end.nanos) - f64::from(begin.nanos)) / 1e9).max(0.0)
+    let whole_seconds = end.seconds.saturating_sub(begin.seconds) as f64;
+    (whole_seconds + (f64::from(end.nanos) - f64::from(begin.nanos)) / 1e9).max(0.0)
 }
 
 /// Opens or creates the journal at `path`, and returns the earlier sessions of `plan` in it.
@@ -211,33 +211,33 @@ pub(crate) fn open(path: &Path, plan: &str) -> Result<(Journal, Option<RunHistor
     if contents.records.is_empty() {
         return Ok((journal, None));
     }
-    let past = RunHistory::read(&contents.records, plan, path)?;
-    Ok((journal, Some(past)))
+    let history = RunHistory::read(&contents.records, plan, path)?;
+    Ok((journal, Some(history)))
 }
 
-/// Appends `line`; it is durable when this returns.
+/// Appends `event`; it is durable when this returns.
 pub(crate) fn append_event(
     journal: &Mutex<Journal>,
     clock: &dyn Clock,
-    line: &RunEvent,
+    event: &RunEvent,
 ) -> Result<(), PlanError> {
     // The journal stays valid even if a thread panicked, because it removes incomplete lines itself.
     let mut journal = journal.lock().unwrap_or_else(PoisonError::into_inner);
-    journal.append(clock.now(), line).map(drop).map_err(journal_error)
+    journal.append(clock.now(), event).map(drop).map_err(journal_error)
 }
 
 /// Archives the journal at `from` alongside the journals of past runs.
 pub(crate) fn archive_journal(from: &Path, run: &str) -> Result<PathBuf, PlanError> {
     let directory = from.parent().unwrap_or(Path::new(".")).to_owned();
     let to = directory.join(format!("run-{run}.journal"));
-    std::fs::rename(from, &to).map_err(|error| PlanError::Journal(SysError::at("archive", from, error)))?;
-    sync_dir(&directory).map_err(PlanError::Journal)?;
+    std::fs::rename(from, &to).map_err(|error| PlanError::JournalIo(SysError::at("archive", from, error)))?;
+    sync_dir(&directory).map_err(PlanError::JournalIo)?;
     Ok(to)
 }
 
 fn journal_error(error: JournalError) -> PlanError {
     match error {
-        JournalError::Sys(error) => PlanError::Journal(error),
+        JournalError::Sys(error) => PlanError::JournalIo(error),
         other => PlanError::Log(other),
     }
 }

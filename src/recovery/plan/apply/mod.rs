@@ -33,14 +33,14 @@ use engine::restore::cold::warming::WarmUpOptions;
 use crate::plan::apply::context::ApplyContext;
 use crate::plan::error::PlanError;
 
-/// Applies the plan and returns its record, even if steps failed. `warming` is the user's consent to warm up
+/// Applies the plan and returns its record, even if steps failed. `warm_up_options` is the user's consent to warm up
 /// packs in cold storage; without it, a plan that needs cold packs is not started.
 pub fn apply(
     context: &ApplyContext<'_>,
-    warming: Option<&WarmUpOptions<'_>>,
+    warm_up_options: Option<&WarmUpOptions<'_>>,
 ) -> Result<record::RunRecord, PlanError> {
     match session::RunSession::open(context)? {
-        session::SessionStart::Session(session) => session.run(warming),
+        session::SessionStart::Session(session) => session.run(warm_up_options),
         session::SessionStart::AlreadyDone(record) => Ok(*record),
     }
 }

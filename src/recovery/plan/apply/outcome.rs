@@ -15,5 +15,5 @@ pub enum PlanStepOutcome {
 pub enum StepSkipReason {
     Halted,
     /// It needs this step, which is not done.
-    Needs(String),
+    UnmetDependency(String),
 }

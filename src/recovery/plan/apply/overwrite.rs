@@ -35,13 +35,13 @@ impl StepContext<'_> {
         in_doubt: bool,
         generation: Option<String>,
     ) -> Result<(), StepError> {
-        let earlier = lock(&self.generations).get(&step.id).cloned();
-        let may_be_replaced = match (&earlier, &generation) {
-            (Some(earlier), Some(now)) => has_changed(earlier, now),
+        let previous_generation = lock(&self.generations).get(&step.id).cloned();
+        let may_be_replaced = match (&previous_generation, &generation) {
+            (Some(earlier), Some(now)) => generation_differs(earlier, now),
             (None, Some(_)) => false,
             (_, None) => in_doubt,
         };
-        if may_be_replaced && !self.repeat.contains(&step.id) {
+        if may_be_replaced && !self.steps_to_repeat.contains(&step.id) {
             return Err(StepError::waiting(format!(
                 "an earlier attempt may have already loaded the data, and loading it again would discard what \
                  was written since; check, then use --assume-done {0} or --repeat {0}",
@@ -60,19 +60,19 @@ impl StepContext<'_> {
 }
 
 /// True if the two generations refer to the same destination but differ.
-fn has_changed(earlier: &str, now: &str) -> bool {
-    earlier != now && earlier.split(' ').next() == now.split(' ').next()
+fn generation_differs(earlier: &str, current: &str) -> bool {
+    earlier != current && earlier.split(' ').next() == current.split(' ').next()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::has_changed;
+    use super::generation_differs;
 
     #[test]
     fn only_a_change_inside_the_same_destination_counts() {
-        assert!(has_changed("16384 aa", "16384 bb") && has_changed("file", "file 12"));
-        assert!(!has_changed("16384 aa", "16384 aa"));
-        assert!(!has_changed("16384 aa", "16500 bb"), "a swap tells by itself");
-        assert!(!has_changed("16384 aa", ""));
+        assert!(generation_differs("16384 aa", "16384 bb") && generation_differs("file", "file 12"));
+        assert!(!generation_differs("16384 aa", "16384 aa"));
+        assert!(!generation_differs("16384 aa", "16500 bb"), "a swap tells by itself");
+        assert!(!generation_differs("16384 aa", ""));
     }
 }

@@ -21,13 +21,13 @@ use crate::plan::file::model::TargetKind;
 /// The database loads of a plan that an unfinished run may already have performed.
 pub struct RepeatedLoads {
     /// When that run began.
-    pub began: Timestamp,
+    pub started_at: Timestamp,
     /// The name of its plan.
-    pub name: String,
+    pub plan_name: String,
     /// The titles of the steps that would load again.
     pub titles: Vec<String>,
     /// What `--assume-done` must name to keep the present data: steps, or whole components.
-    pub done: BTreeSet<String>,
+    pub done_steps: BTreeSet<String>,
 }
 
 /// An unfinished run of another plan.
@@ -49,21 +49,21 @@ impl EarlierRun {
         live_loads(&self.plan).filter(|(step, _)| self.run.acted.contains(&step.id)).map(|(_, action)| action)
     }
 
-    /// Whether `later`, an action of `plan`, loads the same database as `own`, an action of this run. An edit may have
+    /// Whether `later`, an action of `plan`, loads the same database as `earlier`, an action of this run. An edit may have
     /// changed how a server is addressed, so within versions of one plan the same dump counts too.
-    fn is_repeated(&self, own: &PlanAction, plan: &BuiltPlan, later: &PlanAction) -> bool {
-        own.replaces.is_some() && own.replaces == later.replaces
-            || self.plan.content.name == plan.content.name && own.id == later.id
+    fn is_repeated(&self, earlier: &PlanAction, plan: &BuiltPlan, later: &PlanAction) -> bool {
+        earlier.replaces.is_some() && earlier.replaces == later.replaces
+            || self.plan.content.name == plan.content.name && earlier.id == later.id
     }
 
     /// The steps of `plan` that this run has done for the databases of `loads`.
-    fn done_in(&self, plan: &BuiltPlan, loads: &[(&PlanStep, &PlanAction)]) -> BTreeSet<String> {
-        let acted = actions(&self.plan).filter(|(step, _)| self.run.acted.contains(&step.id));
-        let acted: BTreeSet<&str> = acted.map(|(_, action)| action.id.as_str()).collect();
+    fn done_steps_in(&self, plan: &BuiltPlan, loads: &[(&PlanStep, &PlanAction)]) -> BTreeSet<String> {
+        let started_actions = actions(&self.plan).filter(|(step, _)| self.run.acted.contains(&step.id));
+        let started_ids: BTreeSet<&str> = started_actions.map(|(_, action)| action.id.as_str()).collect();
         let mut done = BTreeSet::new();
         for (load, load_action) in loads {
             let is_done = |step: &PlanStep, action: &PlanAction| {
-                step.id == load.id || acted.contains(action.id.as_str())
+                step.id == load.id || started_ids.contains(action.id.as_str())
             };
             let component = || actions(plan).filter(|(step, _)| step.component == load.component);
             let is_repeated = |step: &PlanStep| loads.iter().any(|(load, _)| load.id == step.id);
@@ -108,25 +108,25 @@ pub fn repeated_loads(
     options: &ApplyOptions,
 ) -> Result<Option<RepeatedLoads>, PlanError> {
     let done_before =
-        options.once.as_ref().map(|once| find_once_run(state_dir, &plan.id, once)).transpose()?;
+        options.idempotency_key.as_ref().map(|once| find_once_run(state_dir, &plan.id, once)).transpose()?;
     if options.restart || done_before.flatten().is_some() {
         return Ok(None);
     }
     let runs = interrupted_runs(state_dir);
     let mut decided = steps_matching_any(plan, &[&options.assume_done[..], &options.repeat].concat())?;
     decided.extend(runs.iter().filter(|run| run.plan == plan.id).flat_map(|run| run.acted.clone()));
-    let open = &select_steps(plan, options)? - &decided;
+    let undecided = &select_steps(plan, options)? - &decided;
     Ok(EarlierRun::all(runs, state_dir, plan).find_map(|earlier| {
         let is_repeated =
             |later: &PlanAction| earlier.loads().any(|own| earlier.is_repeated(own, plan, later));
         let loads: Vec<(&PlanStep, &PlanAction)> = live_loads(plan)
-            .filter(|(step, action)| open.contains(&step.id) && is_repeated(action))
+            .filter(|(step, action)| undecided.contains(&step.id) && is_repeated(action))
             .collect();
         (!loads.is_empty()).then(|| RepeatedLoads {
-            began: earlier.run.began,
-            name: earlier.run.name.clone(),
+            started_at: earlier.run.began,
+            plan_name: earlier.run.name.clone(),
             titles: loads.iter().map(|(step, _)| step.title.clone()).collect(),
-            done: earlier.done_in(plan, &loads),
+            done_steps: earlier.done_steps_in(plan, &loads),
         })
     }))
 }
@@ -137,7 +137,7 @@ pub fn supersede(state_dir: &Path, plan: &BuiltPlan) -> Result<(), PlanError> {
         return Ok(());
     }
     let is_superseded = |earlier: &EarlierRun| {
-        let is_covered = |own| live_loads(plan).any(|(_, later)| earlier.is_repeated(own, plan, later));
+        let is_covered = |action| live_loads(plan).any(|(_, later)| earlier.is_repeated(action, plan, later));
         earlier.run.name == plan.content.name
             && earlier.loads().next().is_some()
             && earlier.loads().all(is_covered)

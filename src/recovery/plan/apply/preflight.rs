@@ -42,13 +42,16 @@ fn check_steps<'a>(
     snapshot: &Snapshot,
     steps: impl Iterator<Item = &'a PlanStep>,
 ) -> Result<(), PlanError> {
-    let loader =
-        DumpLoader::new(files::reading(context.indexed, context.interrupt), snapshot, context.safeguards);
+    let loader = DumpLoader::new(
+        files::new_browse_context(context.indexed, context.interrupt),
+        snapshot,
+        context.safeguards,
+    );
     for step in steps {
         match &step.work {
             StepWork::Files(files) => {
                 let root = &context.plan.content.target.root;
-                let options = files::options(root, files, context.state_dir, context.indexed);
+                let options = files::restore_options(root, files, context.state_dir, context.indexed);
                 let checked = context.safeguards.protected.check_restore(&origin_of(snapshot)?, &options);
                 checked.map_err(|refusal| refused(&step.component, refusal))?;
             }
@@ -56,7 +59,7 @@ fn check_steps<'a>(
                 let component = step.component.clone();
                 loader
                     .authorize(action)
-                    .map_err(|error| PlanError::Component { component, why: error.why })?;
+                    .map_err(|error| PlanError::Component { component, why: error.message })?;
             }
             StepWork::Action(action) => {
                 let Some(privilege) = privilege_of(action.stage) else { continue };

@@ -17,12 +17,12 @@ pub(crate) fn find_completed_run(
     context: &ApplyContext<'_>,
     journal: &Path,
 ) -> Result<Option<RunRecord>, PlanError> {
-    let Some(once) = &context.options.once else { return Ok(None) };
+    let Some(idempotency_key) = &context.options.idempotency_key else { return Ok(None) };
     let id = &context.plan.id;
-    let Some(record) = find_once_run(context.state_dir, id, once)? else { return Ok(None) };
+    let Some(record) = find_once_run(context.state_dir, id, idempotency_key)? else { return Ok(None) };
     if record.outcome != PlanOutcome::Unfinished && journal.exists() {
-        let left = log::open(journal, id)?.1.filter(|past| past.has_ended && past.run == record.run);
-        if left.is_some() {
+        let stale_history = log::open(journal, id)?.1.filter(|past| past.has_ended && past.run == record.run);
+        if stale_history.is_some() {
             log::archive_journal(journal, &record.run)?;
             housekeeping::remove_run_files(context.state_dir, id)?;
         }

@@ -23,7 +23,7 @@ use engine::sys::namespace;
 use crate::plan::apply::commands::StepRunner;
 use crate::plan::apply::context::ApplyContext;
 use crate::plan::error::StepError;
-use crate::plan::files::{below, reading};
+use crate::plan::files::{new_browse_context, path_under_root};
 use crate::plan::probe::{PathPair, VerifyProbe, VerifyStep};
 use crate::plan::sandbox::SandboxNamespaces;
 
@@ -41,10 +41,10 @@ const LISTED_MAX: usize = 5;
 /// Repeats a check until it succeeds or times out.
 pub(crate) fn verify(runner: &StepRunner<'_>, verify: &VerifyStep) -> Result<(), StepError> {
     let context = runner.shared.context;
-    let until = Instant::now() + Duration::from_secs(verify.within_seconds);
+    let deadline = Instant::now() + Duration::from_secs(verify.within_seconds);
     loop {
         match run_probe(runner, &verify.probe) {
-            Err(StepError::Failed { why, .. }) if Instant::now() < until => {
+            Err(StepError::Failed { why, .. }) if Instant::now() < deadline => {
                 if context.interrupt.is_set() {
                     return Err(StepError::Interrupted);
                 }
@@ -57,17 +57,17 @@ pub(crate) fn verify(runner: &StepRunner<'_>, verify: &VerifyStep) -> Result<(),
 }
 
 fn run_probe(runner: &StepRunner<'_>, probe: &VerifyProbe) -> Result<(), StepError> {
-    let (context, confinement) = (runner.shared.context, runner.confinement.as_deref());
+    let (context, namespaces) = (runner.shared.context, runner.namespaces.as_deref());
     let root = &context.plan.content.target.root;
     match probe {
         VerifyProbe::Command { command, expect, contains } => {
-            let finished = runner.run_checked(command)?;
-            check_output(&command.display(), &finished.text(), expect.as_deref(), contains.as_deref())
+            let output = runner.run_checked(command)?;
+            check_output(&command.display(), &output.text(), expect.as_deref(), contains.as_deref())
         }
         VerifyProbe::Http { url, status, contains } => {
-            in_sandbox_network(confinement, || probe_http(url, *status, contains.as_deref()))
+            in_sandbox_network(namespaces, || probe_http(url, *status, contains.as_deref()))
         }
-        VerifyProbe::Port { host, port } => in_sandbox_network(confinement, || probe_port(host, *port)),
+        VerifyProbe::Port { host, port } => in_sandbox_network(namespaces, || probe_port(host, *port)),
         VerifyProbe::File { path, contains, min_bytes } => {
             probe_file(root, path, contains.as_deref(), *min_bytes)
         }
@@ -75,19 +75,19 @@ fn run_probe(runner: &StepRunner<'_>, probe: &VerifyProbe) -> Result<(), StepErr
     }
 }
 
-/// Checks that `text`, the output of `who`, equals `expect` and includes `contains`.
+/// Checks that `text`, the output of `source`, equals `expect` and includes `contains`.
 fn check_output(
-    who: &str,
+    source: &str,
     text: &str,
     expect: Option<&str>,
     contains: Option<&str>,
 ) -> Result<(), StepError> {
-    let fault = match (expect, contains) {
+    let mismatch = match (expect, contains) {
         (Some(expect), _) if expect.trim() != text.trim() => format!("not {expect:?}"),
         (_, Some(contains)) if !text.contains(contains) => format!("which does not contain {contains:?}"),
         _ => return Ok(()),
     };
-    Err(StepError::failed(format!("{who} returned {:?}, {fault}", truncate_output(text))))
+    Err(StepError::failed(format!("{source} returned {:?}, {mismatch}", truncate_output(text))))
 }
 
 /// Truncates output for use in an error message.
@@ -97,44 +97,47 @@ fn truncate_output(text: &str) -> String {
 
 /// Runs `act` on a thread that uses the sandbox's network, if there is one.
 fn in_sandbox_network<T: Send>(
-    confinement: Option<&SandboxNamespaces>,
+    namespaces: Option<&SandboxNamespaces>,
     act: impl FnOnce() -> Result<T, StepError> + Send,
 ) -> Result<T, StepError> {
-    let Some(confinement) = confinement else { return act() };
-    let pid = confinement.network_pid();
+    let Some(namespaces) = namespaces else { return act() };
+    let pid = namespaces.network_pid();
     let joined = thread::scope(|scope| {
-        let entered = scope.spawn(move || {
+        let handle = scope.spawn(move || {
             namespace::enter_network(pid)?;
             act()
         });
-        entered.join()
+        handle.join()
     });
     joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 fn probe_http(url: &str, status: Option<u16>, contains: Option<&str>) -> Result<(), StepError> {
     let client = HttpClient::new(HttpOptions::default())?;
-    let answer = client.send(&HttpRequest::new("GET", url))?;
-    if status.map_or(answer.is_success(), |status| answer.status == status) {
-        return check_output(url, &answer.text(), None, contains);
+    let response = client.send(&HttpRequest::new("GET", url))?;
+    if status.map_or(response.is_success(), |status| response.status == status) {
+        return check_output(url, &response.text(), None, contains);
     }
-    let wanted = status.map_or("200 to 299".to_owned(), |status| status.to_string());
-    let short = truncate_output(&answer.text());
-    Err(StepError::failed(format!("{url} returned status {}, not {wanted}: {short:?}", answer.status)))
+    let expected_status = status.map_or("200 to 299".to_owned(), |status| status.to_string());
+    let body_excerpt = truncate_output(&response.text());
+    Err(StepError::failed(format!(
+        "{url} returned status {}, not {expected_status}: {body_excerpt:?}",
+        response.status
+    )))
 }
 
 fn probe_port(host: &str, port: u16) -> Result<(), StepError> {
     let failed =
         |error: io::Error| StepError::failed(format!("cannot connect to {host} port {port}: {error}"));
     let addresses = (host, port).to_socket_addrs().map_err(failed)?;
-    let mut last = io::Error::other("the host name does not resolve to an address");
+    let mut last_error = io::Error::other("the host name does not resolve to an address");
     for address in addresses {
         match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
             Ok(_) => return Ok(()),
-            Err(error) => last = error,
+            Err(error) => last_error = error,
         }
     }
-    Err(failed(last))
+    Err(failed(last_error))
 }
 
 fn probe_file(
@@ -143,9 +146,9 @@ fn probe_file(
     contains: Option<&str>,
     min_bytes: Option<u64>,
 ) -> Result<(), StepError> {
-    let at = below(root, path);
-    let failed = |why: String| StepError::failed(format!("{}: {why}", at.display()));
-    let stat = std::fs::symlink_metadata(&at).map_err(|error| failed(error.to_string()))?;
+    let full_path = path_under_root(root, path);
+    let failed = |why: String| StepError::failed(format!("{}: {why}", full_path.display()));
+    let stat = std::fs::symlink_metadata(&full_path).map_err(|error| failed(error.to_string()))?;
     if let Some(least) = min_bytes.filter(|least| stat.len() < *least) {
         return Err(failed(format!("it has {} bytes, fewer than {least}", stat.len())));
     }
@@ -154,7 +157,8 @@ fn probe_file(
         return Err(failed("it is not a regular file".into()));
     }
     let mut text = Vec::new();
-    let read = std::fs::File::open(&at).and_then(|file| file.take(FILE_MAX_BYTES).read_to_end(&mut text));
+    let read =
+        std::fs::File::open(&full_path).and_then(|file| file.take(FILE_MAX_BYTES).read_to_end(&mut text));
     read.map_err(|error| failed(error.to_string()))?;
     if String::from_utf8_lossy(&text).contains(contains) {
         Ok(())
@@ -166,8 +170,8 @@ fn probe_file(
 fn compare_all(runner: &StepRunner<'_>, paths: &[PathPair], exclude: &[String]) -> Result<(), StepError> {
     let snapshot = runner.snapshot()?;
     let mut differences: Vec<String> = Vec::new();
-    for compared in paths {
-        compare(runner.shared.context, &snapshot, compared, exclude, &mut differences)?;
+    for pair in paths {
+        compare(runner.shared.context, &snapshot, pair, exclude, &mut differences)?;
     }
     if differences.is_empty() {
         return Ok(());
@@ -184,19 +188,20 @@ fn compare_all(runner: &StepRunner<'_>, paths: &[PathPair], exclude: &[String]) 
 fn compare(
     context: &ApplyContext<'_>,
     snapshot: &Snapshot,
-    compared: &PathPair,
+    pair: &PathPair,
     exclude: &[String],
     differences: &mut Vec<String>,
 ) -> Result<(), StepError> {
-    let reading = reading(context.indexed, context.interrupt);
-    let path = SnapPath::parse(bytes_of(&compared.from))?;
-    let at = below(&context.plan.content.target.root, &*compared.to);
-    let is_same = match look_up(&reading, &root_of(snapshot)?, &path)? {
+    let browse_context = new_browse_context(context.indexed, context.interrupt);
+    let path = SnapPath::parse(bytes_of(&pair.from))?;
+    let target_path = path_under_root(&context.plan.content.target.root, &*pair.to);
+    let is_same = match look_up(&browse_context, &root_of(snapshot)?, &path)? {
         Some(entry) if entry.kind == EntryKind::File => {
-            with_contents(&reading, snapshot, &path, |contents| has_contents(&at, contents))?
+            with_contents(&browse_context, snapshot, &path, |contents| has_contents(&target_path, contents))?
         }
         Some(entry) if entry.kind == EntryKind::Symlink => {
-            std::fs::read_link(&at).ok().map(|to| to.into_os_string().into_encoded_bytes()) == entry.target
+            std::fs::read_link(&target_path).ok().map(|to| to.into_os_string().into_encoded_bytes())
+                == entry.target
         }
         Some(entry) if entry.kind != EntryKind::Dir => true,
         _ => {
@@ -205,7 +210,7 @@ fn compare(
             // Invalid patterns were rejected when the plan was built.
             let excluded = EntryPatterns::new(&exclude).unwrap_or_default();
             let options = DiffOptions { contents_only: true, is_brief: false };
-            let mut see = |change: DiffEntry| {
+            let mut on_change = |change: DiffEntry| {
                 let is_dir = change.old_type == Some(EntryKind::Dir);
                 let is_excluded = excluded.covers(change.path.as_bytes(), 0, is_dir);
                 if change.change != DiffKind::Added && !is_excluded {
@@ -213,11 +218,18 @@ fn compare(
                 }
                 Ok(())
             };
-            diff_live(&reading, snapshot, (&path, &at), LiveScope::Whole, options, &mut see)?;
+            diff_live(
+                &browse_context,
+                snapshot,
+                (&path, &target_path),
+                LiveScope::Everything,
+                options,
+                &mut on_change,
+            )?;
             true
         }
     };
-    differences.extend((!is_same).then(|| at.display().to_string()));
+    differences.extend((!is_same).then(|| target_path.display().to_string()));
     Ok(())
 }
 
@@ -225,13 +237,13 @@ fn compare(
 fn has_contents(path: &Path, contents: &mut dyn Read) -> io::Result<bool> {
     let is_file = std::fs::symlink_metadata(path).is_ok_and(|stat| stat.is_file());
     let Some(mut file) = is_file.then(|| File::open(path).ok()).flatten() else { return Ok(false) };
-    let (mut wanted, mut found) = (vec![0; COMPARE_BUFFER_BYTES], vec![0; COMPARE_BUFFER_BYTES]);
+    let (mut expected, mut actual) = (vec![0; COMPARE_BUFFER_BYTES], vec![0; COMPARE_BUFFER_BYTES]);
     loop {
-        let len = contents.read(&mut wanted)?;
+        let len = contents.read(&mut expected)?;
         if len == 0 {
-            return Ok(matches!(file.read(&mut found), Ok(0)));
+            return Ok(matches!(file.read(&mut actual), Ok(0)));
         }
-        if file.read_exact(&mut found[..len]).is_err() || wanted[..len] != found[..len] {
+        if file.read_exact(&mut actual[..len]).is_err() || expected[..len] != actual[..len] {
             return Ok(false);
         }
     }

@@ -14,31 +14,38 @@ use machine::rebuild::inspect::BootInspection;
 use crate::plan::apply::commands::StepRunner;
 use crate::plan::artefact::FilesStep;
 use crate::plan::error::StepError;
-use crate::plan::files::{entry_at, reading};
+use crate::plan::files::{entry_at, new_browse_context};
 
 /// Inspects the rebuilt disks and configuration. Fails if the machine would not boot.
 pub(super) fn inspect(
     runner: &StepRunner<'_>,
     inspection: &BootInspection,
 ) -> Result<Vec<String>, StepError> {
-    let (context, likeness, mut probed) = (runner.shared.context, &inspection.likeness, String::new());
+    let (context, likeness, mut probe_output) = (runner.shared.context, &inspection.likeness, String::new());
     for node in &inspection.nodes {
         // One at a time: blkid stops at a device without a signature.
-        probed.push_str(&runner.run(&CommandLine::new(["blkid", "-p", "-o", "export", node]))?.text());
+        probe_output.push_str(&runner.run(&CommandLine::new(["blkid", "-p", "-o", "export", node]))?.text());
     }
-    let faults = inspection.faults(&probed).join("; ");
-    if !faults.is_empty() {
-        return Err(StepError::failed(format!("the machine would not boot: {faults}")));
+    let errors = inspection.find_problems(&probe_output).join("; ");
+    if !errors.is_empty() {
+        return Err(StepError::failed(format!("the machine would not boot: {errors}")));
     }
-    let (made, mut flaws) = (current_storage(&probed, context.interrupt), Vec::new());
+    let (rebuilt_storage, mut problems) = (current_storage(&probe_output, context.interrupt), Vec::new());
     for expected in &likeness.devices {
         let node = resolve(runner, &expected.node)?;
-        flaws.extend(expected.differences(
-            made.devices.iter().find(|one| Path::new(&one.name).canonicalize().is_ok_and(|own| own == node)),
-        ));
+        problems.extend(
+            expected.differences(
+                rebuilt_storage
+                    .devices
+                    .iter()
+                    .find(|one| Path::new(&one.name).canonicalize().is_ok_and(|own| own == node)),
+            ),
+        );
     }
     for file in files_mentioning(runner, &inspection.root, &["/etc"], &likeness.old_names)? {
-        context.operator.note(&format!("{file} still refers to a disk or a network interface of the old machine"));
+        context
+            .operator
+            .note(&format!("{file} still refers to a disk or a network interface of the old machine"));
     }
     let hardware_specific = files_mentioning(
         runner,
@@ -46,10 +53,12 @@ pub(super) fn inspect(
         &["/etc/netplan", "/etc/systemd/network"],
         &likeness.old_cards,
     )?;
-    flaws.extend(hardware_specific.iter().map(|file| {
-        format!("{file} refers to the driver or slot of an old network interface, and may not match the new one")
+    problems.extend(hardware_specific.iter().map(|file| {
+        format!(
+            "{file} refers to the driver or slot of an old network interface, and may not match the new one"
+        )
     }));
-    Ok(flaws)
+    Ok(problems)
 }
 
 fn resolve(runner: &StepRunner<'_>, node: &str) -> Result<PathBuf, StepError> {
@@ -79,8 +88,8 @@ fn files_mentioning(
         .map(str::to_owned)
         .into_iter()
         .chain(directories.iter().map(|path| format!("{root}{path}")));
-    let found = runner.run(&CommandLine::new(grep).with_stdin(words.join("\n")))?.text();
-    Ok(found
+    let output = runner.run(&CommandLine::new(grep).with_stdin(words.join("\n")))?.text();
+    Ok(output
         .lines()
         .filter_map(|path| path.strip_prefix(root))
         .filter(|path| !path.starts_with("/etc/lvm/"))
@@ -96,16 +105,18 @@ pub(super) fn restore_disk(
     node: &str,
 ) -> Result<Vec<String>, StepError> {
     let (context, snapshot) = (runner.shared.context, runner.snapshot()?);
-    let Some(entry) = entry_at(&reading(context.indexed, context.interrupt), &snapshot, path.as_ref()) else {
+    let Some(entry) =
+        entry_at(&new_browse_context(context.indexed, context.interrupt), &snapshot, path.as_ref())
+    else {
         return Ok(vec![format!("{path} cannot be read from the snapshot")]);
     };
     let trust = context.safeguards.trust_for_files(context.indexed, &snapshot, &FilesStep::default());
-    let guards = RestoreGuards { protected: &context.safeguards.protected, trust, typed_excludes: &[] };
-    let watch = DeviceProgress { monitor: context.monitor, interrupt: context.interrupt };
+    let guards = RestoreGuards { protected: &context.safeguards.protected, trust, user_excludes: &[] };
+    let progress = DeviceProgress { monitor: context.monitor, interrupt: context.interrupt };
     let wrong_bytes =
         DeviceTarget::open(context.indexed, &entry, &resolve(runner, node)?, guards).and_then(|target| {
-            target.write(&target.compare(watch)?, watch)?;
-            Ok(target.compare(watch)?.bytes())
+            target.write(&target.compare(progress)?, progress)?;
+            Ok(target.compare(progress)?.bytes())
         });
     Ok(match wrong_bytes {
         _ if context.interrupt.is_set() => return Err(StepError::Interrupted),

@@ -153,7 +153,7 @@ impl RunRecord {
         let path = path_of(state_dir, &self.run);
         let mut bytes = serde_json::to_vec(self).map_err(PlanError::Encode)?;
         bytes.push(b'\n');
-        atomic_write(&path, &bytes).map_err(PlanError::Journal)?;
+        atomic_write(&path, &bytes).map_err(PlanError::JournalIo)?;
         Ok(path)
     }
 }
@@ -165,7 +165,7 @@ pub fn directory(state_dir: &Path) -> PathBuf {
 
 /// The newest records of runs, oldest first. Unreadable ones are skipped: this is only for predictions.
 fn read_all(state_dir: &Path) -> Result<Vec<RunRecord>, PlanError> {
-    let mut paths = runs(state_dir)?;
+    let mut paths = run_record_paths(state_dir)?;
     let newest = paths.split_off(paths.len().saturating_sub(PREDICTION_RECORDS_MAX));
     Ok(newest.iter().filter_map(|path| read_one(path)).collect())
 }
@@ -185,23 +185,23 @@ pub fn path_of(state_dir: &Path, run: &str) -> PathBuf {
 pub(crate) fn find_once_run(
     state_dir: &Path,
     plan: &str,
-    once: &str,
+    idempotency_key: &str,
 ) -> Result<Option<RunRecord>, PlanError> {
-    let is_it = |record: &RunRecord| {
+    let is_match = |record: &RunRecord| {
         // A partly successful run does not count, so that it is repeated.
         let succeeded = matches!(record.outcome, PlanOutcome::Done | PlanOutcome::Unfinished);
-        succeeded && record.plan == plan && record.once.as_deref() == Some(once)
+        succeeded && record.plan == plan && record.once.as_deref() == Some(idempotency_key)
     };
-    Ok(read_all(state_dir)?.into_iter().rev().find(is_it))
+    Ok(read_all(state_dir)?.into_iter().rev().find(is_match))
 }
 
 /// Step timings from past runs, oldest first.
-pub fn history(state_dir: &Path) -> Result<Vec<StepTiming>, PlanError> {
+pub fn past_timings(state_dir: &Path) -> Result<Vec<StepTiming>, PlanError> {
     Ok(read_all(state_dir)?.into_iter().flat_map(|record| record.observations).collect())
 }
 
 /// The records of runs, oldest first.
-pub fn runs(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
+pub fn run_record_paths(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
     let is_run = |path: &PathBuf| {
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         name.starts_with("run-") && name.ends_with(".json")

@@ -25,9 +25,9 @@ pub(crate) fn release(shared: &StepContext<'_>, progress: &RunProgress) -> Vec<S
     let runner = shared.teardown_runner();
     let steps = &shared.context.plan.content.steps;
     for step in steps.iter().rev().filter(|step| is_volatile(step)) {
-        let touched = progress.times.contains_key(&step.id);
+        let has_run = progress.times.contains_key(&step.id);
         let StepWork::Action(action) = &step.work else { continue };
-        for command in action.release.iter().filter(|_| touched) {
+        for command in action.release.iter().filter(|_| has_run) {
             warnings.extend(describe_failure(runner.run_checked(command), &format!("releasing {}", step.id)));
         }
     }
@@ -46,9 +46,9 @@ fn detach(runner: &StepRunner<'_>, device: &str) -> Option<String> {
     if result.is_err() {
         return describe_failure(result, &format!("detaching {device}"));
     }
-    let (image, begun) = (image?, Instant::now());
+    let (image, started) = (image?, Instant::now());
     while image_of(device).as_ref() == Some(&image) {
-        if begun.elapsed() > DETACH_TIMEOUT {
+        if started.elapsed() > DETACH_TIMEOUT {
             return Some(format!(
                 "{device} is still attached to the image {} because it is in use, perhaps a mount in \
                  another namespace; do not copy or boot the image until `losetup` no longer lists it",

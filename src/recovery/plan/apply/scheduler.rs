@@ -23,13 +23,13 @@ use crate::plan::file::model::PlanFailurePolicy;
 use crate::plan::predict::StepTiming;
 
 /// How often to check for an interrupt while waiting.
-const POLL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl fmt::Display for StepSkipReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             StepSkipReason::Halted => f.write_str("the run was halted"),
-            StepSkipReason::Needs(need) => write!(f, "{need} is not done"),
+            StepSkipReason::UnmetDependency(need) => write!(f, "{need} is not done"),
         }
     }
 }
@@ -43,7 +43,7 @@ pub(crate) struct RunProgress {
     pub causes: BTreeMap<String, FailureCause>,
     /// Start and end time of each step, in seconds from the start of this session.
     pub times: BTreeMap<String, (f64, f64)>,
-    pub observations: Vec<StepTiming>,
+    pub timings: Vec<StepTiming>,
     halted: bool,
     interrupted: bool,
 }
@@ -55,19 +55,19 @@ impl RunProgress {
 }
 
 struct AttemptResult {
-    id: String,
+    step_id: String,
     attempt: u32,
-    began: f64,
+    start_seconds: f64,
     seconds: f64,
     outcome: Result<StepResult, StepError>,
 }
 
-/// Runs the steps in `chosen` that are not done, at most `parallel` at once.
+/// Runs the steps in `selected` that are not done, at most `parallel` at once.
 pub(crate) struct StepScheduler<'a> {
     pub context: &'a ApplyContext<'a>,
     pub shared: &'a StepContext<'a>,
-    pub chosen: &'a BTreeSet<String>,
-    pub begun: Instant,
+    pub selected: &'a BTreeSet<String>,
+    pub session_start: Instant,
 }
 
 impl StepScheduler<'_> {
@@ -76,26 +76,26 @@ impl StepScheduler<'_> {
         let (sender, results) = mpsc::channel::<AttemptResult>();
         let mut error: Option<PlanError> = None;
         thread::scope(|scope| {
-            let mut running = 0usize;
+            let mut running_count = 0usize;
             loop {
-                while error.is_none() && running < self.context.plan.content.parallel {
-                    let Some(step) = self.next(progress) else { break };
+                while error.is_none() && running_count < self.context.plan.content.parallel {
+                    let Some(step) = self.next_ready_step(progress) else { break };
                     match self.start_step(scope, &sender, step, 1, Duration::ZERO, progress) {
-                        Ok(()) => running += 1,
+                        Ok(()) => running_count += 1,
                         Err(why) => error = Some(why),
                     }
                 }
-                if running == 0 {
+                if running_count == 0 {
                     break;
                 }
                 // `sender` is still alive, so `recv` cannot fail.
                 let Ok(result) = results.recv() else { break };
-                running -= 1;
+                running_count -= 1;
                 match self.record_result(result, progress) {
                     Ok(None) => {}
                     Ok(Some((step, attempt, delay))) if error.is_none() => {
                         match self.start_step(scope, &sender, step, attempt, delay, progress) {
-                            Ok(()) => running += 1,
+                            Ok(()) => running_count += 1,
                             Err(why) => error = Some(why),
                         }
                     }
@@ -114,12 +114,12 @@ impl StepScheduler<'_> {
         }
     }
 
-    fn next(&self, progress: &RunProgress) -> Option<&PlanStep> {
+    fn next_ready_step(&self, progress: &RunProgress) -> Option<&PlanStep> {
         if progress.halted || progress.interrupted || self.context.interrupt.is_set() {
             return None;
         }
         self.context.plan.content.steps.iter().find(|step| {
-            self.chosen.contains(&step.id)
+            self.selected.contains(&step.id)
                 && !progress.times.contains_key(&step.id)
                 && !progress.outcomes.contains_key(&step.id)
                 && !is_done(progress, &step.id)
@@ -135,7 +135,7 @@ impl StepScheduler<'_> {
         };
         is_done(progress, id)
             || progress.outcomes.contains_key(id)
-            || !self.chosen.contains(id)
+            || !self.selected.contains(id)
             || self.context.plan.step(id).is_none_or(will_not_run)
     }
 
@@ -145,15 +145,15 @@ impl StepScheduler<'_> {
         if let Some(need) = step.needs.iter().find(|need| !is_done(progress, need)) {
             return Some(need);
         }
-        let mut open: Vec<&str> = step.needs.iter().map(String::as_str).collect();
+        let mut pending: Vec<&str> = step.needs.iter().map(String::as_str).collect();
         let mut seen: BTreeSet<&str> = BTreeSet::new();
-        while let Some(id) = open.pop() {
-            if self.chosen.contains(id) && !is_done(progress, id) {
+        while let Some(id) = pending.pop() {
+            if self.selected.contains(id) && !is_done(progress, id) {
                 return Some(id);
             }
             if seen.insert(id) {
-                let own = self.context.plan.step(id).map(|step| step.needs.as_slice()).unwrap_or_default();
-                open.extend(own.iter().map(String::as_str));
+                let needs = self.context.plan.step(id).map(|step| step.needs.as_slice()).unwrap_or_default();
+                pending.extend(needs.iter().map(String::as_str));
             }
         }
         None
@@ -170,36 +170,42 @@ impl StepScheduler<'_> {
     ) -> Result<(), PlanError> {
         let in_doubt = attempt == 1 && progress.steps.get(&step.id).is_some_and(|history| history.in_doubt);
         self.shared.append_event(&RunEvent::Intent { step: step.id.clone(), attempt, generation: None })?;
-        progress.times.insert(step.id.clone(), (self.begun.elapsed().as_secs_f64(), f64::NAN));
+        progress.times.insert(step.id.clone(), (self.session_start.elapsed().as_secs_f64(), f64::NAN));
         self.context.operator.step_started(step, attempt);
         let sender = sender.clone();
         let has_failed = |id: &str| progress.outcomes.contains_key(&format!("{}/{id}", step.component));
-        let instead = if let StepWork::Action(action) = &step.work {
+        let fallback = if let StepWork::Action(action) = &step.work {
             action.triggered_fallback(has_failed)
         } else {
             None
         };
         scope.spawn(move || {
             let outcome = if self.wait(delay) {
-                let begun = Instant::now();
-                let began = self.begun.elapsed().as_secs_f64();
-                let outcome = self.shared.execute_step(step, instead.as_ref(), attempt, in_doubt);
-                (began, begun.elapsed().as_secs_f64(), outcome)
+                let started = Instant::now();
+                let start_seconds = self.session_start.elapsed().as_secs_f64();
+                let outcome = self.shared.execute_step(step, fallback.as_ref(), attempt, in_doubt);
+                (start_seconds, started.elapsed().as_secs_f64(), outcome)
             } else {
-                (self.begun.elapsed().as_secs_f64(), 0.0, Err(StepError::Interrupted))
+                (self.session_start.elapsed().as_secs_f64(), 0.0, Err(StepError::Interrupted))
             };
-            let (began, seconds, outcome) = outcome;
+            let (start_seconds, seconds, outcome) = outcome;
             // Sending can fail only if the scheduling loop panicked, since it waits for every worker.
-            let _ = sender.send(AttemptResult { id: step.id.clone(), attempt, began, seconds, outcome });
+            let _ = sender.send(AttemptResult {
+                step_id: step.id.clone(),
+                attempt,
+                start_seconds,
+                seconds,
+                outcome,
+            });
         });
         Ok(())
     }
 
     /// Sleeps for `delay`; returns false if the run was interrupted.
     fn wait(&self, delay: Duration) -> bool {
-        let begun = Instant::now();
-        while begun.elapsed() < delay && !self.context.interrupt.is_set() {
-            thread::sleep(POLL.min(delay.saturating_sub(begun.elapsed())));
+        let started = Instant::now();
+        while started.elapsed() < delay && !self.context.interrupt.is_set() {
+            thread::sleep(POLL_INTERVAL.min(delay.saturating_sub(started.elapsed())));
         }
         !self.context.interrupt.is_set()
     }
@@ -210,15 +216,15 @@ impl StepScheduler<'_> {
         result: AttemptResult,
         progress: &mut RunProgress,
     ) -> Result<Option<(&PlanStep, u32, Duration)>, PlanError> {
-        let Some(step) = self.context.plan.step(&result.id) else { return Ok(None) };
-        let AttemptResult { id, attempt, began, seconds, outcome } = result;
+        let Some(step) = self.context.plan.step(&result.step_id) else { return Ok(None) };
+        let AttemptResult { step_id: id, attempt, start_seconds: began, seconds, outcome } = result;
         progress.times.insert(id.clone(), (began, began + seconds));
         match outcome {
-            Ok(StepResult { completion: how, observation }) => {
-                let line =
+            Ok(StepResult { completion: how, timing: observation }) => {
+                let event =
                     RunEvent::Done { step: id.clone(), how, seconds, observation: observation.clone() };
-                self.shared.append_event(&line)?;
-                progress.observations.extend(observation);
+                self.shared.append_event(&event)?;
+                progress.timings.extend(observation);
                 let history = progress.steps.entry(id).or_default();
                 (history.done, history.in_doubt, history.last_error) = (Some((how, seconds)), false, None);
                 history.attempts = attempt;
@@ -229,24 +235,24 @@ impl StepScheduler<'_> {
                 progress.interrupted = true;
                 Ok(None)
             }
-            Err(StepError::Failed { why, needs_person, cause }) => {
+            Err(StepError::Failed { why, needs_operator: needs_person, cause }) => {
                 // A step that needs the user stays in doubt, so that the next run asks again.
                 if !needs_person {
-                    let line = RunEvent::Failed { step: id.clone(), attempt, seconds, why: why.clone() };
-                    self.shared.append_event(&line)?;
+                    let event = RunEvent::Failed { step: id.clone(), attempt, seconds, why: why.clone() };
+                    self.shared.append_event(&event)?;
                 }
                 let history = progress.steps.entry(id.clone()).or_default();
                 (history.attempts, history.last_error) = (attempt, Some(why.clone()));
                 history.failed_seconds += seconds;
-                let ending =
+                let step_outcome =
                     if needs_person { PlanStepOutcome::Waiting(why) } else { PlanStepOutcome::Failed(why) };
-                self.context.operator.step_finished(step, &ending, seconds);
+                self.context.operator.step_finished(step, &step_outcome, seconds);
                 if !needs_person && attempt <= step.retries && !progress.halted {
-                    let doubled = step.retry_delay_seconds << (attempt - 1).min(10);
-                    return Ok(Some((step, attempt + 1, Duration::from_secs(doubled))));
+                    let backoff_seconds = step.retry_delay_seconds << (attempt - 1).min(10);
+                    return Ok(Some((step, attempt + 1, Duration::from_secs(backoff_seconds))));
                 }
                 progress.causes.extend(cause.map(|cause| (id.clone(), cause)));
-                progress.outcomes.insert(id, ending);
+                progress.outcomes.insert(id, step_outcome);
                 progress.halted |= step.on_failure != PlanFailurePolicy::Continue;
                 Ok(None)
             }
@@ -256,14 +262,15 @@ impl StepScheduler<'_> {
     /// Records a reason for every selected step that was not run.
     fn mark_skipped(&self, progress: &mut RunProgress) {
         for step in &self.context.plan.content.steps {
-            if !self.chosen.contains(&step.id)
+            if !self.selected.contains(&step.id)
                 || is_done(progress, &step.id)
                 || progress.outcomes.contains_key(&step.id)
             {
                 continue;
             }
             let unmet = self.unmet_dependency(progress, step);
-            let why = unmet.map_or(StepSkipReason::Halted, |need| StepSkipReason::Needs(need.to_owned()));
+            let why =
+                unmet.map_or(StepSkipReason::Halted, |need| StepSkipReason::UnmetDependency(need.to_owned()));
             progress.outcomes.insert(step.id.clone(), PlanStepOutcome::Skipped(why));
         }
     }

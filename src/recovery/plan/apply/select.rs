@@ -9,29 +9,29 @@ use crate::plan::error::PlanError;
 /// The ids of the steps selected by `options`.
 pub fn select_steps(plan: &BuiltPlan, options: &ApplyOptions) -> Result<BTreeSet<String>, PlanError> {
     let steps = &plan.content.steps;
-    let mut chosen: BTreeSet<String> = if options.only.is_empty() {
+    let mut selected: BTreeSet<String> = if options.only.is_empty() {
         steps.iter().map(|step| step.id.clone()).collect()
     } else {
         steps_matching_any(plan, &options.only)?
     };
     if let Some(name) = &options.from {
         let first = steps_matching(plan, name)?;
-        let place = steps.iter().position(|step| first.contains(&step.id)).unwrap_or(0);
-        chosen.retain(|id| steps[place..].iter().any(|step| step.id == *id));
+        let index = steps.iter().position(|step| first.contains(&step.id)).unwrap_or(0);
+        selected.retain(|id| steps[index..].iter().any(|step| step.id == *id));
     }
     if let Some(name) = &options.until {
         let last = steps_matching(plan, name)?;
-        let place = steps.iter().rposition(|step| last.contains(&step.id)).unwrap_or(0);
-        chosen.retain(|id| steps[..=place].iter().any(|step| step.id == *id));
+        let index = steps.iter().rposition(|step| last.contains(&step.id)).unwrap_or(0);
+        selected.retain(|id| steps[..=index].iter().any(|step| step.id == *id));
     }
     // The sandbox's own steps are always included: nothing may be restored outside of it.
-    chosen.extend(
+    selected.extend(
         steps
             .iter()
             .filter(|step| step.component == crate::plan::sandbox::COMPONENT)
             .map(|step| step.id.clone()),
     );
-    Ok(chosen)
+    Ok(selected)
 }
 
 /// The ids of the steps that any of `names` selects.
@@ -43,13 +43,13 @@ pub(crate) fn steps_matching_any(plan: &BuiltPlan, names: &[String]) -> Result<B
 /// The ids of the steps that `name` selects: a step, a component, or a group.
 fn steps_matching(plan: &BuiltPlan, name: &str) -> Result<BTreeSet<String>, PlanError> {
     let group = |component: &str| {
-        let part = plan.content.components.iter().find(|part| part.name == component);
-        part.and_then(|part| part.group.as_deref()) == Some(name)
+        let spec = plan.content.components.iter().find(|part| part.name == component);
+        spec.and_then(|part| part.group.as_deref()) == Some(name)
     };
     let is_selected = |step: &&crate::plan::artefact::PlanStep| {
         step.id == name || step.component == name || group(&step.component)
     };
-    let found: BTreeSet<String> =
+    let ids: BTreeSet<String> =
         plan.content.steps.iter().filter(is_selected).map(|step| step.id.clone()).collect();
-    if found.is_empty() { Err(PlanError::NoStep { name: name.to_owned() }) } else { Ok(found) }
+    if ids.is_empty() { Err(PlanError::NoStep { name: name.to_owned() }) } else { Ok(ids) }
 }

@@ -38,12 +38,12 @@ use crate::plan::verify;
 /// A session of a run. Holds the plan's lock.
 pub(crate) struct RunSession<'a> {
     context: &'a ApplyContext<'a>,
-    chosen: BTreeSet<String>,
+    selected: BTreeSet<String>,
     journal: Arc<Mutex<Journal>>,
-    path: PathBuf,
+    journal_path: PathBuf,
     history: RunHistory,
     progress: RunProgress,
-    begun: Instant,
+    session_start: Instant,
     warnings: Vec<String>,
     _lock: FileLock,
 }
@@ -59,103 +59,117 @@ pub(crate) enum SessionStart<'a> {
 impl<'a> RunSession<'a> {
     /// Takes the lock, checks that the plan is still valid, and reads what earlier sessions did.
     pub(crate) fn open(context: &'a ApplyContext<'a>) -> Result<SessionStart<'a>, PlanError> {
-        let begun = Instant::now();
-        let plans = directory(context.state_dir);
-        create_private_dir(&plans).map_err(PlanError::Journal)?;
+        let session_start = Instant::now();
+        let plans_dir = directory(context.state_dir);
+        create_private_dir(&plans_dir).map_err(PlanError::JournalIo)?;
         let id = &context.plan.id;
-        let lock = FileLock::acquire(&plans.join(format!("{id}.lock"))).map_err(|error| match error {
+        let lock = FileLock::acquire(&plans_dir.join(format!("{id}.lock"))).map_err(|error| match error {
             FileLockError::Busy { .. } => PlanError::Busy(error),
-            FileLockError::Sys(error) => PlanError::Journal(error),
+            FileLockError::Sys(error) => PlanError::JournalIo(error),
         })?;
-        let chosen = select::select_steps(context.plan, context.options)?;
-        let path = housekeeping::active_journal_path(context.state_dir, id);
-        if let Some(record) = find_completed_run(context, &path)? {
+        let selected = select::select_steps(context.plan, context.options)?;
+        let journal_path = housekeeping::active_journal_path(context.state_dir, id);
+        if let Some(record) = find_completed_run(context, &journal_path)? {
             return Ok(SessionStart::AlreadyDone(Box::new(record)));
         }
-        if context.options.restart && path.exists() {
-            let run = log::open(&path, id)?.1.map_or_else(|| run_id(context), |past| past.run);
-            log::archive_journal(&path, &run)?;
+        if context.options.restart && journal_path.exists() {
+            let run = log::open(&journal_path, id)?.1.map_or_else(|| run_id(context), |past| past.run);
+            log::archive_journal(&journal_path, &run)?;
             housekeeping::remove_run_files(context.state_dir, id)?;
         }
         // A run that stopped before its first step changed nothing, so all preconditions must still hold.
-        let opened = if path.exists() { Some(log::open(&path, id)?) } else { None };
-        let begun_before = opened.as_ref().and_then(|(_, past)| past.as_ref());
-        let is_begun = begun_before.is_some_and(|past| !past.steps.is_empty());
-        let changes = verify::changes(context.plan, context.indexed, is_begun)?;
+        let opened = if journal_path.exists() { Some(log::open(&journal_path, id)?) } else { None };
+        let earlier_history = opened.as_ref().and_then(|(_, past)| past.as_ref());
+        let has_started = earlier_history.is_some_and(|past| !past.steps.is_empty());
+        let changes = verify::changes(context.plan, context.indexed, has_started)?;
         if !changes.is_empty() && !context.options.accept_changes {
             return Err(PlanError::Changed { changes });
         }
         let is_pending = |id: &str| {
-            let known = begun_before.and_then(|past| past.steps.get(id));
-            chosen.contains(id) && known.is_none_or(|known| known.done.is_none())
+            let step_history = earlier_history.and_then(|past| past.steps.get(id));
+            selected.contains(id) && step_history.is_none_or(|known| known.done.is_none())
         };
         preflight::check_plan(context, is_pending)?;
-        if !is_begun {
+        if !has_started {
             ensure_sandbox_unused(context)?;
         }
-        let (journal, past) = match opened {
+        let (journal, history) = match opened {
             Some(opened) => opened,
-            None => log::open(&path, id)?,
+            None => log::open(&journal_path, id)?,
         };
-        let past = past.unwrap_or_else(|| RunHistory {
+        let history = history.unwrap_or_else(|| RunHistory {
             run: run_id(context),
-            began: context.clock.now(),
+            started_at: context.clock.now(),
             ..RunHistory::default()
         });
         let warnings = Vec::new();
-        let (progress, journal) = (RunProgress::new(past.steps.clone()), Arc::new(Mutex::new(journal)));
-        let session =
-            Self { context, chosen, journal, path, history: past, progress, begun, warnings, _lock: lock };
+        let (progress, journal) = (RunProgress::new(history.steps.clone()), Arc::new(Mutex::new(journal)));
+        let session = Self {
+            context,
+            selected,
+            journal,
+            journal_path,
+            history,
+            progress,
+            session_start,
+            warnings,
+            _lock: lock,
+        };
         Ok(SessionStart::Session(Box::new(session)))
     }
 
-    /// Runs the steps; `warming` is the user's consent to warm up cold storage.
-    pub(crate) fn run(mut self, warming: Option<&WarmUpOptions<'_>>) -> Result<RunRecord, PlanError> {
+    /// Runs the steps; `warm_up_options` is the user's consent to warm up cold storage.
+    pub(crate) fn run(mut self, warm_up_options: Option<&WarmUpOptions<'_>>) -> Result<RunRecord, PlanError> {
         let context = self.context;
-        let line = RunEvent::Begin {
+        let event = RunEvent::Begin {
             plan: context.plan.id.clone(),
             run: self.history.run.clone(),
             tool: env!("CARGO_PKG_VERSION").to_owned(),
-            once: self.once(),
+            once: self.idempotency_key(),
         };
-        self.append_event(&line)?;
+        self.append_event(&event)?;
         let repeat = select::steps_matching_any(context.plan, &context.options.repeat)?;
         self.assume_done()?;
         self.reschedule_volatile();
         self.check_dependencies()?;
         self.confirm_disks()?;
         self.confirm_system()?;
-        self.warm_up(warming)?;
+        self.warm_up(warm_up_options)?;
         let shared = StepContext {
             context,
-            run: self.history.run.clone(),
-            confinement: Mutex::default(),
+            run_id: self.history.run.clone(),
+            namespaces: Mutex::default(),
             bindings: Mutex::new(DiskBindings::default()),
             attached: Mutex::default(),
             claimed_disks: Mutex::new(self.history.disks.clone()),
             incomplete: Mutex::default(),
             generations: Mutex::new(self.history.generations.clone()),
-            repeat,
+            steps_to_repeat: repeat,
             journal: self.journal.clone(),
         };
-        let schedule = StepScheduler { context, shared: &shared, chosen: &self.chosen, begun: self.begun };
-        let result = schedule.run(&mut self.progress);
+        let scheduler = StepScheduler {
+            context,
+            shared: &shared,
+            selected: &self.selected,
+            session_start: self.session_start,
+        };
+        let result = scheduler.run(&mut self.progress);
         self.history.incomplete.append(&mut lock(&shared.incomplete));
         if result.is_ok() {
             self.cleanup(&shared);
         }
         // Stop the sandbox's programs first, as they may be using the mounts about to be released.
-        let ended = lock(&shared.confinement)
+        let processes_ended = lock(&shared.namespaces)
             .take()
             .map(|confinement| Arc::into_inner(confinement).is_none_or(SandboxNamespaces::terminate));
         self.warnings.extend(release::release(&shared, &self.progress));
         result?;
-        let removal = self.remove_sandbox(ended);
+        let removal = self.remove_sandbox(processes_ended);
         self.finish(removal)
     }
 
-    fn append_event(&self, line: &RunEvent) -> Result<(), PlanError> {
-        log::append_event(&self.journal, self.context.clock, line)
+    fn append_event(&self, event: &RunEvent) -> Result<(), PlanError> {
+        log::append_event(&self.journal, self.context.clock, event)
     }
 
     /// Applies `--assume-done`.
@@ -170,8 +184,8 @@ impl<'a> RunSession<'a> {
                 seconds: 0.0,
                 observation: None,
             })?;
-            let known = self.progress.steps.entry(id).or_default();
-            (known.done, known.in_doubt) = (Some((Completion::Assumed, 0.0)), false);
+            let step_history = self.progress.steps.entry(id).or_default();
+            (step_history.done, step_history.in_doubt) = (Some((Completion::Assumed, 0.0)), false);
         }
         Ok(())
     }
@@ -179,18 +193,18 @@ impl<'a> RunSession<'a> {
     /// Reschedules volatile steps that unfinished steps need: their effects ended with the last session.
     fn reschedule_volatile(&mut self) {
         let plan = self.context.plan;
-        let mut wanted: BTreeSet<&str> = BTreeSet::new();
+        let mut needed: BTreeSet<&str> = BTreeSet::new();
         for step in plan.content.steps.iter().rev() {
-            let is_pending = self.chosen.contains(&step.id) && !is_done(&self.progress, &step.id);
-            if is_pending || wanted.contains(step.id.as_str()) {
-                wanted.extend(step.needs.iter().map(String::as_str));
+            let is_pending = self.selected.contains(&step.id) && !is_done(&self.progress, &step.id);
+            if is_pending || needed.contains(step.id.as_str()) {
+                needed.extend(step.needs.iter().map(String::as_str));
             }
         }
         for step in plan.content.steps.iter().filter(|step| is_volatile(step)) {
-            if wanted.contains(step.id.as_str()) {
-                self.chosen.insert(step.id.clone());
-                if let Some(known) = self.progress.steps.get_mut(&step.id) {
-                    known.done = None;
+            if needed.contains(step.id.as_str()) {
+                self.selected.insert(step.id.clone());
+                if let Some(step_history) = self.progress.steps.get_mut(&step.id) {
+                    step_history.done = None;
                 }
             }
         }
@@ -199,8 +213,8 @@ impl<'a> RunSession<'a> {
     /// Checks that every dependency of a selected step is either selected or done.
     fn check_dependencies(&self) -> Result<(), PlanError> {
         let steps = &self.context.plan.content.steps;
-        for step in steps.iter().filter(|step| self.chosen.contains(&step.id)) {
-            let is_met = |need: &&String| self.chosen.contains(*need) || is_done(&self.progress, need);
+        for step in steps.iter().filter(|step| self.selected.contains(&step.id)) {
+            let is_met = |need: &&String| self.selected.contains(*need) || is_done(&self.progress, need);
             if let Some(need) = step.needs.iter().find(|need| !is_met(need)) {
                 return Err(PlanError::Component {
                     component: step.id.clone(),
@@ -220,7 +234,7 @@ impl<'a> RunSession<'a> {
         let mut names: BTreeSet<&str> = BTreeSet::new();
         for step in &content.steps {
             if let StepWork::Action(action) = &step.work
-                && self.chosen.contains(&step.id)
+                && self.selected.contains(&step.id)
                 && !is_done(&self.progress, &step.id)
             {
                 names.extend(action.destroys.iter().map(String::as_str));
@@ -228,17 +242,19 @@ impl<'a> RunSession<'a> {
         }
         let mut confirmed = Vec::new();
         for target in content.target.disks.iter().filter(|target| names.contains(target.disk.name.as_str())) {
-            let begun = self.history.disks.get(&target.disk.name);
-            let is_ours = self.was_attached(&target.disk.name);
-            let protected_paths = self.context.safeguards.protected.in_use();
-            let candidate = disks::check_overwritable(content, target, &protected_paths, begun, is_ours)?;
-            let asked = Instant::now();
-            let is_confirmed = self.context.options.confirmed.iter().any(|typed| candidate.is_named(typed));
+            let claim = self.history.disks.get(&target.disk.name);
+            let was_attached = self.was_attached(&target.disk.name);
+            let protected_paths = self.context.safeguards.protected.dirs_in_use();
+            let candidate =
+                disks::check_overwritable(content, target, &protected_paths, claim, was_attached)?;
+            let asked_at = Instant::now();
+            let is_confirmed =
+                self.context.options.confirmed.iter().any(|confirmation| candidate.is_named(confirmation));
             if !is_confirmed && !self.context.operator.confirm_disk(&candidate) {
                 let image = candidate.is_image.then(|| candidate.device.clone());
                 return Err(PlanError::Unconfirmed { disk: candidate.describe(), image });
             }
-            let waited_seconds = if is_confirmed { 0.0 } else { asked.elapsed().as_secs_f64() };
+            let waited_seconds = if is_confirmed { 0.0 } else { asked_at.elapsed().as_secs_f64() };
             confirmed.push((candidate.describe(), waited_seconds));
         }
         for (disk, waited_seconds) in confirmed {
@@ -256,12 +272,12 @@ impl<'a> RunSession<'a> {
         if changes.is_empty() || !self.history.steps.is_empty() {
             return Ok(());
         }
-        let asked = Instant::now();
-        let is_confirmed = context.options.confirmed.iter().any(|typed| typed == machine);
+        let asked_at = Instant::now();
+        let is_confirmed = context.options.confirmed.iter().any(|confirmation| confirmation == machine);
         if !is_confirmed && !context.operator.confirm_system(machine, &changes) {
             return Err(PlanError::UnconfirmedSystem { machine: machine.to_owned() });
         }
-        let waited_seconds = if is_confirmed { 0.0 } else { asked.elapsed().as_secs_f64() };
+        let waited_seconds = if is_confirmed { 0.0 } else { asked_at.elapsed().as_secs_f64() };
         self.history.waited_seconds += waited_seconds;
         self.append_event(&RunEvent::Confirmed { disk: machine.to_owned(), waited_seconds })
     }
@@ -280,16 +296,18 @@ impl<'a> RunSession<'a> {
     }
 
     /// Makes sure that all packs for the steps can be read, before anything is written.
-    fn warm_up(&mut self, warming: Option<&WarmUpOptions<'_>>) -> Result<(), PlanError> {
+    fn warm_up(&mut self, warm_up_options: Option<&WarmUpOptions<'_>>) -> Result<(), PlanError> {
         let steps = &self.context.plan.content.steps;
-        let open =
-            steps.iter().filter(|step| self.chosen.contains(&step.id) && !is_done(&self.progress, &step.id));
-        let (begun, journal, clock) = (Instant::now(), &self.journal, self.context.clock);
-        let waited = cold_storage::ensure_warm(self.context.indexed, open, warming, &|line| {
-            log::append_event(journal, clock, line)
-        })?;
+        let pending_steps = steps
+            .iter()
+            .filter(|step| self.selected.contains(&step.id) && !is_done(&self.progress, &step.id));
+        let (started, journal, clock) = (Instant::now(), &self.journal, self.context.clock);
+        let waited =
+            cold_storage::ensure_warm(self.context.indexed, pending_steps, warm_up_options, &|line| {
+                log::append_event(journal, clock, line)
+            })?;
         if waited {
-            let waited_seconds = begun.elapsed().as_secs_f64();
+            let waited_seconds = started.elapsed().as_secs_f64();
             self.history.warm_up_seconds += waited_seconds;
             self.append_event(&RunEvent::Warm { waited_seconds })?;
         }
@@ -302,14 +320,14 @@ impl<'a> RunSession<'a> {
         if self.is_unfinished() {
             return;
         }
-        let is_begun = |name: &str| {
+        let has_started = |name: &str| {
             content.steps.iter().any(|step| {
                 step.component == name
                     && self.progress.steps.get(&step.id).is_some_and(|known| known.attempts > 0)
             })
         };
         for (component, command) in &content.cleanup {
-            if component.as_deref().is_none_or(is_begun) {
+            if component.as_deref().is_none_or(has_started) {
                 let result = shared.runner(None).and_then(|runner| runner.run_checked(command));
                 self.warnings.extend(release::describe_failure(result, "cleanup"));
             }
@@ -319,25 +337,25 @@ impl<'a> RunSession<'a> {
     /// Whether the plan has steps that are neither done nor selected, which keeps the run open.
     fn is_unfinished(&self) -> bool {
         let steps = &self.context.plan.content.steps;
-        steps.iter().any(|step| !self.chosen.contains(&step.id) && !is_done(&self.progress, &step.id))
+        steps.iter().any(|step| !self.selected.contains(&step.id) && !is_done(&self.progress, &step.id))
     }
 
     /// Removes a sandbox, unless it should be kept.
-    fn remove_sandbox(&mut self, ended: Option<bool>) -> Option<SandboxRemoval> {
+    fn remove_sandbox(&mut self, processes_ended: Option<bool>) -> Option<SandboxRemoval> {
         let content = &self.context.plan.content;
-        let keeps = content.target.keep || self.context.options.keep_sandbox || self.is_unfinished();
-        if content.target.kind != TargetKind::Sandbox || keeps {
+        let should_keep = content.target.keep || self.context.options.keep_sandbox || self.is_unfinished();
+        if content.target.kind != TargetKind::Sandbox || should_keep {
             return None;
         }
-        let was_there = content.expects.root == RootState::Empty;
-        let removal = sandbox::remove(&content.target, was_there, ended);
+        let root_existed = content.expects.root == RootState::Empty;
+        let removal = sandbox::remove(&content.target, root_existed, processes_ended);
         self.warnings
             .extend(removal.left.iter().map(|what| format!("the sandbox could not be removed: {what}")));
         Some(removal)
     }
 
     fn outcome(&self) -> PlanOutcome {
-        let endings = self.progress.outcomes.values();
+        let step_outcomes = self.progress.outcomes.values();
         // Report incomplete entries at once, even if the plan has steps left.
         let mut outcome = if !self.history.incomplete.is_empty() {
             PlanOutcome::Partial
@@ -346,8 +364,8 @@ impl<'a> RunSession<'a> {
         } else {
             PlanOutcome::Done
         };
-        for ending in endings {
-            outcome = match (ending, outcome) {
+        for step_outcome in step_outcomes {
+            outcome = match (step_outcome, outcome) {
                 (PlanStepOutcome::Waiting(_), _) | (_, PlanOutcome::Waiting) => PlanOutcome::Waiting,
                 (PlanStepOutcome::Skipped(StepSkipReason::Halted), _) => PlanOutcome::Failed,
                 (_, PlanOutcome::Failed) => PlanOutcome::Failed,
@@ -371,15 +389,15 @@ impl<'a> RunSession<'a> {
         let outcome = self.outcome();
         // Removing a sandbox destroys its contents, so the next run must start over.
         let has_ended = matches!(outcome, PlanOutcome::Done | PlanOutcome::Partial) && !self.is_unfinished();
-        let is_over = has_ended || removal.is_some();
+        let should_archive = has_ended || removal.is_some();
         self.append_event(&RunEvent::End { outcome: outcome.as_str().to_owned() })?;
-        let mut record = self.record(outcome);
+        let mut record = self.build_record(outcome);
         record.sandbox = removal;
         let state_dir = self.context.state_dir;
         self.sign(&mut record)?;
         record.write(state_dir)?;
-        if is_over {
-            log::archive_journal(&self.path, &record.run)?;
+        if should_archive {
+            log::archive_journal(&self.journal_path, &record.run)?;
             housekeeping::remove_run_files(state_dir, &self.context.plan.id)?;
             housekeeping::prune_runs(state_dir, &record.name)?;
         }
@@ -388,8 +406,9 @@ impl<'a> RunSession<'a> {
 
     /// Signs the record and stores it in the repository, to outlive this machine. Failure is a warning.
     fn sign(&self, record: &mut RunRecord) -> Result<(), PlanError> {
-        let journal = std::fs::read(&self.path);
-        let journal = journal.map_err(|error| PlanError::Journal(SysError::at("read", &self.path, error)))?;
+        let journal = std::fs::read(&self.journal_path);
+        let journal =
+            journal.map_err(|error| PlanError::JournalIo(SysError::at("read", &self.journal_path, error)))?;
         if let Err(error) = evidence::put(self.context, record, &journal) {
             record.evidence = None;
             let what = format!(
@@ -401,24 +420,24 @@ impl<'a> RunSession<'a> {
         Ok(())
     }
 
-    fn record(&mut self, outcome: PlanOutcome) -> RunRecord {
+    fn build_record(&mut self, outcome: PlanOutcome) -> RunRecord {
         let plan = self.context.plan;
-        let session = self.begun.elapsed().as_secs_f64();
+        let session_seconds = self.session_start.elapsed().as_secs_f64();
         let (waited_seconds, warm_up_seconds) = (self.history.waited_seconds, self.history.warm_up_seconds);
-        let all_seconds = self.history.seconds + session;
-        let machine_seconds = (all_seconds - waited_seconds - warm_up_seconds).max(0.0);
+        let total_seconds = self.history.seconds + session_seconds;
+        let machine_seconds = (total_seconds - waited_seconds - warm_up_seconds).max(0.0);
         let steps = plan.content.steps.iter().map(|step| self.step_record(step)).collect();
-        let mut observations = std::mem::take(&mut self.history.observations);
-        observations.append(&mut self.progress.observations);
+        let mut observations = std::mem::take(&mut self.history.timings);
+        observations.append(&mut self.progress.timings);
         RunRecord {
             schema: SCHEMA.to_owned(),
             run: self.history.run.clone(),
             plan: plan.id.clone(),
             name: plan.content.name.clone(),
-            started: self.history.began,
+            started: self.history.started_at,
             finished: self.context.clock.now(),
             outcome,
-            sessions: self.history.sessions + 1,
+            sessions: self.history.session_count + 1,
             machine_seconds,
             waited_seconds,
             warm_up_seconds,
@@ -430,20 +449,20 @@ impl<'a> RunSession<'a> {
             journal: hex::encode(&lock(&self.journal).head()),
             evidence: None,
             observations,
-            once: self.once(),
+            once: self.idempotency_key(),
             done_before: false,
         }
     }
 
     /// The run's `--once` name. It is inherited, so resuming the run by hand completes that request too.
-    fn once(&self) -> Option<String> {
-        self.context.options.once.clone().or_else(|| self.history.once.clone())
+    fn idempotency_key(&self) -> Option<String> {
+        self.context.options.idempotency_key.clone().or_else(|| self.history.idempotency_key.clone())
     }
 
     fn step_record(&self, step: &PlanStep) -> StepRecord {
-        let nothing = StepHistory::default();
-        let known = self.progress.steps.get(&step.id).unwrap_or(&nothing);
-        let (state, why) = match (&known.done, self.progress.outcomes.get(&step.id)) {
+        let empty_history = StepHistory::default();
+        let step_history = self.progress.steps.get(&step.id).unwrap_or(&empty_history);
+        let (state, why) = match (&step_history.done, self.progress.outcomes.get(&step.id)) {
             (Some((Completion::Now, _)), _) => {
                 (PlanStepState::Done, self.history.incomplete.get(&step.id).cloned().flatten())
             }
@@ -454,21 +473,21 @@ impl<'a> RunSession<'a> {
             (None, Some(PlanStepOutcome::Skipped(why))) => (PlanStepState::Skipped, Some(why.to_string())),
             (None, _) => (PlanStepState::Left, None),
         };
-        let seconds = known.failed_seconds + known.done.map_or(0.0, |(_, seconds)| seconds);
+        let seconds = step_history.failed_seconds + step_history.done.map_or(0.0, |(_, seconds)| seconds);
         let predicted = self.context.plan.forecast.steps.get(&step.id);
-        let is_measured = matches!(known.done, Some((Completion::Now, _)))
-            && known.attempts == 1
-            && known.failed_seconds == 0.0;
-        let bar = predicted.filter(|_| is_measured).map(|bar| bar.low_seconds..=bar.high_seconds);
+        let is_measured = matches!(step_history.done, Some((Completion::Now, _)))
+            && step_history.attempts == 1
+            && step_history.failed_seconds == 0.0;
+        let predicted_range = predicted.filter(|_| is_measured).map(|bar| bar.low_seconds..=bar.high_seconds);
         StepRecord {
             id: step.id.clone(),
             component: step.component.clone(),
             title: step.title.clone(),
             state,
-            attempts: known.attempts,
+            attempts: step_history.attempts,
             seconds,
             predicted: predicted.cloned(),
-            within_bar: bar.map(|bar| bar.contains(&seconds)),
+            within_bar: predicted_range.map(|bar| bar.contains(&seconds)),
             cause: self.progress.causes.get(&step.id).copied(),
             why,
         }
@@ -479,8 +498,8 @@ impl<'a> RunSession<'a> {
     fn verdicts(&self, total_seconds: f64) -> Vec<ObjectiveVerdict> {
         let content = &self.context.plan.content;
         let steps_of = |name: Option<&String>| -> Vec<&String> {
-            let own = content.steps.iter().filter(|step| name.is_none_or(|name| step.component == *name));
-            own.map(|step| &step.id).collect()
+            let steps = content.steps.iter().filter(|step| name.is_none_or(|name| step.component == *name));
+            steps.map(|step| &step.id).collect()
         };
         let are_done = |ids: &[&String]| ids.iter().all(|id| is_done(&self.progress, id));
         let mut verdicts = content.verdicts(ObjectiveKind::Rto, |part| {
@@ -491,18 +510,18 @@ impl<'a> RunSession<'a> {
             });
             (seconds, seconds)
         });
-        let endings = &self.progress.outcomes;
-        let fell_short = |id: &&String| match endings.get(*id) {
+        let step_outcomes = &self.progress.outcomes;
+        let is_incomplete = |id: &&String| match step_outcomes.get(*id) {
             Some(PlanStepOutcome::Failed(_)) => true,
             // Without a failure, the step is only held up by one that waits for the user.
             Some(PlanStepOutcome::Skipped(_)) => {
-                endings.values().any(|one| matches!(one, PlanStepOutcome::Failed(_)))
+                step_outcomes.values().any(|one| matches!(one, PlanStepOutcome::Failed(_)))
             }
             _ => self.history.incomplete.contains_key(*id),
         };
         verdicts.retain_mut(|verdict| {
             let ids = steps_of(verdict.component.as_ref());
-            if ids.iter().any(fell_short) {
+            if ids.iter().any(is_incomplete) {
                 verdict.state = VerdictState::Missed;
             }
             verdict.state == VerdictState::Missed || are_done(&ids)

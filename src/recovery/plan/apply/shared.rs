@@ -16,9 +16,9 @@ use crate::plan::sandbox::SandboxNamespaces;
 /// State and services that all steps of a run share.
 pub(crate) struct StepContext<'a> {
     pub context: &'a ApplyContext<'a>,
-    pub run: String,
+    pub run_id: String,
     /// The namespaces that isolate a sandbox's commands, created when the first command runs.
-    pub confinement: Mutex<Option<Arc<SandboxNamespaces>>>,
+    pub namespaces: Mutex<Option<Arc<SandboxNamespaces>>>,
     /// The current device nodes of target disks.
     pub bindings: Mutex<DiskBindings>,
     /// Devices and mounts to be released at the end.
@@ -30,14 +30,14 @@ pub(crate) struct StepContext<'a> {
     /// For each step that replaces live data, the generation of that data before the last attempt.
     pub generations: Mutex<BTreeMap<String, String>>,
     /// The steps that `--repeat` selects.
-    pub repeat: BTreeSet<String>,
+    pub steps_to_repeat: BTreeSet<String>,
     /// The durable journal of intents and outcomes.
     pub journal: Arc<Mutex<Journal>>,
 }
 
 impl StepContext<'_> {
-    pub(crate) fn append_event(&self, line: &RunEvent) -> Result<(), PlanError> {
-        log::append_event(&self.journal, self.context.clock, line)
+    pub(crate) fn append_event(&self, event: &RunEvent) -> Result<(), PlanError> {
+        log::append_event(&self.journal, self.context.clock, event)
     }
 
     /// Replaces the names of target disks in `command` with their device nodes.

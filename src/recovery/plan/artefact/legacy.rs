@@ -7,7 +7,7 @@
 use engine::base::hex;
 use serde_json::{Map, Value, json};
 
-use super::{BuiltPlan, SCHEMA, canonical};
+use super::{BuiltPlan, SCHEMA, canonical_json};
 use crate::plan::error::PlanError;
 
 const IMPLIED: &str = "implied";
@@ -23,10 +23,10 @@ pub(crate) fn document(plan: &BuiltPlan) -> Result<Value, PlanError> {
     let mut document =
         plan.as_built.clone().map_or_else(|| serde_json::to_value(plan), Ok).map_err(PlanError::Encode)?;
     for files in files_steps(&mut document) {
-        let is_allowed = files.get("untrusted") != Some(&json!(true));
+        let is_trusted = files.get("untrusted") != Some(&json!(true));
         let implied: Vec<_> =
             ["allow_devices", "allow_setuid"].into_iter().filter(|name| !files.contains_key(*name)).collect();
-        files.extend(implied.iter().map(|name| ((*name).to_owned(), json!(is_allowed))));
+        files.extend(implied.iter().map(|name| ((*name).to_owned(), json!(is_trusted))));
         if !implied.is_empty() {
             files.insert(IMPLIED.into(), json!(implied));
         }
@@ -41,7 +41,7 @@ fn as_built(bytes: &[u8]) -> Option<(Value, bool)> {
         let implied = files.remove(IMPLIED).unwrap_or_default();
         files.retain(|name, _| implied.as_array().is_none_or(|implied| !implied.contains(&json!(name))));
     }
-    let hash = blake3::hash(&canonical(as_built.get("content")?).ok()?);
+    let hash = blake3::hash(&canonical_json(as_built.get("content")?).ok()?);
     let is_intact = *as_built.get("id")? == hex::encode(hash.as_bytes());
     Some((as_built, is_intact))
 }

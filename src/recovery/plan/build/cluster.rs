@@ -19,7 +19,7 @@ use engine::repo::wal::target::RecoveryTarget;
 use crate::plan::build::BuildContext;
 use crate::plan::build::component::ComponentContext;
 use crate::plan::error::PlanError;
-use crate::plan::files::reading;
+use crate::plan::files::new_browse_context;
 use crate::plan::point_in_time::{
     RecoveryGoal, base_of, earlier_bases, ensure_newest_cluster, resolve_recovery,
 };
@@ -30,19 +30,21 @@ fn is_cluster(dump: &Attachment) -> bool {
 
 /// Fails if the component has base backup keys that are invalid or do not fit its `dumps`.
 pub(crate) fn check_base_backup_keys<'a>(
-    own: &ComponentContext<'_>,
+    component_context: &ComponentContext<'_>,
     dumps: impl Iterator<Item = &'a Attachment>,
 ) -> Result<(), PlanError> {
-    let (component, count) = (own.component, dumps.filter(|dump| is_cluster(dump)).count());
+    let (component, count) = (component_context.component, dumps.filter(|dump| is_cluster(dump)).count());
     match (&component.at, &component.to) {
-        (None, _) if component.timeline.is_some() => Err(own.error("`timeline` needs `at`")),
-        (Some(_), _) if count == 0 => Err(own.error("`at` requires a PostgreSQL base backup")),
-        (_, Some(_)) if count != 1 => Err(own.error("`to` requires exactly one PostgreSQL base backup")),
+        (None, _) if component.timeline.is_some() => Err(component_context.error("`timeline` needs `at`")),
+        (Some(_), _) if count == 0 => Err(component_context.error("`at` requires a PostgreSQL base backup")),
+        (_, Some(_)) if count != 1 => {
+            Err(component_context.error("`to` requires exactly one PostgreSQL base backup"))
+        }
         _ if count != 1 && !(component.map.is_empty() && component.settings.is_empty()) => {
-            Err(own.error("`map` and `settings` require exactly one PostgreSQL base backup"))
+            Err(component_context.error("`map` and `settings` require exactly one PostgreSQL base backup"))
         }
         _ => match component.map.values().find(|to| !to.starts_with('/')) {
-            Some(to) => Err(own.error(format!("`map`: {to:?} is not an absolute path"))),
+            Some(to) => Err(component_context.error(format!("`map`: {to:?} is not an absolute path"))),
             None => Ok(()),
         },
     }
@@ -51,7 +53,7 @@ pub(crate) fn check_base_backup_keys<'a>(
 /// Completes `target` for a base backup; `server` is the one that a sandbox starts on it.
 pub(crate) fn configure_target(
     context: &BuildContext<'_>,
-    own: &ComponentContext<'_>,
+    component_context: &ComponentContext<'_>,
     (snapshot, dump): (&Snapshot, &Attachment),
     server: Option<&ThrowawayServer>,
     mut target: LoadTarget,
@@ -59,33 +61,36 @@ pub(crate) fn configure_target(
     if !is_cluster(dump) {
         return Ok(target);
     }
-    let (component, original) = (own.component, dump.details.get("data_directory"));
+    let (component, original_dir) = (component_context.component, dump.details.get("data_directory"));
     if server.is_none() {
-        let dir = component.to.as_ref().or(original.filter(|_| component.at.is_some()));
-        target.path = dir.map(|dir| format!("{}{dir}", own.root.trim_end_matches('/')));
+        let dir = component.to.as_ref().or(original_dir.filter(|_| component.at.is_some()));
+        target.path = dir.map(|dir| format!("{}{dir}", component_context.root.trim_end_matches('/')));
         (target.bin_dir, target.run_as) = (component.bin_dir.clone(), component.run_as.clone());
     }
-    let below_root =
-        |(from, to): (&String, &String)| (from.clone(), format!("{}{to}", own.root.trim_end_matches('/')));
-    target.cluster.map = component.map.iter().filter(|_| server.is_none()).map(below_root).collect();
+    let below_root = |(from, to): (&String, &String)| {
+        (from.clone(), format!("{}{to}", component_context.root.trim_end_matches('/')))
+    };
+    target.cluster.directory_map =
+        component.map.iter().filter(|_| server.is_none()).map(below_root).collect();
     target.cluster.settings = component.settings.clone();
-    let is_same_place =
-        original.zip(target.path.as_ref()).is_some_and(|(one, it)| Path::new(one) == Path::new(it));
+    let is_original_dir =
+        original_dir.zip(target.path.as_ref()).is_some_and(|(one, it)| Path::new(one) == Path::new(it));
     // A rescue turns this machine into the snapshot's host.
     let is_same_host = context.file.is_compared || context.own_hosts.contains(&snapshot.host);
-    target.cluster.succeeds_original = is_same_place && is_same_host;
+    target.cluster.succeeds_original = is_original_dir && is_same_host;
     target.run_as = target.run_as.or(server.map(|server| server.account.clone()));
     let Some(at) = &component.at else { return Ok(target) };
-    let moment = RecoveryTarget::parse(at, context.now).map_err(|why| own.error(format!("`at`: {why}")))?;
+    let recovery_target = RecoveryTarget::parse(at, context.now)
+        .map_err(|why| component_context.error(format!("`at`: {why}")))?;
     let stop = resolve_stop_point(
         context,
         snapshot,
         dump,
-        RecoveryGoal { target: moment, timeline: component.timeline },
+        RecoveryGoal { target: recovery_target, timeline: component.timeline },
     );
     let (base, stop) = stop.map_err(|error| match error {
         WalError::Interrupted => PlanError::Interrupted,
-        error => own.error(chain(&error)),
+        error => component_context.error(chain(&error)),
     })?;
     target.cluster.stop = Some(stop);
     target.cluster.snapshot = (base != snapshot.id).then(|| base.to_string());
@@ -96,32 +101,33 @@ fn resolve_stop_point(
     context: &BuildContext<'_>,
     snapshot: &Snapshot,
     dump: &Attachment,
-    wanted: RecoveryGoal,
+    goal: RecoveryGoal,
 ) -> Result<(SnapshotId, StopPoint), WalError> {
-    let reading = BrowseContext { monitor: context.monitor, ..reading(context.indexed, context.interrupt) };
-    let (named, repository) = (base_of(snapshot, dump)?, context.indexed.repository());
+    let browse_context =
+        BrowseContext { monitor: context.monitor, ..new_browse_context(context.indexed, context.interrupt) };
+    let (named_base, repository) = (base_of(snapshot, dump)?, context.indexed.repository());
     // Other hosts' snapshots are needed only if one of their base backups may have to replace this one.
     let hosts = if known_fault(dump).is_some() { &[] } else { std::slice::from_ref(&snapshot.host) };
     // In a rescue, the snapshot was selected automatically, so earlier ones are considered too.
-    let all = context
+    let snapshots = context
         .file
         .is_compared
         .then(|| SnapshotList::read_hosts(repository.client(), repository.keyring(), hosts).ok())
         .flatten();
-    let mut bases = all.as_ref().map(|all| earlier_bases(all, &named)).unwrap_or_default();
-    if wanted.target == RecoveryTarget::Latest {
-        ensure_newest_cluster(&reading, &bases, &named)?;
+    let mut bases = snapshots.as_ref().map(|all| earlier_bases(all, &named_base)).unwrap_or_default();
+    if goal.target == RecoveryTarget::Latest {
+        ensure_newest_cluster(&browse_context, &bases, &named_base)?;
     }
-    bases.retain(|base| base.system == named.system && known_fault(dump).is_some());
-    bases.push(named);
-    let find = |wanted: &RecoveryGoal| {
-        resolve_recovery(&reading, context.safeguards, &bases, wanted)
+    bases.retain(|base| base.system == named_base.system && known_fault(dump).is_some());
+    bases.push(named_base);
+    let find = |goal: &RecoveryGoal| {
+        resolve_recovery(&browse_context, context.safeguards, &bases, goal)
             .map(|(base, stop)| (base.snapshot.id, stop))
     };
-    match find(&wanted) {
+    match find(&goal) {
         // If the target time is beyond the end of the WAL, a rescue recovers as far as possible.
         Err(WalError::TargetBeyondEnd(_)) if context.file.is_compared => {
-            find(&RecoveryGoal { target: RecoveryTarget::Latest, ..wanted })
+            find(&RecoveryGoal { target: RecoveryTarget::Latest, ..goal })
         }
         found => found,
     }

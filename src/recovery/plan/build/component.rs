@@ -14,15 +14,15 @@ pub(crate) struct ComponentContext<'a> {
     pub component: &'a ComponentSpec,
     pub snapshot: SnapshotId,
     /// The steps that must finish before this component starts.
-    pub after: Vec<String>,
+    pub prerequisites: Vec<String>,
 }
 
 impl ComponentContext<'_> {
     /// Converts a command from the plan file into a runnable command line.
-    pub(crate) fn command_line(&self, words: &PlanCommand, inside: bool) -> CommandLine {
+    pub(crate) fn command_line(&self, command: &PlanCommand, in_target: bool) -> CommandLine {
         CommandLine {
-            argv: words.0.clone(),
-            chroot: (inside && self.root != "/").then(|| self.root.to_owned()),
+            argv: command.0.clone(),
+            chroot: (in_target && self.root != "/").then(|| self.root.to_owned()),
             limit_seconds: self.component.time_limit.map(|limit| limit.as_secs()),
             ..CommandLine::default()
         }

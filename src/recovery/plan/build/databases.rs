@@ -31,7 +31,7 @@ use crate::plan::build::{BuildContext, cluster};
 use crate::plan::environment;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{PlanFailurePolicy, TargetKind};
-use crate::plan::files::reading;
+use crate::plan::files::new_browse_context;
 use crate::plan::load::DumpLoader;
 
 const REPLACE: &str = "replace";
@@ -48,8 +48,10 @@ pub(crate) fn steps(
     let dumps: Vec<&Attachment> =
         snapshot.attachments.iter().filter(|one| one.kind == KIND_DATABASE).collect();
     if let Some(missing) = component.only.iter().find(|name| dumps.iter().all(|dump| dump.name != **name)) {
-        let there = dumps.iter().map(|dump| dump.name.as_str()).collect::<Vec<_>>().join(", ");
-        return Err(component_context.error(format!("the snapshot has no dump {missing:?}; it has {there}")));
+        let available = dumps.iter().map(|dump| dump.name.as_str()).collect::<Vec<_>>().join(", ");
+        return Err(
+            component_context.error(format!("the snapshot has no dump {missing:?}; it has {available}"))
+        );
     }
     let is_selected = |dump: &&&Attachment| component.selects(|name| name == dump.name);
     cluster::check_base_backup_keys(component_context, dumps.iter().filter(is_selected).copied())?;
@@ -65,44 +67,46 @@ pub(crate) fn steps(
         };
         let target = LoadTarget {
             snapshot: snapshot.id.short(),
-            resumes,
-            without: component.restored.clone(),
+            is_resuming: resumes,
+            excluded_databases: component.restored.clone(),
             ..target
         };
         let target = LoadTarget {
             databases: component.databases.clone(),
             rename: component.r#as.clone(),
             tables: component.tables.clone(),
-            accept: component.accept,
+            accept_errors: component.accept,
             ..target
         };
         let target =
             cluster::configure_target(context, component_context, (snapshot, dump), server.as_ref(), target)?;
         let manifest = manifest_of(context, component_context, snapshot, dump)?;
-        let mut made = actions(dump, manifest.as_ref(), &target)
+        let mut load_actions = actions(dump, manifest.as_ref(), &target)
             .map_err(|error| component_context.error(error.to_string()))?;
-        let reading = reading(context.indexed, context.interrupt);
-        let loader = DumpLoader::new(reading, snapshot, context.safeguards);
-        made.iter()
+        let browse_context = new_browse_context(context.indexed, context.interrupt);
+        let loader = DumpLoader::new(browse_context, snapshot, context.safeguards);
+        load_actions
+            .iter()
             .try_for_each(|action| loader.authorize(action))
-            .map_err(|error| component_context.error(error.why))?;
+            .map_err(|error| component_context.error(error.message))?;
         if let Some(server) = server {
-            made = server.with_server_start(made);
+            load_actions = server.with_server_start(load_actions);
             servers.push(server);
         } else if let Some(resident) = resident {
-            made = resident.with_server_start(made);
+            load_actions = resident.with_server_start(load_actions);
         }
         let optional: Vec<String> =
-            made.iter().flat_map(|one| &one.fallback).map(|one| one.without.clone()).collect();
-        for action in made {
-            let own = |ids: &[String]| {
+            load_actions.iter().flat_map(|one| &one.fallback).map(|one| one.without.clone()).collect();
+        for action in load_actions {
+            let step_ids = |ids: &[String]| {
                 ids.iter().map(|id| format!("{}/{id}", component_context.name)).collect::<Vec<_>>()
             };
-            let needs = component_context.after.iter().cloned().chain(own(&action.needs)).collect();
-            let after = own(&action.after);
+            let needs =
+                component_context.prerequisites.iter().cloned().chain(step_ids(&action.needs)).collect();
+            let after = step_ids(&action.after);
             let title = format!("{}: {}", dump.name, action.title);
             let on_failure_override = optional.contains(&action.id).then_some(PlanFailurePolicy::Continue);
-            let step = component_context.action(action, needs);
+            let step = component_context.action_step(action, needs);
             steps.push(PlanStep {
                 title,
                 after,
@@ -122,14 +126,14 @@ pub(crate) fn steps(
 fn sandbox_server(
     component_context: &ComponentContext<'_>,
     dump: &Attachment,
-    others: &[ThrowawayServer],
+    other_servers: &[ThrowawayServer],
 ) -> Result<Option<ThrowawayServer>, PlanError> {
     let is_sandbox = component_context.file.target.kind == TargetKind::Sandbox
         && component_context.component.container.is_none();
     let daemon_of = |engine| engines::driver(engine).server_control().filter(|_| is_sandbox);
     let engine = dump.engine().and_then(daemon_of).map(|daemon| daemon.source_engine(dump));
     let Some((engine, daemon)) = engine.zip(engine.and_then(daemon_of)) else { return Ok(None) };
-    let ServerDefaults { account, port, programs, .. } = daemon.defaults();
+    let ServerDefaults { account, port, required_programs: programs, .. } = daemon.defaults();
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     if !dump.name.bytes().all(is_plain) || dump.name.starts_with('.') {
         return Err(
@@ -154,15 +158,15 @@ fn sandbox_server(
         }));
     }
     let major = dump.version.as_deref().and_then(environment::major_version);
-    let recorded = || {
+    let recorded_bin_dir = || {
         let dir = dump.details.get("bin_dir").filter(|dir| daemon.is_installed_in(Path::new(dir)));
         dir.cloned().map(Some)
     };
     let bin_dir = match &component_context.component.bin_dir {
         Some(dir) => daemon.is_installed_in(Path::new(dir)).then(|| Some(dir.clone())),
         // A base backup needs its own major version, whichever client version took it.
-        None if engine.is_base_backup() => daemon.find(major).or_else(recorded),
-        None => recorded().or_else(|| daemon.find(major)),
+        None if engine.is_base_backup() => daemon.find_bin_dir(major).or_else(recorded_bin_dir),
+        None => recorded_bin_dir().or_else(|| daemon.find_bin_dir(major)),
     };
     let Some(bin_dir) = bin_dir else {
         return Err(component_context.error(missing_server_message(
@@ -184,9 +188,9 @@ fn sandbox_server(
         None if owners.uid_of(account).is_some() => account.to_owned(),
         None => "nobody".to_owned(),
     };
-    let recorded = dump.details.get("port").and_then(|port| port.parse().ok()).filter(|port| *port > 0);
-    let mut port: u16 = recorded.unwrap_or(port);
-    while others.iter().any(|other| other.port == port) {
+    let recorded_port = dump.details.get("port").and_then(|port| port.parse().ok()).filter(|port| *port > 0);
+    let mut port: u16 = recorded_port.unwrap_or(port);
+    while other_servers.iter().any(|other| other.port == port) {
         port = port.checked_add(1).unwrap_or(1024);
     }
     Ok(Some(ThrowawayServer {
@@ -211,10 +215,11 @@ fn missing_server_message(
 ) -> String {
     let version = dump.version.as_deref().unwrap_or("an unknown version");
 
-    let pull = dump.details.get("image").map(|image| format!("pull the image {image}, ")).unwrap_or_default();
+    let pull_hint =
+        dump.details.get("image").map(|image| format!("pull the image {image}, ")).unwrap_or_default();
     let searched = component_context.component.bin_dir.as_deref().unwrap_or("the standard locations");
     format!(
-        "the dump {} ({} {version}) needs {programs}, not found in {searched}; {pull}install the \
+        "the dump {} ({} {version}) needs {programs}, not found in {searched}; {pull_hint}install the \
          server (it need not run), set `bin_dir`, or exclude the dump",
         dump.name,
         engine.name()
@@ -230,8 +235,9 @@ fn target(
     let target =
         LoadTarget { replace, path: component_context.component.file.clone(), ..LoadTarget::default() };
     let kind = component_context.file.target.kind;
-    if let Some(inside) = &component_context.component.container {
-        let container = dump.engine().is_some_and(DatabaseEngine::loads_by_client).then(|| inside.clone());
+    if let Some(container_exec) = &component_context.component.container {
+        let container =
+            dump.engine().is_some_and(DatabaseEngine::loads_by_client).then(|| container_exec.clone());
         return Ok(LoadTarget { container, ..target });
     }
     let path = dump.details.get("path").filter(|_| dump.engine().is_some_and(DatabaseEngine::is_file));
@@ -264,7 +270,7 @@ fn manifest_of(
     snapshot: &Snapshot,
     dump: &Attachment,
 ) -> Result<Option<DumpManifest>, PlanError> {
-    match read_manifest(&reading(context.indexed, context.interrupt), snapshot, dump) {
+    match read_manifest(&new_browse_context(context.indexed, context.interrupt), snapshot, dump) {
         Err(PlanError::Browse(error)) if error.kind() == ErrorKind::Damage => {
             // The databases can still be loaded without the manifest.
             let text = format!("{} cannot be compared with its dump: {}", dump.name, chain(&error));
@@ -278,14 +284,14 @@ fn manifest_of(
 
 /// The results that were recorded with `dump`; `None` if there are none.
 pub(crate) fn read_manifest(
-    reading: &BrowseContext<'_>,
+    browse_context: &BrowseContext<'_>,
     snapshot: &Snapshot,
     dump: &Attachment,
 ) -> Result<Option<DumpManifest>, PlanError> {
     let Some(file) = dump.files.iter().find(|file| file.role == manifest::ROLE) else { return Ok(None) };
     let path = format!("{}/{}", dump.path, file.path);
     let mut bytes = Vec::new();
-    cat(reading, snapshot, &SnapPath::parse(path.as_bytes())?, &mut bytes)?;
+    cat(browse_context, snapshot, &SnapPath::parse(path.as_bytes())?, &mut bytes)?;
     serde_json::from_slice(&bytes).map(Some).map_err(|error| PlanError::Component {
         component: dump.name.clone(),
         why: format!("cannot read {path}: {error}"),

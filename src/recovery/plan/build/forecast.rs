@@ -9,7 +9,7 @@ use engine::restore::repository::RepositorySource;
 use engine::restore::source::SourceError;
 use engine::restore::source::{PackRef, RestoreSource as _};
 use engine::store::archive::{ArchiveClass, WarmUpSpeed};
-use engine::text::format::counted;
+use engine::text::format::pluralize;
 
 use crate::plan::artefact::{FilesStep, PlanComponent, PlanContent, PlanStep, StepWork, WorkSize};
 use crate::plan::build::{BuildContext, pinned_of};
@@ -18,7 +18,9 @@ use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 use crate::plan::forecast::{Estimate, Forecast, ObjectiveKind, PackWarmUp};
 use crate::plan::packages::install_command;
-use crate::plan::predict::{Workload, estimate, reference_seconds, simulate, timing_category, total};
+use crate::plan::predict::{
+    Workload, estimate, reference_seconds, simulate, timing_category, total_estimate,
+};
 
 /// Bytes read to measure the repository's speed.
 const MEASURED_BYTES: u64 = 8 << 20;
@@ -27,31 +29,31 @@ const MEASURED_MIN_BYTES: u64 = 512 << 10;
 /// The packs are read one after another, and a long history has thousands of small ones.
 const MEASURED_PACKS_MAX: usize = 8;
 
-/// The forecast for `content`; `missing` are programs that are not installed.
+/// The forecast for `content`; `missing_programs` are programs that are not installed.
 pub(crate) fn forecast(
     context: &BuildContext<'_>,
     content: &PlanContent,
-    missing: Vec<String>,
+    missing_programs: Vec<String>,
 ) -> Result<Forecast, PlanError> {
-    let place = timing_key(content);
-    let measured = measure_if_needed(context, content, &place);
+    let key = timing_key(content);
+    let slowdown = measure_if_needed(context, content, &key);
     let mut estimates: BTreeMap<String, Estimate> = BTreeMap::new();
     for step in &content.steps {
-        let method = timing_category(step);
-        let measured = measured.filter(|_| matches!(step.work, StepWork::Files(_)));
-        let load = workload_of(step, content);
-        estimates.insert(step.id.clone(), estimate(context.history, &method, &place, load, measured));
+        let category = timing_category(step);
+        let slowdown = slowdown.filter(|_| matches!(step.work, StepWork::Files(_)));
+        let workload = workload_of(step, content);
+        estimates.insert(step.id.clone(), estimate(context.history, &category, &key, workload, slowdown));
     }
     let expected: Vec<f64> = content.steps.iter().map(|step| estimates[&step.id].expected_seconds).collect();
     let times = simulate(&content.steps, &expected, content.parallel);
     let timeline = content.steps.iter().map(|step| step.id.clone()).zip(times).collect();
-    let whole = total(&content.steps, &estimates, content.parallel, &|_| true);
+    let plan_estimate = total_estimate(&content.steps, &estimates, content.parallel, &|_| true);
     let (warm_up, warm_up_seconds) = cold_packs(context, content)?;
-    let warming = warm_up_seconds.unwrap_or(0) as f64;
+    let warm_up_wait = warm_up_seconds.unwrap_or(0) as f64;
     let mut verdicts = content.verdicts(ObjectiveKind::Rto, |part| {
-        let counts = |step: &PlanStep| part.is_none_or(|part| step.component == part.name);
-        let time = total(&content.steps, &estimates, content.parallel, &counts);
-        (time.expected_seconds + warming, time.high_seconds + warming)
+        let is_included = |step: &PlanStep| part.is_none_or(|part| step.component == part.name);
+        let time = total_estimate(&content.steps, &estimates, content.parallel, &is_included);
+        (time.expected_seconds + warm_up_wait, time.high_seconds + warm_up_wait)
     });
     verdicts.extend(content.verdicts(ObjectiveKind::Rpo, |part| {
         let age = |part: &PlanComponent| {
@@ -66,11 +68,11 @@ pub(crate) fn forecast(
         time: context.now,
         steps: estimates,
         timeline,
-        total: whole,
+        total: plan_estimate,
         verdicts,
         space,
-        warnings: warnings(content, &missing, &warm_up, context.file.is_compared),
-        uninstalled: missing,
+        warnings: warnings(content, &missing_programs, &warm_up, context.file.is_compared),
+        uninstalled: missing_programs,
         warm_up,
         warm_up_seconds,
         ..Forecast::default()
@@ -84,15 +86,15 @@ fn cold_packs(
 ) -> Result<(Vec<PackWarmUp>, Option<u64>), PlanError> {
     let packs: BTreeSet<PackName> =
         content.steps.iter().flat_map(PlanStep::packs).map(|used| used.pack).collect();
-    if packs.is_empty() || !context.indexed.reports_warmth() {
+    if packs.is_empty() || !context.indexed.reports_archive_status() {
         return Ok((Vec::new(), None));
     }
     let rows = context.indexed.pack_rows(&packs).map_err(SourceError::from)?;
     let packs: Vec<PackName> = packs.into_iter().collect();
-    let warmth = context.indexed.warmth(&packs).map_err(PlanError::Store)?;
+    let storage_states = context.indexed.archive_status(&packs).map_err(PlanError::Store)?;
     let bytes = |name: &PackName| rows.iter().find(|row| row.name == *name).map_or(0, |row| row.sealed_len);
     let cold: Vec<(&PackName, ArchiveClass)> =
-        packs.iter().zip(warmth).filter_map(|(pack, warmth)| Some((pack, warmth.class()?))).collect();
+        packs.iter().zip(storage_states).filter_map(|(pack, warmth)| Some((pack, warmth.class()?))).collect();
     let waits = cold.iter().filter_map(|(_, class)| class.expected_wait(WarmUpSpeed::Standard));
     let longest = waits.map(|wait| wait.as_secs()).max();
     let cold = cold.into_iter().map(|(pack, class)| PackWarmUp {
@@ -116,18 +118,18 @@ pub(crate) fn timing_key(content: &PlanContent) -> String {
 
 /// The amount of work in a step.
 pub(crate) fn workload_of(step: &PlanStep, content: &PlanContent) -> Workload {
-    let of = |files: &FilesStep| Workload {
+    let files_workload = |files: &FilesStep| Workload {
         bytes: files.amount.bytes,
         entries: files.amount.entries,
         requests: files.amount.requests,
     };
     match &step.work {
-        StepWork::Files(files) => of(files),
+        StepWork::Files(files) => files_workload(files),
         // A checksum step reads everything that its component restored.
         StepWork::Verify(_) if timing_category(step) == "verify-checksum" => {
-            let own = content.steps.iter().filter(|other| other.component == step.component);
-            own.fold(Workload::default(), |sum, other| match &other.work {
-                StepWork::Files(files) => Workload { requests: 0, ..of(files) },
+            let component_steps = content.steps.iter().filter(|other| other.component == step.component);
+            component_steps.fold(Workload::default(), |sum, other| match &other.work {
+                StepWork::Files(files) => Workload { requests: 0, ..files_workload(files) },
                 _ => sum,
             })
         }
@@ -139,8 +141,8 @@ pub(crate) fn workload_of(step: &PlanStep, content: &PlanContent) -> Workload {
 }
 
 /// Measures this machine's read slowdown against a reference machine, unless past runs give timings.
-fn measure_if_needed(context: &BuildContext<'_>, content: &PlanContent, place: &str) -> Option<f64> {
-    if context.history.iter().any(|one| one.method == "files" && one.place == place) {
+fn measure_if_needed(context: &BuildContext<'_>, content: &PlanContent, key: &str) -> Option<f64> {
+    if context.history.iter().any(|one| one.method == "files" && one.place == key) {
         return None;
     }
     let largest = content.steps.iter().filter_map(|step| match &step.work {
@@ -149,48 +151,52 @@ fn measure_if_needed(context: &BuildContext<'_>, content: &PlanContent, place: &
     });
     let files = largest.max_by_key(|files| files.amount.bytes)?;
     // Without a measurement, the estimate is a guess, and is marked as one.
-    measure(context, files).filter(|factor| factor.is_finite())
+    measure_slowdown(context, files).filter(|factor| factor.is_finite())
 }
 
 /// Fetches and decrypts a part of `files`, and returns the slowdown against a reference machine.
-fn measure(context: &BuildContext<'_>, files: &FilesStep) -> Option<f64> {
+fn measure_slowdown(context: &BuildContext<'_>, files: &FilesStep) -> Option<f64> {
     let source = RepositorySource::new(context.indexed).ok()?;
     let mut packs = Vec::from_iter(&files.packs);
     packs.sort_by_key(|used| Reverse(used.bytes));
     packs.truncate(MEASURED_PACKS_MAX);
     let rows = context.indexed.pack_rows(&packs.iter().map(|used| used.pack).collect()).ok()?;
-    let begun = Instant::now();
+    let started = Instant::now();
     let (mut bytes, mut requests) = (0u64, 0u64);
-    for used in packs {
-        let row = rows.iter().find(|row| row.name == used.pack)?;
+    for pack_use in packs {
+        let row = rows.iter().find(|row| row.name == pack_use.pack)?;
         let pack = PackRef { name: row.name, sealed_len: row.sealed_len };
-        let wanted = (MEASURED_BYTES - bytes).min(used.bytes);
-        bytes += source.read_plain(&pack, 0..wanted).ok()?.len() as u64;
+        let read_bytes = (MEASURED_BYTES - bytes).min(pack_use.bytes);
+        bytes += source.read_plain(&pack, 0..read_bytes).ok()?.len() as u64;
         requests += 1;
         if bytes >= MEASURED_BYTES {
             break;
         }
     }
-    let load = Workload { bytes, entries: 0, requests };
-    (bytes >= MEASURED_MIN_BYTES).then(|| begun.elapsed().as_secs_f64() / reference_seconds("files", load))
+    let workload = Workload { bytes, entries: 0, requests };
+    (bytes >= MEASURED_MIN_BYTES)
+        .then(|| started.elapsed().as_secs_f64() / reference_seconds("files", workload))
 }
 
 fn warnings(
     content: &PlanContent,
-    missing: &[String],
+    missing_programs: &[String],
     cold: &[PackWarmUp],
     is_compared: bool,
 ) -> Vec<String> {
-    let mut warnings: Vec<String> = missing
+    let mut warnings: Vec<String> = missing_programs
         .iter()
         .map(|name| format!("a step needs the program {name}, which is not installed"))
         .collect();
-    warnings.extend(install_command(missing).map(|command| format!("to install the missing programs: {command}")));
+    warnings.extend(
+        install_command(missing_programs)
+            .map(|command| format!("to install the missing programs: {command}")),
+    );
     if !cold.is_empty() {
         warnings.push(format!(
             "{} in cold storage must be warmed up first; `lifeboat plan apply --warm-up` requests the \
              warm-up (for a fee) and waits",
-            counted(cold.len() as u64, "pack", "packs")
+            pluralize(cold.len() as u64, "pack", "packs")
         ));
     }
     let verifies = |step: &PlanStep| match &step.work {
@@ -198,14 +204,14 @@ fn warnings(
         work => matches!(work, StepWork::Verify(_)),
     };
     let is_verified = |name: &str| content.steps.iter().any(|step| step.component == name && verifies(step));
-    let without: Vec<&str> = content
+    let unverified: Vec<&str> = content
         .components
         .iter()
         .filter(|part| !is_verified(&part.name))
         .map(|part| part.name.as_str())
         .collect();
-    if !without.is_empty() && !is_compared {
-        warnings.push(format!("no check verifies {}", without.join(", ")));
+    if !unverified.is_empty() && !is_compared {
+        warnings.push(format!("no check verifies {}", unverified.join(", ")));
     }
     warnings
 }

@@ -9,25 +9,27 @@ use crate::plan::error::PlanError;
 use crate::plan::file::model::ComponentSpec;
 
 /// The dependencies of each component: its own `needs`, members of its group with a lower `order`, and, for a
-/// bare-metal restore (`is_bare`), the underlying disks and file systems.
-pub(crate) fn needs(
+/// bare-metal restore (`is_bare_metal`), the underlying disks and file systems.
+pub(crate) fn dependencies(
     components: &BTreeMap<String, ComponentSpec>,
-    is_bare: bool,
+    is_bare_metal: bool,
 ) -> BTreeMap<String, BTreeSet<String>> {
     let of_kind = |kind: &'static str| {
         components.iter().filter(move |(_, other)| other.kind == kind).map(|(name, _)| name.clone())
     };
-    let place = |component: &ComponentSpec| component.order.unwrap_or(0);
+    let order_of = |component: &ComponentSpec| component.order.unwrap_or(0);
     components
         .iter()
         .map(|(name, component)| {
             let mut needs: BTreeSet<String> = component.needs.iter().cloned().collect();
-            let before = components.iter().filter(|(_, other)| {
-                component.group.is_some() && other.group == component.group && place(other) < place(component)
+            let predecessors = components.iter().filter(|(_, other)| {
+                component.group.is_some()
+                    && other.group == component.group
+                    && order_of(other) < order_of(component)
             });
-            needs.extend(before.map(|(name, _)| name.clone()));
+            needs.extend(predecessors.map(|(name, _)| name.clone()));
             match component.kind.as_str() {
-                _ if !is_bare => {}
+                _ if !is_bare_metal => {}
                 "disks" => {}
                 "file-systems" => needs.extend(of_kind("disks")),
                 "boot" => needs.extend(of_kind("file-systems").chain(of_kind("files"))),
@@ -39,7 +41,7 @@ pub(crate) fn needs(
 }
 
 /// The components in dependency order, with ties broken by name.
-pub(crate) fn order(needs: &BTreeMap<String, BTreeSet<String>>) -> Result<Vec<String>, PlanError> {
+pub(crate) fn component_order(needs: &BTreeMap<String, BTreeSet<String>>) -> Result<Vec<String>, PlanError> {
     let all: Vec<_> = needs.iter().collect();
     let ordered =
         topological_sort(&all, |(name, _)| name.as_str(), |(_, needs)| needs.iter().map(String::as_str));
@@ -55,9 +57,9 @@ pub(crate) fn final_steps_of(steps: &[PlanStep], component: &str) -> Vec<String>
     final_steps(&steps.iter().filter(|step| step.component == component).collect::<Vec<_>>())
 }
 
-fn final_steps(own: &[&PlanStep]) -> Vec<String> {
-    let is_waited_for = |id: &String| own.iter().any(|step| step.id != *id && step.needs.contains(id));
-    own.iter().filter(|step| !is_waited_for(&step.id)).map(|step| step.id.clone()).collect()
+fn final_steps(steps: &[&PlanStep]) -> Vec<String> {
+    let is_waited_for = |id: &String| steps.iter().any(|step| step.id != *id && step.needs.contains(id));
+    steps.iter().filter(|step| !is_waited_for(&step.id)).map(|step| step.id.clone()).collect()
 }
 
 /// The steps that `component` waits for. A dependency without steps passes on its own dependencies.
@@ -68,29 +70,30 @@ pub(crate) fn prerequisite_steps(
 ) -> Vec<String> {
     let mut by_component: HashMap<&str, Vec<&PlanStep>> = HashMap::new();
     steps.iter().for_each(|step| by_component.entry(&step.component).or_default().push(step));
-    let (mut all, mut seen) = (Vec::new(), HashSet::new());
-    let mut open: Vec<&String> = needs[component].iter().rev().collect();
-    while let Some(need) = open.pop() {
+    let (mut prerequisites, mut seen) = (Vec::new(), HashSet::new());
+    let mut pending: Vec<&String> = needs[component].iter().rev().collect();
+    while let Some(need) = pending.pop() {
         match by_component.get(need.as_str()) {
             _ if !seen.insert(need) => {}
-            Some(own) => all.extend(final_steps(own)),
-            None => open.extend(needs[need].iter().rev()),
+            Some(own) => prerequisites.extend(final_steps(own)),
+            None => pending.extend(needs[need].iter().rev()),
         }
     }
-    all
+    prerequisites
 }
 
 /// Sorts `steps` into dependency order, otherwise preserving their order.
 pub(crate) fn sort(steps: Vec<PlanStep>) -> Result<Vec<PlanStep>, PlanError> {
     let ids: BTreeSet<&str> = steps.iter().map(|step| step.id.as_str()).collect();
-    let lacking = steps.iter().find(|step| step.needs.iter().any(|need| !ids.contains(need.as_str())));
-    let fault = |component: String, why: &str| PlanError::Component { component, why: why.into() };
-    if let Some(step) = lacking {
-        return Err(fault(step.id.clone(), "this step depends on a step that does not exist"));
+    let unsatisfied = steps.iter().find(|step| step.needs.iter().any(|need| !ids.contains(need.as_str())));
+    let component_error = |component: String, why: &str| PlanError::Component { component, why: why.into() };
+    if let Some(step) = unsatisfied {
+        return Err(component_error(step.id.clone(), "this step depends on a step that does not exist"));
     }
     let ordered =
         topological_sort(&steps, |step| step.id.as_str(), |step| step.needs.iter().map(String::as_str));
-    let ordered = ordered.map_err(|cycle| fault(cycle.join(", "), "these steps depend on each other"))?;
+    let ordered =
+        ordered.map_err(|cycle| component_error(cycle.join(", "), "these steps depend on each other"))?;
     Ok(ordered.into_iter().map(|at| steps[at].clone()).collect())
 }
 
@@ -120,13 +123,13 @@ mod tests {
             ("d", &["b"], None),
             ("e", &[], Some(("h", 0))),
         ]);
-        assert_eq!(order(&needs(&all, false)).unwrap(), ["c", "b", "d", "a", "e"]);
+        assert_eq!(component_order(&dependencies(&all, false)).unwrap(), ["c", "b", "d", "a", "e"]);
     }
 
     #[test]
     fn a_circle_through_a_group_is_named() {
         let all = components(&[("a", &["b"], Some(("g", 1))), ("b", &[], Some(("g", 2)))]);
-        let error = order(&needs(&all, false)).unwrap_err().to_string();
+        let error = component_order(&dependencies(&all, false)).unwrap_err().to_string();
         assert!(error.starts_with("a, b: these components depend on each other"), "{error}");
     }
 }

@@ -37,7 +37,7 @@ use crate::plan::disks;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{ComponentSpec, DiskName, DiskSpec, PlanFile, TargetKind};
 use crate::plan::files::entry_at;
-use crate::plan::files::reading;
+use crate::plan::files::new_browse_context;
 use crate::plan::hardware;
 
 /// The message for a snapshot without system state.
@@ -77,7 +77,7 @@ pub(crate) fn stage_of(kind: &str) -> Option<RestoreStage> {
 }
 
 /// The system state that `snapshot` captured, if any.
-pub(crate) fn state_of(
+pub(crate) fn read_system_state(
     indexed: &IndexedRepository,
     interrupt: &Interrupt,
     snapshot: &Snapshot,
@@ -85,7 +85,7 @@ pub(crate) fn state_of(
     let path = format!("{DIRECTORY}/{FILE_NAME}");
     let mut bytes = Vec::new();
     let parsed = SnapPath::parse(path.as_bytes())?;
-    match cat(&reading(indexed, interrupt), snapshot, &parsed, &mut bytes) {
+    match cat(&new_browse_context(indexed, interrupt), snapshot, &parsed, &mut bytes) {
         Ok(_) => {}
         Err(BrowseError::NotFound { .. }) => return Ok(None),
         Err(error) => return Err(error.into()),
@@ -108,7 +108,7 @@ impl MachinePlan {
         target: &PlanTarget,
     ) -> Result<Self, PlanError> {
         let mut machine = MachinePlan {
-            state: state_of(context.indexed, context.interrupt, snapshot)?,
+            state: read_system_state(context.indexed, context.interrupt, snapshot)?,
             ..MachinePlan::default()
         };
         let file = context.file;
@@ -130,15 +130,20 @@ impl MachinePlan {
             ));
         };
         let mut mapped = Vec::new();
-        for (number, wanted) in file.disk.iter().enumerate() {
-            mapped.push(machine.map_disk(&state, number, wanted)?);
+        for (number, disk_spec) in file.disk.iter().enumerate() {
+            mapped.push(machine.map_disk(&state, number, disk_spec)?);
         }
         for disk in &machine.disks {
-            disks::ensure_unused(&disk.disk.place, &target.root, &context.safeguards.protected.in_use())?;
+            disks::ensure_unused(
+                &disk.disk.place,
+                &target.root,
+                &context.safeguards.protected.dirs_in_use(),
+            )?;
         }
-        let reading = reading(context.indexed, context.interrupt);
+        let browse_context = new_browse_context(context.indexed, context.interrupt);
         let is_directory = |path: &str| {
-            entry_at(&reading, snapshot, path.as_ref()).is_some_and(|entry| entry.kind == EntryKind::Dir)
+            entry_at(&browse_context, snapshot, path.as_ref())
+                .is_some_and(|entry| entry.kind == EntryKind::Dir)
         };
         machine.bind_mounts = mounts::binds(&state.storage);
         machine.bind_mounts.retain(|bind| is_directory(&bind.source) || is_directory(&bind.target));
@@ -146,17 +151,18 @@ impl MachinePlan {
             .expected_disks
             .iter()
             .filter_map(|(name, found)| Some((name.clone(), found.identity.path.clone()?)));
-        let present = hardware::detect_hardware(nodes.collect(), context.interrupt);
+        let target_machine = hardware::detect_hardware(nodes.collect(), context.interrupt);
         let options = RebuildOptions {
-            machine: present,
+            machine: target_machine,
             binds: machine.bind_mounts.clone(),
-            ..options(file, &target.protect)
+            ..rebuild_options(file, &target.protect)
         };
-        let asked = BareMetalRequest { state: &state, disks: &mapped, root: &target.root, options: &options };
-        let rebuild = bare_metal::plan(&asked).map_err(|error| component_error("disks", chain(&error)))?;
+        let request =
+            BareMetalRequest { state: &state, disks: &mapped, root: &target.root, options: &options };
+        let rebuild = bare_metal::plan(&request).map_err(|error| component_error("disks", chain(&error)))?;
         ensure_mountable(&rebuild.actions)?;
         (machine.actions, machine.mount_points, machine.bind_action_ids) =
-            (rebuild.actions, rebuild.mount_points, rebuild.binds);
+            (rebuild.actions, rebuild.mount_points, rebuild.bind_action_ids);
         (machine.hardware, machine.unmounted) = (rebuild.hardware, rebuild.unmounted);
         machine.warnings.extend(rebuild.warnings);
         Ok(machine)
@@ -174,64 +180,65 @@ impl MachinePlan {
             root: target.root.clone().into(),
             ..capture::CaptureOptions::new(context.now)
         };
-        let mut here =
+        let mut current =
             capture::capture(&options, context.interrupt, context.monitor).map_err(PlanError::Inspect)?;
-        select(context.file, &mut state, &mut here.state)?;
+        apply_selection(context.file, &mut state, &mut current.state)?;
         // Accounts are finalised in the packages stage if the plan has both components, else under users.
         let kinds: BTreeSet<&str> = context.file.component.values().map(|one| one.kind.as_str()).collect();
         let has_packages = kinds.contains("packages") && kinds.contains("users");
-        let asked = ConvergeRequest {
+        let request = ConvergeRequest {
             captured: &state,
-            current: &here.state,
+            current: &current.state,
             root: &target.root,
-            has_packages,
-            has_files,
+            installs_packages: has_packages,
+            has_etc: has_files,
         };
-        let rebuild = converge::plan(&asked).map_err(|error| component_error("packages", chain(&error)))?;
+        let rebuild = converge::plan(&request).map_err(|error| component_error("packages", chain(&error)))?;
         self.actions = rebuild.actions;
         self.warnings = rebuild.warnings;
         Ok(self)
     }
 
-    /// Maps the captured disk named by `wanted` to its replacement on this machine.
+    /// Maps the captured disk named by `disk_spec` to its replacement on this machine.
     fn map_disk(
         &mut self,
         state: &SystemState,
         number: usize,
-        wanted: &DiskSpec,
+        disk_spec: &DiskSpec,
     ) -> Result<DiskMapping, PlanError> {
         let name = format!("disk{number}");
-        let DiskName::Device(from) = &wanted.from else {
+        let DiskName::Device(from) = &disk_spec.from else {
             return Err(component_error("disk", "`from` must specify a disk in the snapshot, not an image"));
         };
         let captured = captured_disk(&state.storage, from);
         let captured = captured.map_err(|error| component_error("disk", chain(&error)))?;
-        let (place, size_bytes, sector_bytes) = match &wanted.to {
+        let (place, size_bytes, sector_bytes) = match &disk_spec.to {
             DiskName::Image(path) => {
-                let size = wanted.size.unwrap_or(captured.size_bytes);
+                let size = disk_spec.size.unwrap_or(captured.size_bytes);
                 (DiskLocation::Image { path: path.clone() }, size, IMAGE_SECTOR_BYTES)
             }
             DiskName::Device(identity) => {
                 let disk = disks::find(identity)?;
-                let found = disks::identity_of(&disk);
+                let actual_identity = disks::identity_of(&disk);
                 let size_bytes = disk.size_bytes;
-                let identity = if found.is_anonymous() {
+                let identity = if actual_identity.is_anonymous() {
                     self.warnings.push(format!(
                         "{} has no serial number, so it is known only by its device node, which may refer \
                          to another disk after a reboot",
                         disk.path
                     ));
-                    found.clone()
+                    actual_identity.clone()
                 } else {
-                    DiskIdentity { path: None, ..found.clone() }
+                    DiskIdentity { path: None, ..actual_identity.clone() }
                 };
-                self.expected_disks.insert(name.clone(), ExpectedDisk { identity: found, size_bytes });
+                self.expected_disks
+                    .insert(name.clone(), ExpectedDisk { identity: actual_identity, size_bytes });
                 (DiskLocation::Device(identity), size_bytes, disk.sector_bytes)
             }
         };
         let to = TargetDisk { name, place, size_bytes };
         let takes_place_of = from.clone();
-        self.disks.push(PlanDisk { disk: to.clone(), takes_place_of, wipe: wanted.wipe });
+        self.disks.push(PlanDisk { disk: to.clone(), takes_place_of, wipe: disk_spec.wipe });
         Ok(DiskMapping { from: captured.key.clone(), to, sector_bytes })
     }
 
@@ -240,37 +247,41 @@ impl MachinePlan {
         &self,
         component_context: &ComponentContext<'_>,
         stage: RestoreStage,
-        others: &[PlanStep],
+        other_steps: &[PlanStep],
     ) -> Result<Vec<PlanStep>, PlanError> {
-        let own: Vec<&PlanAction> = self.actions.iter().filter(|action| action.stage == stage).collect();
-        let of_component = |id: &str| {
-            others.iter().find(|step| matches!(&step.work, StepWork::Action(action) if action.id == id))
+        let stage_actions: Vec<&PlanAction> =
+            self.actions.iter().filter(|action| action.stage == stage).collect();
+        let step_for_action = |id: &str| {
+            other_steps.iter().find(|step| matches!(&step.work, StepWork::Action(action) if action.id == id))
         };
         let mut steps = Vec::new();
-        for action in &own {
-            let mut needs: BTreeSet<String> = component_context.after.iter().cloned().collect();
+        for action in &stage_actions {
+            let mut needs: BTreeSet<String> = component_context.prerequisites.iter().cloned().collect();
             for id in &action.needs {
-                if own.iter().any(|other| other.id == *id) {
+                if stage_actions.iter().any(|other| other.id == *id) {
                     needs.insert(format!("{}/{id}", component_context.name));
-                } else if let Some(step) = of_component(id) {
+                } else if let Some(step) = step_for_action(id) {
                     needs.insert(step.id.clone());
                 } else {
-                    let lacking = self.actions.iter().find(|other| other.id == *id);
-                    let kind = lacking.map_or("another", |action| component_kind(action.stage));
+                    let missing = self.actions.iter().find(|other| other.id == *id);
+                    let kind = missing.map_or("another", |action| component_kind(action.stage));
                     return Err(component_context.error(format!(
                         "{:?} needs {id:?}; add a component of kind {kind}, and list it in `needs`",
                         action.title
                     )));
                 }
             }
-            steps.push(component_context.action((*action).clone(), needs.into_iter().collect()));
+            steps.push(component_context.action_step((*action).clone(), needs.into_iter().collect()));
         }
         // A running machine may already have everything.
         if steps.is_empty() && component_context.file.target.kind != TargetKind::RunningSystem {
             return Err(component_context.error(match &self.state {
                 None => NO_STATE.to_owned(),
                 Some(_) => {
-                    format!("this target does not need a component of kind {}", component_context.component.kind)
+                    format!(
+                        "this target does not need a component of kind {}",
+                        component_context.component.kind
+                    )
                 }
             }));
         }
@@ -281,24 +292,25 @@ impl MachinePlan {
     pub(crate) fn add_bind_dependencies(&self, steps: &mut [PlanStep]) {
         let is_bind = |step: &&PlanStep| matches!(&step.work, StepWork::Action(action) if self.bind_action_ids.contains(&action.id));
         let binds: Vec<String> = steps.iter().filter(is_bind).map(|step| step.id.clone()).collect();
-        let (mut earlier, mut open) = (BTreeSet::new(), binds.clone());
-        while let Some(id) = open.pop() {
-            let step = steps.iter().find(|step| step.id == id).filter(|_| !earlier.contains(&id));
-            open.extend(step.iter().flat_map(|step| step.needs.iter().chain(&step.after)).cloned());
-            earlier.insert(id);
+        let (mut bind_prerequisites, mut pending) = (BTreeSet::new(), binds.clone());
+        while let Some(id) = pending.pop() {
+            let step = steps.iter().find(|step| step.id == id).filter(|_| !bind_prerequisites.contains(&id));
+            pending.extend(step.iter().flat_map(|step| step.needs.iter().chain(&step.after)).cloned());
+            bind_prerequisites.insert(id);
         }
-        for step in steps.iter_mut().filter(|step| !earlier.contains(&step.id)) {
+        for step in steps.iter_mut().filter(|step| !bind_prerequisites.contains(&step.id)) {
             if let StepWork::Action(action) = &mut step.work
                 && action.commands_mut().any(|command| command.chroot.is_some())
             {
-                let new: Vec<String> = binds.iter().filter(|id| !step.needs.contains(id)).cloned().collect();
-                step.needs.extend(new);
+                let new_needs: Vec<String> =
+                    binds.iter().filter(|id| !step.needs.contains(id)).cloned().collect();
+                step.needs.extend(new_needs);
             }
         }
     }
 
     /// The steps that pull the images of captured containers, each by its digest.
-    pub(crate) fn containers(
+    pub(crate) fn container_steps(
         &self,
         component_context: &ComponentContext<'_>,
     ) -> Result<Vec<PlanStep>, PlanError> {
@@ -324,7 +336,11 @@ impl MachinePlan {
 }
 
 /// Applies `only` and `exclude` to the packages, accounts and units that are about to be compared.
-fn select(file: &PlanFile, captured: &mut SystemState, here: &mut SystemState) -> Result<(), PlanError> {
+fn apply_selection(
+    file: &PlanFile,
+    captured: &mut SystemState,
+    current: &mut SystemState,
+) -> Result<(), PlanError> {
     for (title, component) in file.component.iter().filter(|(_, one)| is_converged(one)) {
         let ComponentSpec { kind, only, exclude, .. } = component;
         // All components of a kind share one list of actions.
@@ -340,18 +356,20 @@ fn select(file: &PlanFile, captured: &mut SystemState, here: &mut SystemState) -
             "packages" => {
                 let packages = &mut captured.packages.installed;
                 ensure_captured(title, component, |name| packages.iter().any(|one| one.name == name))?;
-                for list in [packages, &mut here.packages.installed] {
+                for list in [packages, &mut current.packages.installed] {
                     list.retain(|one| component.selects(|name| name == one.name));
                 }
             }
             "services" => {
                 let units = &mut captured.services.units;
-                let means =
+                let matches_unit =
                     |name: &str, unit: &str| name == unit || unit.strip_suffix(".service") == Some(name);
-                ensure_captured(title, component, |name| units.iter().any(|one| means(name, &one.name)))?;
-                units.retain(|one| component.selects(|name| means(name, &one.name)));
+                ensure_captured(title, component, |name| {
+                    units.iter().any(|one| matches_unit(name, &one.name))
+                })?;
+                units.retain(|one| component.selects(|name| matches_unit(name, &one.name)));
             }
-            _ => select_accounts(title, component, &mut captured.accounts, &here.accounts)?,
+            _ => select_accounts(title, component, &mut captured.accounts, &current.accounts)?,
         }
     }
     Ok(())
@@ -362,7 +380,7 @@ fn select_accounts(
     title: &str,
     component: &ComponentSpec,
     captured: &mut Accounts,
-    here: &Accounts,
+    current: &Accounts,
 ) -> Result<(), PlanError> {
     let Accounts { users, groups, .. } = captured;
     ensure_captured(title, component, |name| {
@@ -376,7 +394,7 @@ fn select_accounts(
             || (group.members.iter().any(is_selected) && !component.exclude.contains(&group.name))
     });
     for group in groups {
-        let existing = here.groups.iter().find(|one| one.name == group.name);
+        let existing = current.groups.iter().find(|one| one.name == group.name);
         group
             .members
             .retain(|member| is_selected(member) || existing.is_some_and(|one| one.members.contains(member)));
@@ -410,8 +428,8 @@ fn is_bare_metal(component: &ComponentSpec) -> bool {
 fn ensure_mountable(actions: &[PlanAction]) -> Result<(), PlanError> {
     for action in actions {
         let ActionOperation::Run { commands } = &action.operation else { continue };
-        let made = commands.iter().filter_map(|command| command.argv.first()?.strip_prefix("mkfs."));
-        if let Some(kind) = made.into_iter().find(|kind| !can_mount(kind)) {
+        let fs_types = commands.iter().filter_map(|command| command.argv.first()?.strip_prefix("mkfs."));
+        if let Some(kind) = fs_types.into_iter().find(|kind| !can_mount(kind)) {
             let why = format!(
                 "{}: the running kernel cannot mount {kind}; boot a rescue system that can",
                 action.title
@@ -454,12 +472,12 @@ fn image_pull_steps(component_context: &ComponentContext<'_>, engine: &Container
         let pull = vec![CommandLine::new([program.as_str(), "pull", &reference])];
         let title = format!("fetch the image of {}", container.name);
         let action = PlanAction::new(format!("image:{reference}"), title, RestoreStage::Custom, pull);
-        steps.push(component_context.action(action, component_context.after.clone()));
+        steps.push(component_context.action_step(action, component_context.prerequisites.clone()));
     }
     steps
 }
 
-fn options(file: &PlanFile, protected: &[DiskIdentity]) -> RebuildOptions {
+fn rebuild_options(file: &PlanFile, protected: &[DiskIdentity]) -> RebuildOptions {
     let target = &file.target;
     let is_uefi = Path::new("/sys/firmware/efi").exists();
     RebuildOptions {
@@ -480,7 +498,7 @@ fn options(file: &PlanFile, protected: &[DiskIdentity]) -> RebuildOptions {
             .iter()
             .map(|one| InterfaceMapping { name: one.name.clone(), mac: one.mac.clone() })
             .collect(),
-        protected: protected.to_vec(),
+        protected_disks: protected.to_vec(),
         ..RebuildOptions::default()
     }
 }
@@ -488,7 +506,7 @@ fn options(file: &PlanFile, protected: &[DiskIdentity]) -> RebuildOptions {
 /// The disks that the plan protects. Connected disks are resolved to their full identity.
 pub(crate) fn protected_disks(file: &PlanFile) -> Result<Vec<DiskIdentity>, PlanError> {
     // Most plans need no disks, and must work where /sys is not mounted, as in a chroot.
-    let here =
+    let connected_disks =
         if file.protect.is_empty() { Vec::new() } else { disk::disks().map_err(PlanError::Inspect)? };
     let mut protected = Vec::new();
     for name in &file.protect {
@@ -498,10 +516,14 @@ pub(crate) fn protected_disks(file: &PlanFile) -> Result<Vec<DiskIdentity>, Plan
                 "an image cannot be protected; specify the disk that contains it",
             ));
         };
-        let same = here.iter().find(|disk| disks::is_same(identity, disk)).map(disks::identity_of);
+        let connected = connected_disks
+            .iter()
+            .find(|disk| disks::matches_identity(identity, disk))
+            .map(disks::identity_of);
         // A serial number identifies the disk wherever it is connected, so drop the path.
-        let same = same.filter(|own| !own.is_anonymous()).map(|own| DiskIdentity { path: None, ..own });
-        protected.push(same.unwrap_or_else(|| identity.clone()));
+        let connected =
+            connected.filter(|own| !own.is_anonymous()).map(|own| DiskIdentity { path: None, ..own });
+        protected.push(connected.unwrap_or_else(|| identity.clone()));
     }
     Ok(protected)
 }

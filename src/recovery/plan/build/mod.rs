@@ -28,13 +28,13 @@ use engine::repo::snapshot::{Snapshot, SnapshotError};
 use engine::restore::databases::in_use;
 use engine::restore::error::DatabaseInUse;
 use engine::restore::guard::RestoreGuards;
-use engine::restore::guard::trust::REMOVED_KEY;
+use engine::restore::guard::trust::REMOVED_KEY_WARNING;
 use engine::restore::options::{RestoreOptions, RestoreSelection, literal_pattern};
 use engine::restore::plan::items::EntryAction;
 use engine::restore::plan::{RestorePlan, plan as plan_restore};
 use engine::restore::repository::{RepositorySource, origin_of};
 use engine::sys::exact_path::{ExactPath, path_of};
-use engine::text::format::counted;
+use engine::text::format::pluralize;
 use machine::action::CommandLine;
 
 use crate::plan::artefact::{
@@ -78,35 +78,43 @@ pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
     let file = context.file;
     let snapshots = resolve_snapshots(context)?;
     let mut target = target(file)?;
-    let own = machine_plan::snapshot_of_machine(file, &snapshots, |component| spec_of(file, component));
-    let machine = match own {
+    let machine_snapshot =
+        machine_plan::snapshot_of_machine(file, &snapshots, |component| spec_of(file, component));
+    let machine = match machine_snapshot {
         Some(snapshot) => MachinePlan::plan(context, snapshot, &target)?,
         None => MachinePlan::default(),
     };
     target.disks = machine.disks.clone();
-    let needs = graph::needs(&file.component, file.target.kind == TargetKind::BareMetal);
-    let order = graph::order(&needs)?;
+    let needs = graph::dependencies(&file.component, file.target.kind == TargetKind::BareMetal);
+    let order = graph::component_order(&needs)?;
     let mut steps: Vec<PlanStep> = Vec::new();
-    let mut parts = Vec::new();
+    let mut components = Vec::new();
     let mut servers: Vec<ThrowawayServer> = Vec::new();
     let mut shortfalls = Vec::new();
-    add_sandbox_steps(&snapshots, &target, &mut steps, &mut parts);
+    add_sandbox_steps(&snapshots, &target, &mut steps, &mut components);
     for name in &order {
         let component = &file.component[name];
         // Actions that need trust refer to the snapshot that they were generated from, whose author is checked when
         // they run.
         let needs_trust = machine_plan::stage_of(&component.kind).and_then(privilege_of).is_some();
-        let snapshot = own.filter(|_| needs_trust).unwrap_or(&snapshots[&spec_of(file, component)]);
+        let snapshot =
+            machine_snapshot.filter(|_| needs_trust).unwrap_or(&snapshots[&spec_of(file, component)]);
         let mut after: Vec<String> = graph::final_steps_of(&steps, sandbox::COMPONENT);
         after.extend(graph::prerequisite_steps(&steps, &needs, name));
-        let component_context =
-            ComponentContext { file, root: &target.root, name, component, snapshot: snapshot.id, after };
-        let mut made = placement::volume_steps(context, &machine, snapshot, &component_context);
+        let component_context = ComponentContext {
+            file,
+            root: &target.root,
+            name,
+            component,
+            snapshot: snapshot.id,
+            prerequisites: after,
+        };
+        let mut new_steps = placement::volume_steps(context, &machine, snapshot, &component_context);
         let narrowed = placement::without_surviving(context, &machine, snapshot, component);
         let component_context =
             ComponentContext { component: narrowed.as_ref().unwrap_or(component), ..component_context };
         if narrowed.is_some() {
-            made.extend(component_steps(
+            new_steps.extend(component_steps(
                 context,
                 &component_context,
                 snapshot,
@@ -114,14 +122,14 @@ pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
                 &steps,
             )?);
         }
-        for step in &mut made {
+        for step in &mut new_steps {
             shortfalls.extend(measure_step(context, step, &component_context, snapshot, &steps)?);
         }
-        steps.extend(made);
+        steps.extend(new_steps);
         if narrowed.is_some() {
-            steps.extend(component_context.verifications(&steps, &servers)?);
+            steps.extend(component_context.verify_steps(&steps, &servers)?);
         }
-        parts.push(PlanComponent {
+        components.push(PlanComponent {
             name: name.clone(),
             kind: component.kind.clone(),
             group: component.group.clone(),
@@ -132,7 +140,7 @@ pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
         });
     }
     machine.add_bind_dependencies(&mut steps);
-    let empty = unfilled::mark_empty(context, &machine, &snapshots, &mut steps)?;
+    let empty_file_systems = unfilled::mark_empty(context, &machine, &snapshots, &mut steps)?;
     let steps = graph::sort(steps)?;
     let tools = environment::tool_hashes(&steps);
     let content = PlanContent {
@@ -141,7 +149,7 @@ pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
         tool: env!("CARGO_PKG_VERSION").to_owned(),
         repository: context.indexed.repository().id().to_string(),
         snapshots: pinned(&snapshots),
-        cleanup: cleanup(file),
+        cleanup: cleanup_commands(file),
         expects: Preconditions {
             tools: tools.iter().filter_map(|(name, hash)| Some((name.clone(), hash.clone()?))).collect(),
             disks: machine.expected_disks.clone(),
@@ -151,22 +159,27 @@ pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
         parallel: file.parallel.unwrap_or(DEFAULT_PARALLEL),
         rto_seconds: file.rto.map(|rto| rto.as_secs()),
         rpo_seconds: file.rpo.map(|rpo| rpo.as_secs()),
-        components: parts,
+        components,
         steps,
     };
     let missing = tools.into_iter().filter(|(_, hash)| hash.is_none()).map(|(name, _)| name).collect();
     let mut forecast = forecast::forecast(context, &content, missing)?;
     forecast.warnings.extend(placement::empty_device_warnings(&machine, &content.steps));
-    let kept = machine
+    let survivor_warnings = machine
         .hardware
         .kept
         .iter()
         .map(|point| format!("{point} has survived and is left unchanged: nothing is restored to it"));
     forecast.warnings.extend(
-        machine.warnings.into_iter().chain(empty.warnings).chain(kept).chain(machine.hardware.lacks.clone()),
+        machine
+            .warnings
+            .into_iter()
+            .chain(empty_file_systems.warnings)
+            .chain(survivor_warnings)
+            .chain(machine.hardware.lacks.clone()),
     );
     forecast.hardware = machine.hardware;
-    forecast.missing += empty.missing;
+    forecast.missing += empty_file_systems.missing_count;
     shortfalls.into_iter().for_each(|shortfall| shortfall.add_to(&mut forecast));
     BuiltPlan::new(content, forecast)
 }
@@ -181,7 +194,7 @@ fn add_sandbox_steps(
     snapshots: &BTreeMap<String, Snapshot>,
     target: &PlanTarget,
     steps: &mut Vec<PlanStep>,
-    parts: &mut Vec<PlanComponent>,
+    components: &mut Vec<PlanComponent>,
 ) {
     let (Some(image), Some(snapshot)) = (&target.image, snapshots.values().next()) else { return };
     let name = sandbox::COMPONENT;
@@ -200,7 +213,7 @@ fn add_sandbox_steps(
             retry_delay_seconds: 0,
         });
     }
-    parts.push(PlanComponent {
+    components.push(PlanComponent {
         name: name.to_owned(),
         kind: "sandbox".to_owned(),
         group: None,
@@ -218,15 +231,15 @@ fn spec_of(file: &PlanFile, component: &ComponentSpec) -> String {
 
 /// Resolves every snapshot name in the plan file. The result is keyed by those names.
 fn resolve_snapshots(context: &BuildContext<'_>) -> Result<BTreeMap<String, Snapshot>, PlanError> {
-    let reading = files::reading(context.indexed, context.interrupt);
-    let mut found = BTreeMap::new();
+    let reading = files::new_browse_context(context.indexed, context.interrupt);
+    let mut snapshots = BTreeMap::new();
     for component in context.file.component.values() {
         let spec = spec_of(context.file, component);
-        if let Entry::Vacant(free) = found.entry(spec) {
-            let name = SnapshotName::from_str(free.key())
-                .map_err(|why| SnapshotError::Time { spec: free.key().clone(), why })?;
+        if let Entry::Vacant(slot) = snapshots.entry(spec) {
+            let name = SnapshotName::from_str(slot.key())
+                .map_err(|why| SnapshotError::InvalidTime { spec: slot.key().clone(), why })?;
             let chosen = if context.file.target.kind == TargetKind::RunningSystem {
-                select::choose_own(
+                select::choose_for_this_host(
                     &reading,
                     &name,
                     &SnapshotFilter::default(),
@@ -240,10 +253,10 @@ fn resolve_snapshots(context: &BuildContext<'_>) -> Result<BTreeMap<String, Snap
             for message in [&skipped, &chosen.warning, &chosen.note].into_iter().flatten() {
                 context.monitor.event(MonitorEvent::Warning(message));
             }
-            free.insert(chosen.snapshot);
+            slot.insert(chosen.snapshot);
         }
     }
-    Ok(found)
+    Ok(snapshots)
 }
 
 fn pinned(snapshots: &BTreeMap<String, Snapshot>) -> Vec<PinnedSnapshot> {
@@ -266,7 +279,7 @@ fn target(file: &PlanFile) -> Result<PlanTarget, PlanError> {
     let image = target.image.as_ref().zip(target.size);
     Ok(PlanTarget {
         kind: target.kind,
-        root: files::below("/", &root).display().to_string(),
+        root: files::path_under_root("/", &root).display().to_string(),
         image: image.map(|(path, size_bytes)| SandboxImage { path: path.clone(), size_bytes }),
         keep: target.keep,
         disks: Vec::new(),
@@ -274,12 +287,12 @@ fn target(file: &PlanFile) -> Result<PlanTarget, PlanError> {
     })
 }
 
-fn cleanup(file: &PlanFile) -> Vec<(Option<String>, CommandLine)> {
+fn cleanup_commands(file: &PlanFile) -> Vec<(Option<String>, CommandLine)> {
     let line = |words: &PlanCommand| CommandLine::new(words.0.clone());
-    let own = file.component.iter().flat_map(|(name, component)| {
+    let component_commands = file.component.iter().flat_map(|(name, component)| {
         component.cleanup.iter().map(move |words| (Some(name.clone()), line(words)))
     });
-    own.chain(file.cleanup.iter().map(|words| (None, line(words)))).collect()
+    component_commands.chain(file.cleanup.iter().map(|words| (None, line(words)))).collect()
 }
 
 /// The steps that restore one component. Servers that the run starts are added to `servers`.
@@ -288,19 +301,19 @@ fn component_steps(
     component_context: &ComponentContext<'_>,
     snapshot: &Snapshot,
     (machine, servers): (&MachinePlan, &mut Vec<ThrowawayServer>),
-    others: &[PlanStep],
+    other_steps: &[PlanStep],
 ) -> Result<Vec<PlanStep>, PlanError> {
     if let Some(action) = &component_context.component.action {
-        let step = component_context.action(action.clone(), component_context.after.clone());
+        let step = component_context.action_step(action.clone(), component_context.prerequisites.clone());
         return Ok(vec![PlanStep { after: action.after.clone(), ..step }]);
     }
     match component_context.component.kind.as_str() {
-        "files" => Ok(vec![component_context.files()]),
-        "command" => Ok(vec![component_context.command()?]),
-        "containers" => machine.containers(component_context),
+        "files" => Ok(vec![component_context.files_step()]),
+        "command" => Ok(vec![component_context.command_step()?]),
+        "containers" => machine.container_steps(component_context),
         "databases" => databases::steps(context, component_context, snapshot, servers),
         kind => match machine_plan::stage_of(kind) {
-            Some(stage) => machine.steps(component_context, stage, others),
+            Some(stage) => machine.steps(component_context, stage, other_steps),
             None => Err(component_context.error(format!("cannot restore a component of kind {kind}"))),
         },
     }
@@ -308,7 +321,7 @@ fn component_steps(
 
 /// Entries that will not be restored exactly.
 struct StepShortfall {
-    count: u64,
+    entry_count: u64,
     warning: String,
     /// The affected files that are lost to damage.
     lost: Vec<DamagedPath>,
@@ -317,10 +330,10 @@ struct StepShortfall {
 
 impl StepShortfall {
     fn add_to(self, forecast: &mut Forecast) {
-        forecast.missing += self.count;
+        forecast.missing += self.entry_count;
         forecast.lost.extend(self.lost);
-        forecast.warnings.extend((self.count > 0).then_some(self.warning));
-        let warnings = self.in_use.iter().map(|(_, used)| format!("{}: {}", used.what, used.hint));
+        forecast.warnings.extend((self.entry_count > 0).then_some(self.warning));
+        let warnings = self.in_use.iter().map(|(_, used)| format!("{}: {}", used.description, used.hint));
         forecast.warnings.extend(warnings);
         forecast.in_use.extend(self.in_use);
     }
@@ -332,36 +345,36 @@ fn measure_step(
     step: &mut PlanStep,
     component_context: &ComponentContext<'_>,
     snapshot: &Snapshot,
-    earlier: &[PlanStep],
+    earlier_steps: &[PlanStep],
 ) -> Result<Option<StepShortfall>, PlanError> {
     let options = match &step.work {
         StepWork::Files(files) => {
-            files::options(component_context.root, files, context.state_dir, context.indexed)
+            files::restore_options(component_context.root, files, context.state_dir, context.indexed)
         }
-        StepWork::Action(_) if !step.entries().is_empty() => {
-            let root = files::below(component_context.root, NONEXISTENT_PATH);
+        StepWork::Action(_) if !step.input_paths().is_empty() => {
+            let root = files::path_under_root(component_context.root, NONEXISTENT_PATH);
             let selection = RestoreSelection {
-                include: step.entries().into_iter().map(literal_pattern).collect(),
+                include: step.input_paths().into_iter().map(literal_pattern).collect(),
                 ..RestoreSelection::default()
             };
             RestoreOptions { selection, ..RestoreOptions::new(root, context.state_dir) }
         }
         _ => return Ok(None),
     };
-    context.monitor.event(MonitorEvent::Current(&step.id));
+    context.monitor.event(MonitorEvent::CurrentItem(&step.id));
     let source = RepositorySource::new(context.indexed)?;
     let origin = origin_of(snapshot)?;
     let files =
         if let StepWork::Files(files) = &step.work { files.as_ref().clone() } else { FilesStep::default() };
-    let typed = files::user_excludes(&files);
+    let user_excludes = files::user_excludes(&files);
     let guards = RestoreGuards {
         protected: &context.safeguards.protected,
         trust: context.safeguards.trust_for_files(context.indexed, snapshot, &files),
-        typed_excludes: &typed,
+        user_excludes: &user_excludes,
     };
     let planned = plan_restore(&source, &origin, &options, guards, context.monitor, context.interrupt)
         .map_err(|source| PlanError::Restore { component: component_context.name.to_owned(), source })?;
-    let (mut amount, packs) = files::amount(&planned);
+    let (mut amount, packs) = files::work_size(&planned);
     if let StepWork::Files(files) = &mut step.work {
         (files.amount, files.packs) = (amount, packs);
         files.overwritten = files::overwritten(&planned, &options.target);
@@ -369,13 +382,13 @@ fn measure_step(
     } else {
         let is_lost = |path: &String| {
             let is_counted =
-                earlier.iter().any(|other| other.overwritten().contains(&ExactPath(path.into())));
+                earlier_steps.iter().any(|other| other.overwritten_paths().contains(&ExactPath(path.into())));
             Path::new(path).exists() && !is_counted
         };
         if let StepWork::Action(action) = &step.work {
             amount.replaced = action.writes.iter().filter(|path| is_lost(path)).count() as u64;
         }
-        let paths = step.entries().into_iter().map(str::to_owned).collect();
+        let paths = step.input_paths().into_iter().map(str::to_owned).collect();
         step.reads = Some(Box::new(StepInputs { paths, amount, packs }));
     }
     let mut paths = Vec::new();
@@ -385,9 +398,10 @@ fn measure_step(
         });
     }
     let (count, warning) = inexact_entries(&step.id, &planned);
-    let in_use: Vec<_> = in_use::databases(&planned).into_iter().map(|used| (snapshot.id, used)).collect();
-    let is_short = count > 0 || !in_use.is_empty();
-    Ok(is_short.then_some(StepShortfall { count, warning, lost: paths, in_use }))
+    let in_use: Vec<_> =
+        in_use::find_databases_in_use(&planned).into_iter().map(|used| (snapshot.id, used)).collect();
+    let has_shortfall = count > 0 || !in_use.is_empty();
+    Ok(has_shortfall.then_some(StepShortfall { entry_count: count, warning, lost: paths, in_use }))
 }
 
 /// The number of entries that the step `id` will not restore exactly, and the warning about them.
@@ -395,13 +409,13 @@ fn inexact_entries(id: &str, planned: &RestorePlan) -> (u64, String) {
     let (lost, incomplete) = (planned.counts().lost, planned.incomplete().count);
     if planned.withheld().is_due_to_key() {
         let count = lost + incomplete + planned.counts().refuse;
-        let entries = counted(count, "entry", "entries");
-        return (count, format!("{id}: {entries} will not be restored exactly; {REMOVED_KEY}"));
+        let entries = pluralize(count, "entry", "entries");
+        return (count, format!("{id}: {entries} will not be restored exactly; {REMOVED_KEY_WARNING}"));
     }
     let warning = format!(
         "{id}: {} lost to damage (`lifeboat check --read-data` shows details), {} not backed up completely",
-        counted(lost, "entry is", "entries are"),
-        counted(incomplete, "entry was", "entries were"),
+        pluralize(lost, "entry is", "entries are"),
+        pluralize(incomplete, "entry was", "entries were"),
     );
     (lost + incomplete, warning)
 }

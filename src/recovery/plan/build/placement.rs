@@ -18,7 +18,7 @@ use crate::plan::build::BuildContext;
 use crate::plan::build::component::ComponentContext;
 use crate::plan::build::machine_plan::MachinePlan;
 use crate::plan::file::model::ComponentSpec;
-use crate::plan::files::{entry_at, reading};
+use crate::plan::files::{entry_at, new_browse_context};
 
 /// Whether the database of `dump` is on a file system that has survived.
 pub(crate) fn has_survived(dump: &Attachment, hardware: &HardwareComparison) -> bool {
@@ -40,9 +40,9 @@ pub(crate) fn without_surviving(
             .attachments
             .iter()
             .filter(|one| one.kind == KIND_DATABASE && component.selects(|name| name == one.name));
-        let (kept, lost): (Vec<&Attachment>, Vec<&Attachment>) =
+        let (survived, lost): (Vec<&Attachment>, Vec<&Attachment>) =
             dumps.partition(|dump| has_survived(dump, hardware));
-        if !kept.is_empty() {
+        if !survived.is_empty() {
             component.only = lost.iter().map(|dump| dump.name.clone()).collect();
             return (!lost.is_empty()).then_some(component);
         }
@@ -50,29 +50,29 @@ pub(crate) fn without_surviving(
     if !is_in_place(&component) || machine.mount_points.is_empty() {
         return Some(component);
     }
-    let reading = reading(context.indexed, context.interrupt);
-    let is_asked = |path: &str| {
+    let browse_context = new_browse_context(context.indexed, context.interrupt);
+    let is_selected = |path: &str| {
         component.paths.is_empty() || component.paths.iter().any(|own| Path::new(path).starts_with(&**own))
     };
-    let is_filled = |path: &str| {
-        let directory = entry_at(&reading, snapshot, path.as_ref())
-            .and_then(|entry| DirectoryReader::open(&reading, b"", &entry.chunks).ok());
-        is_asked(path)
+    let has_entries = |path: &str| {
+        let directory = entry_at(&browse_context, snapshot, path.as_ref())
+            .and_then(|entry| DirectoryReader::open(&browse_context, b"", &entry.chunks).ok());
+        is_selected(path)
             && directory
                 .is_some_and(|directory| directory.entries_from(b"", 1).is_ok_and(|first| !first.is_empty()))
     };
     let bind_targets =
-        machine.bind_mounts.iter().filter(|bind| is_filled(&bind.source)).map(|bind| &bind.target);
+        machine.bind_mounts.iter().filter(|bind| has_entries(&bind.source)).map(|bind| &bind.target);
     let skipped_dirs: Vec<&String> =
-        bind_targets.chain(&hardware.kept).filter(|point| is_filled(point)).collect();
+        bind_targets.chain(&hardware.kept).filter(|point| has_entries(point)).collect();
     component.exclude.extend(
         skipped_dirs.into_iter().flat_map(|point| exclude_patterns_below(point, &machine.mount_points)),
     );
-    let is_there = |path: &Path| {
+    let is_on_surviving_fs = |path: &Path| {
         hardware.is_on_surviving_fs(path)
             && !machine.mount_points.iter().any(|point| Path::new(point).starts_with(path))
     };
-    let is_skipped = |path: &Path| is_there(path) || path.starts_with("/dev");
+    let is_skipped = |path: &Path| is_on_surviving_fs(path) || path.starts_with("/dev");
     (component.paths.is_empty() || !component.paths.iter().all(|path| is_skipped(path))).then(|| {
         component.paths.retain(|path| !is_skipped(path));
         component
@@ -85,14 +85,15 @@ fn is_in_place(component: &ComponentSpec) -> bool {
         && component.to.as_deref().is_none_or(|to| to == "/")
 }
 
-/// Exclude patterns for everything below `top`, except on the file systems that are mounted at `points`.
-fn exclude_patterns_below(top: &str, points: &[String]) -> Vec<String> {
-    let inner = || points.iter().map(Path::new).filter(|point| point.starts_with(top));
-    let outermost = inner().filter(|point| !inner().any(|other| other != *point && point.starts_with(other)));
+/// Exclude patterns for everything below `top`, except on the file systems that are mounted at `mount_points`.
+fn exclude_patterns_below(top: &str, mount_points: &[String]) -> Vec<String> {
+    let inner_mounts = || mount_points.iter().map(Path::new).filter(|point| point.starts_with(top));
+    let outermost = inner_mounts()
+        .filter(|point| !inner_mounts().any(|other| other != *point && point.starts_with(other)));
     let mount_ancestors: Vec<&Path> =
         outermost.flat_map(|point| point.ancestors().take_while(|path| *path != Path::new(top))).collect();
-    let closed = mount_ancestors.iter().filter_map(|way| way.parent()).chain([Path::new(top)]);
-    closed
+    let excluded_dirs = mount_ancestors.iter().filter_map(|way| way.parent()).chain([Path::new(top)]);
+    excluded_dirs
         .map(|path| format!("{}/*", literal_pattern(path)))
         .chain(mount_ancestors.iter().map(|way| format!("!{}", literal_pattern(way))))
         .collect()
@@ -103,15 +104,15 @@ pub(crate) fn volume_steps(
     context: &BuildContext<'_>,
     machine: &MachinePlan,
     snapshot: &Snapshot,
-    within: &ComponentContext<'_>,
+    component_context: &ComponentContext<'_>,
 ) -> Vec<PlanStep> {
-    let reading = reading(context.indexed, context.interrupt);
+    let browse_context = new_browse_context(context.indexed, context.interrupt);
     let is_saved = |name: &&String| {
-        within.component.paths.iter().any(|path| Path::new(name).starts_with(&**path))
-            && entry_at(&reading, snapshot, name.as_ref()).is_some_and(|entry| entry.is_disk())
+        component_context.component.paths.iter().any(|path| Path::new(name).starts_with(&**path))
+            && entry_at(&browse_context, snapshot, name.as_ref()).is_some_and(|entry| entry.is_disk())
     };
     let mut steps = Vec::new();
-    for device in machine.unmounted.iter().filter(|_| is_in_place(within.component)) {
+    for device in machine.unmounted.iter().filter(|_| is_in_place(component_context.component)) {
         if let Some(path) = device.names.iter().find(is_saved) {
             let operation = ActionOperation::RestoreDisk { path: path.clone(), node: device.node.clone() };
             let action = PlanAction::new(
@@ -120,7 +121,7 @@ pub(crate) fn volume_steps(
                 RestoreStage::Files,
                 operation,
             );
-            steps.push(within.action(action, within.after.clone()));
+            steps.push(component_context.action_step(action, component_context.prerequisites.clone()));
         }
     }
     steps

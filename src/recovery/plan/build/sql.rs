@@ -9,7 +9,7 @@ use machine::action::CommandLine;
 use crate::plan::build::component::ComponentContext;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{PlanCommand, TargetKind, VerifySpec};
-use crate::plan::files::below;
+use crate::plan::files::path_under_root;
 use crate::plan::probe::VerifyProbe;
 
 /// The probe for `verify`. `servers` lists the temporary servers that the run starts.
@@ -18,13 +18,14 @@ pub(crate) fn probe(
     verify: &VerifySpec,
     servers: &[ThrowawayServer],
 ) -> Result<VerifyProbe, PlanError> {
-    let lacks = |key: &str| context.error(format!("a verification lacks the key `{key}`"));
-    let engine = verify.engine.as_deref().and_then(DatabaseEngine::parse).ok_or_else(|| lacks("engine"))?;
-    let sql = verify.query.as_deref().ok_or_else(|| lacks("query"))?;
+    let missing_key = |key: &str| context.error(format!("a verification lacks the key `{key}`"));
+    let engine =
+        verify.engine.as_deref().and_then(DatabaseEngine::parse).ok_or_else(|| missing_key("engine"))?;
+    let sql = verify.query.as_deref().ok_or_else(|| missing_key("query"))?;
     let (server, database) = if engine.is_embedded() {
-        (None, Some(file(context, verify)?))
+        (None, Some(database_path(context, verify)?))
     } else {
-        (server(context, verify, engine, servers)?, verify.database.clone())
+        (find_server(context, verify, engine, servers)?, verify.database.clone())
     };
     // Without a temporary server, the query goes to `host` or the machine's own.
     let socket = server.map(ThrowawayServer::socket);
@@ -37,7 +38,8 @@ pub(crate) fn probe(
         is_temporary_server: server.is_some(),
     };
     let driver = engines::driver(server.map_or(engine, |server| server.engine));
-    let CommandLine { mut argv, user, .. } = driver.query_command(&query).ok_or_else(|| lacks("engine"))?;
+    let CommandLine { mut argv, user, .. } =
+        driver.query_command(&query).ok_or_else(|| missing_key("engine"))?;
     if let Some(server) = server {
         argv[0] = server.program(&argv[0]);
     }
@@ -55,14 +57,14 @@ fn is_engine(server: &ThrowawayServer, engine: DatabaseEngine) -> bool {
 }
 
 /// The temporary server that a query should go to, if any.
-fn server<'s>(
+fn find_server<'s>(
     context: &ComponentContext<'_>,
     verify: &VerifySpec,
     engine: DatabaseEngine,
     servers: &'s [ThrowawayServer],
 ) -> Result<Option<&'s ThrowawayServer>, PlanError> {
-    let is_elsewhere = verify.host.is_some() || verify.port.is_some() || verify.inside;
-    if context.file.target.kind != TargetKind::Sandbox || is_elsewhere && verify.dump.is_none() {
+    let is_external = verify.host.is_some() || verify.port.is_some() || verify.inside;
+    if context.file.target.kind != TargetKind::Sandbox || is_external && verify.dump.is_none() {
         return match &verify.dump {
             Some(_) => {
                 Err(context.error("a verification can use `dump` only in a sandbox; use `host` or `port`"))
@@ -74,9 +76,9 @@ fn server<'s>(
         Some(name) => server.name == *name,
         None => true,
     };
-    let found: Vec<&ThrowawayServer> =
+    let candidates: Vec<&ThrowawayServer> =
         servers.iter().filter(|server| is_engine(server, engine)).filter(is_selected).collect();
-    match (found.as_slice(), &verify.dump) {
+    match (candidates.as_slice(), &verify.dump) {
         (&[one], _) => Ok(Some(one)),
         ([], None) => Ok(None),
         ([], Some(name)) => Err(context.error(format!(
@@ -94,9 +96,13 @@ fn server<'s>(
 }
 
 /// The path of an embedded database, as its client sees it.
-fn file(context: &ComponentContext<'_>, verify: &VerifySpec) -> Result<String, PlanError> {
+fn database_path(context: &ComponentContext<'_>, verify: &VerifySpec) -> Result<String, PlanError> {
     let file = verify.database.as_deref().ok_or_else(|| {
         context.error("a SQLite verification lacks the key `database` (the file's path under the root)")
     })?;
-    Ok(if verify.inside { file.to_owned() } else { below(context.root, file).display().to_string() })
+    Ok(if verify.inside {
+        file.to_owned()
+    } else {
+        path_under_root(context.root, file).display().to_string()
+    })
 }

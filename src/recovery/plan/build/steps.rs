@@ -22,13 +22,13 @@ const DEFAULT_RETRY_DELAY: Duration = Duration::from_secs(5);
 const ATTACHMENTS: &str = "/.lifeboat";
 
 impl ComponentContext<'_> {
-    fn step(&self, what: &str, title: String, work: StepWork, needs: Vec<String>) -> PlanStep {
+    fn step(&self, name: &str, title: String, work: StepWork, needs: Vec<String>) -> PlanStep {
         let (file, component) = (self.file, self.component);
         let on_failure = component.on_failure.or(file.on_failure).unwrap_or_default();
         let retries = component.retries.or(file.retries).unwrap_or(DEFAULT_RETRIES);
         let delay = component.retry_delay.or(file.retry_delay).unwrap_or(DEFAULT_RETRY_DELAY);
         PlanStep {
-            id: format!("{}/{what}", self.name),
+            id: format!("{}/{name}", self.name),
             component: self.name.to_owned(),
             title,
             snapshot: self.snapshot,
@@ -42,23 +42,24 @@ impl ComponentContext<'_> {
         }
     }
 
-    pub(crate) fn action(&self, action: PlanAction, needs: Vec<String>) -> PlanStep {
+    pub(crate) fn action_step(&self, action: PlanAction, needs: Vec<String>) -> PlanStep {
         let (id, title) = (action.id.clone(), action.title.clone());
         self.step(&id, title, StepWork::Action(Box::new(action)), needs)
     }
 
     /// The step that restores files; its size is added later.
-    pub(crate) fn files(&self) -> PlanStep {
+    pub(crate) fn files_step(&self) -> PlanStep {
         let component = self.component;
-        let whole = component.paths.iter().any(|path| bytes_of(path).iter().all(|byte| *byte == b'/'));
-        let paths = if whole { Vec::new() } else { component.paths.clone() };
+        let includes_root =
+            component.paths.iter().any(|path| bytes_of(path).iter().all(|byte| *byte == b'/'));
+        let paths = if includes_root { Vec::new() } else { component.paths.clone() };
         let mut exclude = component.exclude.clone();
         if component.from.is_none() && !component.paths.iter().any(|path| path.starts_with(ATTACHMENTS)) {
             exclude.push(literal_pattern(ATTACHMENTS));
         }
-        if whole {
-            let made_by_the_kernel = NEVER_RESTORED.iter().filter(|pattern| **pattern != ATTACHMENTS);
-            exclude.extend(made_by_the_kernel.map(|pattern| (*pattern).to_owned()));
+        if includes_root {
+            let kernel_patterns = NEVER_RESTORED.iter().filter(|pattern| **pattern != ATTACHMENTS);
+            exclude.extend(kernel_patterns.map(|pattern| (*pattern).to_owned()));
         }
         let from = component.from.clone();
         let title = match &from {
@@ -80,13 +81,13 @@ impl ComponentContext<'_> {
             sample: component.sample,
             ..FilesStep::default()
         };
-        self.step("restore", title, StepWork::Files(Box::new(files)), self.after.clone())
+        self.step("restore", title, StepWork::Files(Box::new(files)), self.prerequisites.clone())
     }
 
-    pub(crate) fn command(&self) -> Result<PlanStep, PlanError> {
+    pub(crate) fn command_step(&self) -> Result<PlanStep, PlanError> {
         let component = self.component;
-        let words = component.run.as_ref().ok_or_else(|| self.error("the key `run` is missing"))?;
-        let mut command = self.command_line(words, component.inside);
+        let plan_command = component.run.as_ref().ok_or_else(|| self.error("the key `run` is missing"))?;
+        let mut command = self.command_line(plan_command, component.inside);
         command.env = component.environment.clone();
         command.user = component.user.clone();
         if let Some(path) = &component.input {
@@ -102,7 +103,7 @@ impl ComponentContext<'_> {
             };
             DoneCheck::Succeeds(CommandLine { user: component.user.clone(), ..line })
         });
-        let title = format!("run {}", words.0.join(" "));
+        let title = format!("run {}", plan_command.0.join(" "));
         let action = PlanAction {
             check,
             // With a check, the command can be repeated safely.
@@ -110,61 +111,62 @@ impl ComponentContext<'_> {
             volatile: component.volatile,
             ..PlanAction::new(self.name, &title, RestoreStage::Custom, vec![command])
         };
-        Ok(self.step("run", title, StepWork::Action(Box::new(action)), self.after.clone()))
+        Ok(self.step("run", title, StepWork::Action(Box::new(action)), self.prerequisites.clone()))
     }
 
     /// The verification steps, which run after this component's `steps`. `servers` lists the temporary
     /// servers that the run starts.
-    pub(crate) fn verifications(
+    pub(crate) fn verify_steps(
         &self,
         steps: &[PlanStep],
         servers: &[ThrowawayServer],
     ) -> Result<Vec<PlanStep>, PlanError> {
-        let ends = graph::final_steps_of(steps, self.name);
-        let after = if ends.is_empty() { self.after.clone() } else { ends };
-        let mut made: Vec<PlanStep> = Vec::new();
+        let final_steps = graph::final_steps_of(steps, self.name);
+        let after = if final_steps.is_empty() { self.prerequisites.clone() } else { final_steps };
+        let mut verify_steps: Vec<PlanStep> = Vec::new();
         for (number, verify) in self.component.verify.iter().enumerate() {
             let probe = self.probe(verify, servers)?;
             let within_seconds = verify.within.unwrap_or_default().as_secs();
-            let before = self.component.verify[..number].iter().filter(|other| other.kind == verify.kind);
-            let what = match before.count() {
+            let earlier_same_kind =
+                self.component.verify[..number].iter().filter(|other| other.kind == verify.kind);
+            let name = match earlier_same_kind.count() {
                 0 => format!("verify-{}", verify.kind),
                 count => format!("verify-{}-{}", verify.kind, count + 1),
             };
             let title = format!("verify {}", describe(&probe));
             let work = StepWork::Verify(Box::new(VerifyStep { probe, within_seconds }));
-            made.push(self.step(&what, title, work, after.clone()));
+            verify_steps.push(self.step(&name, title, work, after.clone()));
         }
-        Ok(made)
+        Ok(verify_steps)
     }
 
     fn probe(&self, verify: &VerifySpec, servers: &[ThrowawayServer]) -> Result<VerifyProbe, PlanError> {
-        let need = |value: &Option<String>, key: &str| {
+        let require = |value: &Option<String>, key: &str| {
             value.clone().ok_or_else(|| self.error(format!("a verification lacks the key `{key}`")))
         };
         Ok(match verify.kind.as_str() {
             "sql" => sql::probe(self, verify, servers)?,
             "http" => VerifyProbe::Http {
-                url: need(&verify.url, "url")?,
+                url: require(&verify.url, "url")?,
                 status: verify.status,
                 contains: verify.contains.clone(),
             },
             "file" => VerifyProbe::File {
-                path: need(&verify.path, "path")?,
+                path: require(&verify.path, "path")?,
                 contains: verify.contains.clone(),
                 min_bytes: verify.min_size,
             },
-            "checksum" => self.checksum(verify)?,
+            "checksum" => self.checksum_probe(verify)?,
             "port" => VerifyProbe::Port {
                 host: verify.host.clone().unwrap_or_else(|| "127.0.0.1".into()),
                 port: verify.port.ok_or_else(|| self.error("a verification lacks the key `port`"))?,
             },
-            "unit" => self.unit(&need(&verify.unit, "unit")?),
+            "unit" => self.unit_probe(&require(&verify.unit, "unit")?),
             _ => {
-                let words =
+                let plan_command =
                     verify.run.as_ref().ok_or_else(|| self.error("a verification lacks the key `run`"))?;
                 VerifyProbe::Command {
-                    command: self.command_line(words, verify.inside),
+                    command: self.command_line(plan_command, verify.inside),
                     expect: verify.expect.clone(),
                     contains: verify.contains.clone(),
                 }
@@ -173,21 +175,21 @@ impl ComponentContext<'_> {
     }
 
     /// Checks that `unit` is active or, if the restored system is not running, that it is enabled.
-    fn unit(&self, unit: &str) -> VerifyProbe {
-        let words = match self.file.target.kind {
+    fn unit_probe(&self, unit: &str) -> VerifyProbe {
+        let argv = match self.file.target.kind {
             TargetKind::RunningSystem if self.root == "/" => {
                 vec!["systemctl", "is-active", "--quiet", "--", unit]
             }
             _ => vec!["systemctl", "--root", self.root, "is-enabled", "--quiet", "--", unit],
         };
-        let words = PlanCommand(words.into_iter().map(str::to_owned).collect());
-        VerifyProbe::Command { command: self.command_line(&words, false), expect: None, contains: None }
+        let command = PlanCommand(argv.into_iter().map(str::to_owned).collect());
+        VerifyProbe::Command { command: self.command_line(&command, false), expect: None, contains: None }
     }
 
-    fn checksum(&self, verify: &VerifySpec) -> Result<VerifyProbe, PlanError> {
+    fn checksum_probe(&self, verify: &VerifySpec) -> Result<VerifyProbe, PlanError> {
         let component = self.component;
         let to = ExactPath(component.to.as_deref().unwrap_or("/").into());
-        let all: Vec<PathPair> = match &component.from {
+        let restored_paths: Vec<PathPair> = match &component.from {
             Some(from) => vec![PathPair { from: from.clone(), to }],
             None => component
                 .paths
@@ -196,18 +198,18 @@ impl ComponentContext<'_> {
                 .collect(),
         };
         let paths = match (&verify.path, component.kind.as_str()) {
-            (None, "files") => all,
+            (None, "files") => restored_paths,
             (None, _) => {
                 return Err(self.error("a checksum verification in this component requires the key `path`"));
             }
             // `path` is relative to the target root, so map it back to its location in the snapshot.
             (Some(path), _) => {
                 let path = ExactPath(path.into());
-                let within = all.iter().find_map(|one| {
+                let snapshot_path = restored_paths.iter().find_map(|one| {
                     let rest = path.strip_prefix(&*one.to).ok()?;
                     Some(PathPair { from: join(&one.from, bytes_of(rest)), to: path.clone() })
                 });
-                vec![within.unwrap_or_else(|| PathPair { from: path.clone(), to: path.clone() })]
+                vec![snapshot_path.unwrap_or_else(|| PathPair { from: path.clone(), to: path.clone() })]
             }
         };
         Ok(VerifyProbe::Checksum { paths, exclude: component.exclude.clone() })

@@ -18,19 +18,19 @@ use crate::plan::error::PlanError;
 pub(crate) struct EmptyFileSystems {
     pub warnings: Vec<String>,
     /// How many of them were not deliberately excluded.
-    pub missing: u64,
+    pub missing_count: u64,
 }
 
 /// The sources and exclusion rules of the backup that made `snapshot`.
 pub(crate) fn scope_of(indexed: &IndexedRepository, snapshot: &Snapshot) -> Result<BackupScope, PlanError> {
-    let (_, left_out) =
+    let (_, exclusions) =
         indexed.read_directory(&root_of(snapshot)?).map_err(|error| read_error(b"", error))?;
-    let spared = snapshot.attachments.iter().filter_map(|one| one.details.get(EMPTY_MOUNTS_KEY));
-    let spared = spared.flat_map(|all| all.lines()).map(str::to_owned).collect();
+    let empty_mounts = snapshot.attachments.iter().filter_map(|one| one.details.get(EMPTY_MOUNTS_KEY));
+    let empty_mounts = empty_mounts.flat_map(|all| all.lines()).map(str::to_owned).collect();
     Ok(BackupScope {
         sources: snapshot.source_paths(),
-        rules: left_out.rules.unwrap_or_default(),
-        empty_mounts: spared,
+        rules: exclusions.rules.unwrap_or_default(),
+        empty_mounts,
     })
 }
 
@@ -45,44 +45,45 @@ pub(crate) fn mark_empty(
     let Some(state) = machine.state.as_ref().filter(|_| !machine.mount_points.is_empty()) else {
         return Ok(EmptyFileSystems::default());
     };
-    let (mut fates, mut whole) = (BTreeMap::new(), None);
+    let (mut coverage_by_mount, mut root_files) = (BTreeMap::new(), None);
     for step in steps {
         let snapshot = snapshots.values().find(|snapshot| snapshot.id == step.snapshot);
         let (StepWork::Files(files), Some(snapshot)) = (&mut step.work, snapshot) else { continue };
         let scope = scope_of(context.indexed, snapshot)?;
         let is_moved = files.from.is_some() || files.to != "/";
-        for (point, fate) in scope.mount_coverage(&state.storage) {
-            let fate = match is_moved {
-                false => fate,
+        for (point, coverage) in scope.mount_coverage(&state.storage) {
+            let coverage = match is_moved {
+                false => coverage,
                 true if Path::new(&files.to) == Path::new(&point) => MountCoverage::Saved,
                 true => continue,
             };
-            fates.entry(point).and_modify(|best: &mut MountCoverage| *best = fate.min(*best)).or_insert(fate);
+            coverage_by_mount
+                .entry(point)
+                .and_modify(|best: &mut MountCoverage| *best = coverage.min(*best))
+                .or_insert(coverage);
         }
         if scope.is_whole_machine() && !is_moved {
-            whole = Some(files);
+            root_files = Some(files);
         }
     }
-    let (Some(whole), mut empty) = (whole, EmptyFileSystems::default()) else {
+    let (Some(root_files), mut empty) = (root_files, EmptyFileSystems::default()) else {
         return Ok(EmptyFileSystems::default());
     };
     for point in machine.mount_points.iter().chain(&nested_subvolumes(&state.storage)) {
-        let why = match fates.get(point.as_str()) {
+        let why = match coverage_by_mount.get(point.as_str()) {
             None | Some(MountCoverage::Saved) => continue,
             Some(MountCoverage::Excluded) => {
                 empty.warnings.push(format!("{point} will be empty: it was excluded from the backup"));
                 continue;
             }
-            Some(MountCoverage::NotCrossed) => {
-                "it is a separate file system, which the backup skipped"
-            }
+            Some(MountCoverage::NotCrossed) => "it is a separate file system, which the backup skipped",
             Some(MountCoverage::Unmounted) => "it was not mounted during the backup",
         };
         empty.warnings.push(format!(
             "{point} will be empty: {why}; if another snapshot has it, add a component of kind files for it"
         ));
-        empty.missing += 1;
-        whole.unfilled.push(point.clone());
+        empty.missing_count += 1;
+        root_files.unfilled.push(point.clone());
     }
     Ok(empty)
 }

@@ -123,14 +123,16 @@ pub enum DiskName {
 impl DiskName {
     pub fn parse(text: &str) -> Result<Self, String> {
         const EXPECTED: &str = "specify a disk as wwn:…, serial:…, path:/dev/… or image:/FILE";
-        let (word, value) =
+        let (scheme, value) =
             if text.starts_with("/dev/") { ("path", text) } else { text.split_once(':').ok_or(EXPECTED)? };
         let value = value.trim();
-        let own = || Some(value.to_owned()).filter(|text| !text.is_empty());
-        let identity = match word {
-            "wwn" => DiskIdentity { wwn: own(), ..DiskIdentity::default() },
-            "serial" => DiskIdentity { serial: own(), ..DiskIdentity::default() },
-            "path" if value.starts_with("/dev/") => DiskIdentity { path: own(), ..DiskIdentity::default() },
+        let owned_value = || Some(value.to_owned()).filter(|text| !text.is_empty());
+        let identity = match scheme {
+            "wwn" => DiskIdentity { wwn: owned_value(), ..DiskIdentity::default() },
+            "serial" => DiskIdentity { serial: owned_value(), ..DiskIdentity::default() },
+            "path" if value.starts_with("/dev/") => {
+                DiskIdentity { path: owned_value(), ..DiskIdentity::default() }
+            }
             "image" if value.starts_with('/') => return Ok(DiskName::Image(value.to_owned())),
             _ => return Err(EXPECTED.into()),
         };
@@ -261,8 +263,8 @@ impl ComponentSpec {
 
     /// Whether `only` and `exclude` select an item. `matches` tells whether a name refers to that item.
     pub(crate) fn selects(&self, matches: impl Fn(&str) -> bool) -> bool {
-        let lists = |names: &[String]| names.iter().any(|name| matches(name));
-        (self.only.is_empty() || lists(&self.only)) && !lists(&self.exclude)
+        let is_listed = |names: &[String]| names.iter().any(|name| matches(name));
+        (self.only.is_empty() || is_listed(&self.only)) && !is_listed(&self.exclude)
     }
 }
 

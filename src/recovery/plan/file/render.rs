@@ -46,7 +46,7 @@ type TomlEntries = Vec<(&'static str, Option<String>)>;
 macro_rules! keys {
     ($value:expr => $kind:ident { $($key:ident),* $(; $($other:ident),*)? }) => {{
         let $kind { $($key,)* $($($other: _,)*)? } = $value;
-        vec![$((stringify!($key).trim_start_matches("r#"), $key.toml())),*]
+        vec![$((stringify!($key).trim_start_matches("r#"), $key.to_toml())),*]
     }};
 }
 
@@ -56,9 +56,10 @@ pub fn render(file: &PlanFile, layout: &PlanLayout) -> String {
         text.push_str(if text.is_empty() { "" } else { "\n" });
         text.push_str(header);
         for (key, value) in keys.into_iter().filter_map(|(key, value)| Some((key, value?))) {
-            let beside = layout.inline_comments.get(&(table.clone(), key));
-            let beside = beside.map(|text| format!("   # {}", escape::text(text))).unwrap_or_default();
-            text.push_str(&format!("{key} = {value}{beside}\n"));
+            let inline_comment = layout.inline_comments.get(&(table.clone(), key));
+            let inline_comment =
+                inline_comment.map(|text| format!("   # {}", escape::text(text))).unwrap_or_default();
+            text.push_str(&format!("{key} = {value}{inline_comment}\n"));
         }
         text.extend(layout.table_comments.get(&table).map(|below| comment(below)));
     };
@@ -137,13 +138,13 @@ trait ToToml {
     const EMPTY: &str = "[]";
 
     /// `None` if the key is left out.
-    fn toml(&self) -> Option<String>;
+    fn to_toml(&self) -> Option<String>;
 }
 
 macro_rules! values {
     ($($($kind:ty),+: |$value:ident| $text:expr;)*) => {
         $($(impl ToToml for $kind {
-            fn toml(&self) -> Option<String> {
+            fn to_toml(&self) -> Option<String> {
                 let $value = self;
                 $text
             }
@@ -155,20 +156,20 @@ values! {
     u16, u32, u64, usize, i64: |number| Some(number.to_string());
     Duration: |duration| Some(quoted(&format_duration(*duration)));
     ExactPath: |path| Some(quoted(&path.encode()));
-    PlanCommand: |words| words.0.toml();
+    PlanCommand: |words| words.0.to_toml();
     PlanFailurePolicy, TargetKind: |word| serde_json::to_value(word).ok()?.as_str().map(quoted);
 }
 
 impl ToToml for bool {
     const EMPTY: &str = "false";
 
-    fn toml(&self) -> Option<String> {
+    fn to_toml(&self) -> Option<String> {
         self.then(|| "true".to_owned())
     }
 }
 
 impl ToToml for String {
-    fn toml(&self) -> Option<String> {
+    fn to_toml(&self) -> Option<String> {
         // A script stays readable, line by line.
         let is_script = self.ends_with('\n') && !self.contains("'''") && escape::lines(self) == **self;
         Some(if is_script { format!("'''\n{self}'''") } else { quoted(self) })
@@ -176,27 +177,27 @@ impl ToToml for String {
 }
 
 impl ToToml for DiskName {
-    fn toml(&self) -> Option<String> {
+    fn to_toml(&self) -> Option<String> {
         Some(quoted(&self.to_spec()))
     }
 }
 
 impl<T: ToToml> ToToml for Option<T> {
-    fn toml(&self) -> Option<String> {
+    fn to_toml(&self) -> Option<String> {
         // A key that is set to `false` is not the same as a missing one.
-        self.as_ref().map(|value| value.toml().unwrap_or_else(|| T::EMPTY.to_owned()))
+        self.as_ref().map(|value| value.to_toml().unwrap_or_else(|| T::EMPTY.to_owned()))
     }
 }
 
 impl<T: ToToml> ToToml for Vec<T> {
-    fn toml(&self) -> Option<String> {
-        let items: Vec<String> = self.iter().filter_map(ToToml::toml).collect();
+    fn to_toml(&self) -> Option<String> {
+        let items: Vec<String> = self.iter().filter_map(ToToml::to_toml).collect();
         (!items.is_empty()).then(|| format!("[{}]", items.join(", ")))
     }
 }
 
 impl ToToml for BTreeMap<String, String> {
-    fn toml(&self) -> Option<String> {
+    fn to_toml(&self) -> Option<String> {
         let pair = |(name, text): (&String, &String)| format!("{} = {}", key(name), quoted(text));
         let pairs: Vec<String> = self.iter().map(pair).collect();
         (!pairs.is_empty()).then(|| format!("{{ {} }}", pairs.join(", ")))

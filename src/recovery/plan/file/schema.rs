@@ -2,44 +2,47 @@
 
 use engine::repo::snapshot::choose::name::SnapshotName;
 use engine::sys::exact_path::ExactPath;
-use support::schema::values::{command, pattern};
-use support::schema::{PATTERNS, SchemaField, TableVariant, ValueKind, field, former, required, variant};
+use support::schema::values::{validate_command, validate_pattern};
+use support::schema::{
+    PATTERNS_DESCRIPTION, SchemaField, TableVariant, ValueKind, deprecated_field, field, required, variant,
+};
 
 use crate::plan::file::model::{DiskName, SCHEMA};
 
 /// A name that is used in ids and file names.
 pub(crate) const NAME: ValueKind =
-    ValueKind::Checked("a name in quotes: letters, digits, `.`, `_` and `-`", name);
+    ValueKind::Checked("a name in quotes: letters, digits, `.`, `_` and `-`", validate_name);
 const PATH: ValueKind = ValueKind::Checked("an absolute path in quotes, without `..`", path);
 const PATHS: ValueKind =
-    ValueKind::CheckedList("a list of absolute paths, such as [\"/etc\", \"/home\"]", stored_path);
-const STORED_PATH: ValueKind = ValueKind::Checked("an absolute path in quotes, without `..`", stored_path);
-const EXCLUDES: ValueKind = ValueKind::CheckedList(PATTERNS, pattern);
+    ValueKind::CheckedList("a list of absolute paths, such as [\"/etc\", \"/home\"]", validate_stored_path);
+const STORED_PATH: ValueKind =
+    ValueKind::Checked("an absolute path in quotes, without `..`", validate_stored_path);
+const EXCLUDES: ValueKind = ValueKind::CheckedList(PATTERNS_DESCRIPTION, validate_pattern);
 const SNAPSHOT: ValueKind = ValueKind::Checked(
     "a snapshot in quotes, as on the command line: latest, latest@HOST/JOB, yesterday",
-    snapshot,
+    validate_snapshot,
 );
 const DISK_NAME: ValueKind = ValueKind::Checked(
     "a disk in quotes: \"wwn:0x…\", \"serial:…\", \"path:/dev/disk/by-…\" or \"image:/FILE\"",
-    disk,
+    validate_disk,
 );
 const DISKS: ValueKind = ValueKind::CheckedList(
     "a list of disks, such as [\"serial:S3Z9NX0M\", \"wwn:0x5002538e40a1b2c3\"]",
-    disk,
+    validate_disk,
 );
 const COMMAND_LINE: ValueKind = ValueKind::Value(
     "a program with its arguments, such as [\"systemctl\", \"start\", \"app\"], or text for sh -c",
-    command,
+    validate_command,
 );
 const COMMANDS: ValueKind =
     ValueKind::Value("a list of commands, each a list of words or text for sh -c", |value| {
         let commands = value.as_array().ok_or(String::new())?;
-        commands.iter().try_for_each(|one| command(one.get_ref()))
+        commands.iter().try_for_each(|one| validate_command(one.get_ref()))
     });
 
-fn name(text: &str) -> Result<(), String> {
-    let fits = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-    if text.len() <= 64 && !text.starts_with(['.', '-']) && text.chars().all(fits) {
+fn validate_name(text: &str) -> Result<(), String> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    if text.len() <= 64 && !text.starts_with(['.', '-']) && text.chars().all(is_allowed) {
         return Ok(());
     }
     Err("a name may have at most 64 letters, digits, `.`, `_` and `-`, and must not begin with a dot or dash"
@@ -60,15 +63,15 @@ fn path(text: &str) -> Result<(), String> {
 }
 
 /// A path in a snapshot, which need not be UTF-8.
-fn stored_path(text: &str) -> Result<(), String> {
+fn validate_stored_path(text: &str) -> Result<(), String> {
     path(&ExactPath::decode(text).to_string_lossy())
 }
 
-fn snapshot(text: &str) -> Result<(), String> {
+fn validate_snapshot(text: &str) -> Result<(), String> {
     text.parse::<SnapshotName>().map(drop)
 }
 
-fn disk(text: &str) -> Result<(), String> {
+fn validate_disk(text: &str) -> Result<(), String> {
     DiskName::parse(text).map(drop)
 }
 
@@ -105,7 +108,11 @@ const TARGETS: &[TableVariant] = &[
         "bare-metal",
         "Restore to empty disks, from a rescue system.",
         &[&[
-            field("root", PATH, "Where file systems are mounted during the restore (default: /mnt/lifeboat)."),
+            field(
+                "root",
+                PATH,
+                "Where file systems are mounted during the restore (default: /mnt/lifeboat).",
+            ),
             field(
                 "room",
                 ValueKind::Word(&["keep", "grow", "fit"]),
@@ -119,7 +126,11 @@ const TARGETS: &[TableVariant] = &[
                 "The hardware is unchanged, so keep the initial RAM disk.",
             ),
             field("host_name", NAME, "A new host name for the restored machine."),
-            field("new_machine_id", ValueKind::Bool, "Generate a new machine id, for a clone of a running host."),
+            field(
+                "new_machine_id",
+                ValueKind::Bool,
+                "Generate a new machine id, for a clone of a running host.",
+            ),
             field("new_ssh_host_keys", ValueKind::Bool, "Generate new SSH host keys, for a clone."),
         ]],
     ),
@@ -128,7 +139,7 @@ const TARGETS: &[TableVariant] = &[
         "Restore to the running, freshly installed system.",
         &[&[field("root", PATH, "The system's root directory (default: /).")]],
     )
-    .formerly("converge"),
+    .with_deprecated_name("converge"),
     variant(
         "sandbox",
         "Restore to an isolated directory that is removed at the end.",
@@ -168,7 +179,11 @@ const COMPONENT: &[SchemaField] = &[
         "The component's position in its group. It runs after all members with a lower `order`.",
     ),
     field("snapshot", SNAPSHOT, "The snapshot for this component, if different from the plan's."),
-    field("rto", ValueKind::Duration, "The component's restore deadline, measured from the start of the run."),
+    field(
+        "rto",
+        ValueKind::Duration,
+        "The component's restore deadline, measured from the start of the run.",
+    ),
     field("rpo", ValueKind::Duration, "The maximum age of the component's snapshot."),
     field(
         "on_failure",
@@ -180,7 +195,11 @@ const COMPONENT: &[SchemaField] = &[
     field("retry_delay", ValueKind::Duration, "The delay before the first retry."),
     field("time_limit", ValueKind::Duration, "The timeout for each of its commands (default: unlimited)."),
     field("verify", ValueKind::List(VERIFY), "Checks that must succeed afterwards."),
-    field("cleanup", COMMANDS, "Commands that run at the end if the component was started, even if it failed."),
+    field(
+        "cleanup",
+        COMMANDS,
+        "Commands that run at the end if the component was started, even if it failed.",
+    ),
 ];
 
 const COMPONENTS: &[TableVariant] = &[
@@ -238,7 +257,7 @@ const FILES: &[SchemaField] = &[
     field("read_back", ValueKind::Bool, "Read every file back and compare it with the snapshot."),
 ];
 
-const OBSOLETE: &[SchemaField] = &[former("method", NAME)];
+const OBSOLETE: &[SchemaField] = &[deprecated_field("method", NAME)];
 
 const SELECTION: &[SchemaField] = &[
     field("only", ValueKind::Texts, "Only these names (default: all)."),
@@ -259,9 +278,17 @@ const DATABASES: &[SchemaField] = &[
          allowed in a sandbox. A dump of engine `command` is loaded only with `replace`.",
     ),
     field("databases", ValueKind::Texts, "Only these databases of each dump (default: all)."),
-    field("as", ValueKind::Text, "Load the single selected database under this name, alongside the live one."),
+    field(
+        "as",
+        ValueKind::Text,
+        "Load the single selected database under this name, alongside the live one.",
+    ),
     field("tables", ValueKind::Texts, "Only these tables of the single selected database (default: all)."),
-    field("accept", ValueKind::Bool, "Keep a database that loaded with known errors; the run is then partial."),
+    field(
+        "accept",
+        ValueKind::Bool,
+        "Keep a database that loaded with known errors; the run is then partial.",
+    ),
     field(
         "at",
         ValueKind::Text,
@@ -281,7 +308,11 @@ const DATABASES: &[SchemaField] = &[
         "For a base backup: PostgreSQL settings for WAL replay and for the recovered cluster.",
     ),
     field("bin_dir", PATH, "The directory of a sandbox server's programs, if not in a standard location."),
-    field("run_as", NAME, "The user that runs a sandbox's servers (default: `postgres`, `mysql` or `nobody`)."),
+    field(
+        "run_as",
+        NAME,
+        "The user that runs a sandbox's servers (default: `postgres`, `mysql` or `nobody`).",
+    ),
 ];
 
 const COMMAND: &[SchemaField] = &[
@@ -312,7 +343,11 @@ const COMMAND: &[SchemaField] = &[
          `plan apply --secret NAME=FILE`, or type it at the terminal. The plan, its journal and its records \
          contain only the name.",
     ),
-    field("environment", ValueKind::Map, "Environment variables. Do not put secrets here: they are stored in the plan."),
+    field(
+        "environment",
+        ValueKind::Map,
+        "Environment variables. Do not put secrets here: they are stored in the plan.",
+    ),
     field("user", NAME, "The user that runs the command (default: the one that runs lifeboat)."),
 ];
 
@@ -325,7 +360,8 @@ const CONTAINS: SchemaField =
     field("contains", ValueKind::Text, "Text that the output, response or file must contain.");
 const EXPECT: SchemaField =
     field("expect", ValueKind::Text, "The exact output, ignoring leading and trailing whitespace.");
-const INSIDE: SchemaField = field("inside", ValueKind::Bool, "Run the command in a chroot of the target root.");
+const INSIDE: SchemaField =
+    field("inside", ValueKind::Bool, "Run the command in a chroot of the target root.");
 
 const CHECKS: &[TableVariant] = &[
     variant(
@@ -349,7 +385,11 @@ const CHECKS: &[TableVariant] = &[
         "A URL answers.",
         &[&[
             required("url", ValueKind::Text, "The URL."),
-            field("status", ValueKind::Integer(100, 599), "The expected status (default: any from 200 to 299)."),
+            field(
+                "status",
+                ValueKind::Integer(100, 599),
+                "The expected status (default: any from 200 to 299).",
+            ),
             CONTAINS,
         ]],
     ),

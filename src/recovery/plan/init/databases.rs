@@ -70,27 +70,27 @@ pub(crate) fn options_after_rebuild(dump: &Attachment) -> String {
 
 /// Adds the database section of a bare-metal plan.
 fn add_bare_metal(context: &InitContext<'_>, dumps: &[&Attachment], draft: &mut PlanFileDraft) {
-    let (now, later): (Vec<&Attachment>, Vec<&Attachment>) =
+    let (loaded_in_rebuild, loaded_after_boot): (Vec<&Attachment>, Vec<&Attachment>) =
         dumps.iter().partition(|dump| is_loaded_in_rebuild(dump));
     let table = PlanTable::Component("files".into());
-    if !later.is_empty() {
+    if !loaded_after_boot.is_empty() {
         draft.comment_table(&table, "\nThese databases are restored after the machine has booted:");
     }
-    for dump in later {
+    for dump in loaded_after_boot {
         let (name, options) = (escape::shell(&dump.name), options_after_rebuild(dump));
         draft.comment_table(
             &table,
             &format!("  lifeboat database restore {} {name} {options}", context.snapshot_spec),
         );
     }
-    if !now.is_empty() {
-        let loading = ComponentSpec {
-            only: now.iter().map(|dump| dump.name.clone()).collect(),
+    if !loaded_in_rebuild.is_empty() {
+        let component = ComponentSpec {
+            only: loaded_in_rebuild.iter().map(|dump| dump.name.clone()).collect(),
             method: Some("replace".into()),
             on_failure: Some(PlanFailurePolicy::Continue),
             ..ComponentSpec::new("databases", ["files"])
         };
-        let table = draft.add("databases", loading);
+        let table = draft.add("databases", component);
         draft.comment_key(&table, "kind", "from their dumps, by the machine's own programs");
     }
 }
@@ -116,13 +116,13 @@ pub(super) fn add(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
         component.exclude.extend((in_sandbox && is_program).then(|| dump.name.clone()));
     }
     draft.comment_key(&table, "exclude", "loaded by a separate program: write a `command` for it");
-    let more = if in_sandbox {
+    let hint = if in_sandbox {
         "Each gets its own server, removed with the sandbox; its socket is in\n\
          /run/lifeboat/NAME there, its port on the sandbox's loopback."
     } else {
         "method = \"replace\"   # replace an existing database; engine `command` always needs it"
     };
-    draft.comment_table(&table, more);
+    draft.comment_table(&table, hint);
     let loaded = dumps.iter().filter(|dump| !component.exclude.contains(&dump.name));
     loaded.filter_map(|dump| example_query(dump)).for_each(|example| draft.comment_table(&table, &example));
     draft.add("databases", component);
@@ -130,11 +130,11 @@ pub(super) fn add(context: &InitContext<'_>, draft: &mut PlanFileDraft) {
 
 /// A commented-out example verification, since only the user knows what a dump should contain.
 fn example_query(dump: &Attachment) -> Option<String> {
-    let facts = engines::properties(dump.engine()?);
-    let (engine, expect) = facts.dialect?;
+    let properties = engines::properties(dump.engine()?);
+    let (engine, expect) = properties.dialect?;
     let database = dump.details.get("path").filter(|_| engine.is_embedded());
     let mut subject = dump.files.iter().filter(|file| file.role == "dump").map(|file| &file.subject);
-    let database = database.or(subject.rfind(|name| !facts.default_databases.contains(&name.as_str())));
+    let database = database.or(subject.rfind(|name| !properties.default_databases.contains(&name.as_str())));
     Some(format!(
         r#"[[component.databases.verify]]
 kind = "sql"
@@ -181,7 +181,7 @@ mod tests {
         let kind = TargetKind::BareMetal;
         let context =
             InitContext { name: "m", snapshot_spec: "latest", snapshot: &snapshot, kind, state: None };
-        let text = init::write(&context);
+        let text = init::generate(&context);
         let file = check(&text).unwrap_or_else(|mistakes| panic!("{mistakes:?}\n{text}"));
         assert!(file.component["files"].read_back);
         let exclude = &file.component["files"].exclude;

@@ -34,11 +34,11 @@ pub fn system_disks(state: &SystemState) -> Vec<(&StorageDevice, &PhysicalDisk)>
 }
 
 /// Parses `[OLD=]NEW` and normalises it, so that it does not depend on the working directory.
-pub fn normalize(typed: &str) -> Result<String, String> {
-    if typed == ASK {
+pub fn normalize(input: &str) -> Result<String, String> {
+    if input == ASK {
         return Ok(ASK.into());
     }
-    let (old, new) = split(typed);
+    let (old, new) = split(input);
     let new = match new.split_once(':') {
         Some(("image", "")) => return Err("specify an image as image:FILE".into()),
         Some(("image", file)) => format!("image:{}", absolute(Path::new(file)).display()),
@@ -51,35 +51,35 @@ pub fn normalize(typed: &str) -> Result<String, String> {
     Ok(old.map(|old| format!("{old}={new}")).unwrap_or(new))
 }
 
-fn split(typed: &str) -> (Option<&str>, &str) {
-    match typed.split_once('=').filter(|(old, _)| !old.starts_with("image:")) {
+fn split(input: &str) -> (Option<&str>, &str) {
+    match input.split_once('=').filter(|(old, _)| !old.starts_with("image:")) {
         Some((old, new)) => (Some(old), new),
-        None => (None, typed),
+        None => (None, input),
     }
 }
 
-/// The mapping for `named` disks, in normalised form. Those without `OLD=` replace the remaining old disks in order.
+/// The mapping for `mappings` disks, in normalised form. Those without `OLD=` replace the remaining old disks in order.
 pub fn map_disks(
     state: &SystemState,
-    named: &[String],
+    mappings: &[String],
     size_bytes: Option<u64>,
     wipe: bool,
 ) -> Result<Vec<DiskSpec>, RescueError> {
-    let mut free = system_disks(state);
-    let known = describe(&free);
-    let mut named: Vec<(Option<&str>, &str)> = named.iter().map(|one| split(one)).collect();
-    named.sort_by_key(|(old, _)| old.is_none());
+    let mut unmapped = system_disks(state);
+    let disk_list = describe(&unmapped);
+    let mut mappings: Vec<(Option<&str>, &str)> = mappings.iter().map(|one| split(one)).collect();
+    mappings.sort_by_key(|(old, _)| old.is_none());
     let mut mapped = Vec::new();
-    for (old, new) in named {
-        let is_meant = |(device, disk): &(&StorageDevice, &PhysicalDisk)| {
+    for (old, new) in mappings {
+        let is_match = |(device, disk): &(&StorageDevice, &PhysicalDisk)| {
             let serial = DiskIdentity { serial: old.map(str::to_owned), ..DiskIdentity::default() };
             let name = old.and_then(|old| DiskName::parse(old).ok()).unwrap_or(DiskName::Device(serial));
             old.is_none_or(|old| device.name.strip_prefix("/dev/") == Some(old))
                 || matches!(name, DiskName::Device(name) if name.identifies(&identity_of(device, disk)))
         };
-        let Some((device, disk)) = free.iter().position(is_meant).map(|at| free.remove(at)) else {
+        let Some((device, disk)) = unmapped.iter().position(is_match).map(|at| unmapped.remove(at)) else {
             return Err(RescueError::Infeasible(format!(
-                "{new} has no disk to replace; the machine had {known}"
+                "{new} has no disk to replace; the machine had {disk_list}"
             )));
         };
         let to = DiskName::parse(new).map_err(RescueError::Infeasible)?;
@@ -89,39 +89,39 @@ pub fn map_disks(
     Ok(mapped)
 }
 
-/// Parses `OLD=NEW`, where `NEW` is a MAC address or the name of an interface in `here`.
+/// Parses `OLD=NEW`, where `NEW` is a MAC address or the name of an interface in `available`.
 pub fn parse_interface(
     state: &SystemState,
-    typed: &str,
-    here: &[TargetInterface],
+    input: &str,
+    available: &[TargetInterface],
 ) -> Result<InterfaceSpec, RescueError> {
-    let (old, new) = typed.split_once('=').unwrap_or((typed, ""));
-    let had = state.network.interfaces.iter().filter(|one| one.hardware_mac().is_some());
-    let had: Vec<&str> = had.map(|one| one.name.as_str()).collect();
+    let (old, new) = input.split_once('=').unwrap_or((input, ""));
+    let original_interfaces = state.network.interfaces.iter().filter(|one| one.hardware_mac().is_some());
+    let original_names: Vec<&str> = original_interfaces.map(|one| one.name.as_str()).collect();
     let is_address = new.len() == 17
         && new.split(':').all(|pair| pair.len() == 2 && pair.chars().all(|c| c.is_ascii_hexdigit()));
-    let mac = here
+    let mac = available
         .iter()
         .find(|one| one.name == new)
         .map(|one| one.mac.clone())
         .or(is_address.then(|| new.to_lowercase()));
-    mac.filter(|_| had.contains(&old)).map(|mac| InterfaceSpec { name: old.into(), mac }).ok_or_else(|| {
-        let has: String = here.iter().map(|one| format!(", or {}", one.name)).collect();
+    mac.filter(|_| original_names.contains(&old)).map(|mac| InterfaceSpec { name: old.into(), mac }).ok_or_else(|| {
+        let alternatives: String = available.iter().map(|one| format!(", or {}", one.name)).collect();
         RescueError::Infeasible(format!(
-            "--interface {typed} is not OLD=NEW: OLD must be one of [{}]; NEW must be a MAC address{has}",
-            had.join(", ")
+            "--interface {input} is not OLD=NEW: OLD must be one of [{}]; NEW must be a MAC address{alternatives}",
+            original_names.join(", ")
         ))
     })
 }
 
 fn describe(disks: &[(&StorageDevice, &PhysicalDisk)]) -> String {
-    let one = |(device, disk): &(&StorageDevice, &PhysicalDisk)| {
+    let describe_disk = |(device, disk): &(&StorageDevice, &PhysicalDisk)| {
         format!("{} ({})", identity_of(device, disk), size(device.size_bytes))
     };
     if disks.is_empty() {
         "no disks recorded in its backup".into()
     } else {
-        disks.iter().map(one).collect::<Vec<_>>().join("; ")
+        disks.iter().map(describe_disk).collect::<Vec<_>>().join("; ")
     }
 }
 

@@ -1,6 +1,6 @@
 //! Runs the plan of a rebuild, and turns its record into the results of the host's jobs.
 
-use database::manifest::OUTER_DIRECTORIES;
+use database::manifest::TABLESPACE_DIRS_KEY;
 use database::resident::ResidentServer;
 use engine::repo::snapshot::attachment::KIND_DATABASE;
 
@@ -14,7 +14,7 @@ use crate::rescue::disks::{BOOT, OriginalHost};
 use crate::rescue::error::RescueError;
 use crate::rescue::evaluate::{apply_plan, evaluate_dumps, record_times};
 use crate::rescue::host::HostRescue;
-use crate::rescue::record::{FILES, FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict};
+use crate::rescue::record::{FILES_CHECK, FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict};
 
 /// The number of attempts to restore a snapshot's files before the rebuild continues without the failed ones.
 const ATTEMPTS: u32 = 2;
@@ -41,7 +41,7 @@ pub fn execute(
     // The run may be continued with other programs, from another rescue system. Its disks are checked in any case.
     let mut options =
         ApplyOptions { confirmed: confirmed.to_vec(), accept_changes: true, ..ApplyOptions::default() };
-    let (mut attempts, mut lacks) = (0, Vec::new());
+    let (mut attempts, mut abandoned) = (0, Vec::new());
     let record = loop {
         let record = apply_plan(context, plan, &options)?;
         let Some((step, why)) =
@@ -55,7 +55,7 @@ pub fn execute(
         attempts += 1;
         if attempts % ATTEMPTS == 0 {
             options.assume_done.push(step.id.clone());
-            lacks.push((step.id.clone(), why));
+            abandoned.push((step.id.clone(), why));
         }
     };
     if let Some((step, why)) = steps_in_state(plan, &record, PlanStepState::Waiting).next() {
@@ -69,15 +69,15 @@ pub fn execute(
         evaluate_dumps(plan, &record, job);
         report_unloaded_dumps(original, plan, job);
     }
-    report_files(original, (plan, &record), &lacks, &mut host.jobs);
-    if let Some(own) = original.system_job(&mut host.jobs) {
-        own.register_check(BOOT);
+    report_files(original, (plan, &record), &abandoned, &mut host.jobs);
+    if let Some(system_job) = original.system_job(&mut host.jobs) {
+        system_job.register_check(BOOT);
         // A server that did not stop, or a file system that is still mounted, may not have written everything.
         record
             .warnings
             .iter()
             .filter(|text| text.starts_with("releasing"))
-            .for_each(|why| own.report(RecoveryVerdict::Partial, "disks", original.name, why));
+            .for_each(|why| system_job.report(RecoveryVerdict::Partial, "disks", original.name, why));
     }
     Ok(RebuildOutcome::Built)
 }
@@ -96,46 +96,48 @@ fn steps_in_state<'p>(
         .into_iter()
 }
 
-/// Adds the results of the file and disk steps to `jobs`. `lacks` lists the abandoned steps, with the reasons.
+/// Adds the results of the file and disk steps to `jobs`. `abandoned` lists the abandoned steps, with the reasons.
 fn report_files(
     original: &OriginalHost<'_>,
     (plan, record): (&BuiltPlan, &RunRecord),
-    lacks: &[(String, String)],
+    abandoned: &[(String, String)],
     jobs: &mut [JobRecovery],
 ) {
     for (step, step_record) in plan.content.steps.iter().zip(&record.steps) {
-        let of = |id| jobs.iter().position(|job| job.uses(id));
-        let Some(job) = of(step.snapshot).or(of(original.snapshot.id)).map(|at| &mut jobs[at]) else {
+        let job_index = |id| jobs.iter().position(|job| job.uses_snapshot(id));
+        let Some(job) = job_index(step.snapshot).or(job_index(original.snapshot.id)).map(|at| &mut jobs[at])
+        else {
             continue;
         };
-        if let Some(flaws) = step_record.why.as_ref().filter(|_| step_record.state == PlanStepState::Done) {
-            job.report(RecoveryVerdict::Partial, "disks", &step.title, flaws);
+        if let Some(problems) = step_record.why.as_ref().filter(|_| step_record.state == PlanStepState::Done)
+        {
+            job.report(RecoveryVerdict::Partial, "disks", &step.title, problems);
             continue;
         }
         if !matches!(step.work, StepWork::Files(_)) && disk_of(step).is_none() {
             continue;
         }
         if step_record.state == PlanStepState::Assumed {
-            let why = lacks.iter().find(|(id, _)| *id == step.id).map(|(_, why)| why.as_str());
+            let why = abandoned.iter().find(|(id, _)| *id == step.id).map(|(_, why)| why.as_str());
             job.report(
                 RecoveryVerdict::Damage,
-                FILES,
+                FILES_CHECK,
                 &step.title,
                 why.unwrap_or("the step failed in an earlier run"),
             );
             continue;
         }
-        job.register_check(FILES);
+        job.register_check(FILES_CHECK);
         job.compared.files += step.amount().files;
         job.compared.bytes += step.amount().bytes;
     }
     let is_explained = jobs.iter().any(|job| job.verdict() >= RecoveryVerdict::Partial);
-    if let Some(own) =
+    if let Some(system_job) =
         original.system_job(jobs).filter(|_| record.outcome != PlanOutcome::Done && !is_explained)
     {
-        own.report(
+        system_job.report(
             RecoveryVerdict::Partial,
-            FILES,
+            FILES_CHECK,
             original.name,
             "some entries are incomplete; they are listed above",
         );
@@ -145,11 +147,13 @@ fn report_files(
 /// Reports the saved disks for which the rebuild has created no device.
 fn report_unrestored_disks(original: &OriginalHost<'_>, plan: &BuiltPlan, job: &mut JobRecovery) {
     for part in original.jobs.iter().flat_map(|job| &job.parts) {
-        let is_left = |source: &&String| {
+        let is_unrestored = |source: &&String| {
             source.starts_with("/dev/")
                 && plan.content.steps.iter().filter_map(disk_of).all(|(path, _)| path != *source)
         };
-        for source in Vec::from_iter(part.sources.iter().filter(is_left).filter(|_| job.uses(part.id))) {
+        for source in
+            Vec::from_iter(part.sources.iter().filter(is_unrestored).filter(|_| job.uses_snapshot(part.id)))
+        {
             if plan.forecast.hardware.kept_nodes.contains(source) {
                 job.not_compared.push(format!("{source}, which has survived"));
                 job.survived.push(source.clone());
@@ -168,24 +172,25 @@ fn report_unrestored_disks(original: &OriginalHost<'_>, plan: &BuiltPlan, job: &
 fn report_unloaded_dumps(original: &OriginalHost<'_>, plan: &BuiltPlan, job: &mut JobRecovery) {
     for part in original.jobs.iter().flat_map(|job| &job.parts) {
         for dump in part.attachments.iter().filter(|one| one.kind == KIND_DATABASE) {
-            let is_its = |step: &PlanStep| {
+            let loads_dump = |step: &PlanStep| {
                 step.snapshot == part.id && step.dump().is_some_and(|it| it.name == dump.name)
             };
-            if !job.uses(part.id) || job.findings.iter().any(|finding| finding.is_about(&dump.name)) {
+            if !job.uses_snapshot(part.id) || job.findings.iter().any(|finding| finding.is_about(&dump.name))
+            {
                 continue;
             }
-            let (hardware, outer) = (&plan.forecast.hardware, dump.details.get(OUTER_DIRECTORIES));
-            let is_kept = has_survived(dump, hardware);
+            let (hardware, outer) = (&plan.forecast.hardware, dump.details.get(TABLESPACE_DIRS_KEY));
+            let survived = has_survived(dump, hardware);
             if outer
                 .iter()
                 .flat_map(|all| all.lines())
-                .any(|path| hardware.is_on_surviving_fs(path) != is_kept)
+                .any(|path| hardware.is_on_surviving_fs(path) != survived)
             {
                 let why = "only some of the database's files survived, so its server will not work: reinitialise the server, then load the dump";
                 job.skip_dump(&dump.name, why, FindingCause::Other);
-            } else if is_kept {
+            } else if survived {
                 job.not_compared.push(format!("database {}, which has survived", dump.name));
-            } else if !is_loaded_in_rebuild(dump) || !plan.content.steps.iter().any(is_its) {
+            } else if !is_loaded_in_rebuild(dump) || !plan.content.steps.iter().any(loads_dump) {
                 let problem =
                     FindingCause::AfterBoot { snapshot: part.id, options: options_after_rebuild(dump) };
                 job.skip_dump(&dump.name, "it can only be restored after the machine has booted", problem);

@@ -14,98 +14,116 @@ use crate::rescue::project::steps::{ComposeCommands, to_argv};
 use crate::rescue::project::{ProjectRescue, STOP};
 
 impl ProjectRescue {
-    /// Adds the project to `file`, in which the components of its snapshot `part` end with `suffix`. `inner` are the data
+    /// Adds the project to `file`, in which the components of its snapshot `snapshot` end with `suffix`. `nested_data` are the data
     /// of other projects in its folders.
-    pub(crate) fn add(&self, file: &mut PlanFile, part: &Snapshot, suffix: &str, inner: &[PathBuf]) {
+    pub(crate) fn add_components(
+        &self,
+        file: &mut PlanFile,
+        snapshot: &Snapshot,
+        suffix: &str,
+        nested_data: &[PathBuf],
+    ) {
         let runtime = self.runtime.unwrap_or(self.record.runtime);
-        let steps =
+        let commands =
             ComposeCommands::new(&self.record, runtime, self.compose.clone(), "", self.is_runtime_pending);
-        let mut added = Vec::new();
-        let last = if matches!(self.start, ProjectMode::Restore | ProjectMode::Replace) {
+        let mut components = Vec::new();
+        let last_components = if matches!(self.mode, ProjectMode::Restore | ProjectMode::Replace) {
             let (name, others) = (format!("volumes{suffix}"), file.component.get(&format!("files{suffix}")));
             let mut needs = others.map(|files| files.needs.clone()).unwrap_or_default();
-            needs.extend(self.add_runtime_start(&steps, file, part, &needs));
+            needs.extend(self.add_runtime_start(&commands, file, snapshot, &needs));
             let title = format!("prepare the volumes of {}", self.record.name);
             let id = if self.is_stopped() { STOP } else { "create" };
-            added.push((name.clone(), steps.component(id, title, self.prepare_commands(&steps), needs)));
-            self.layout.add(&self.record, file, (suffix, &name), &mut added)
+            components
+                .push((name.clone(), commands.component(id, title, self.prepare_commands(&commands), needs)));
+            self.layout.add_components(&self.record, file, (suffix, &name), &mut components)
         } else {
             self.layout.exclude_project(file, suffix)
         };
-        let (servers, loads, last) = self.route_dumps(file, part, suffix, last);
-        if self.runtime.is_some() && self.can_start() && self.start != ProjectMode::Refuse {
-            self.add_start(&steps, (suffix, inner), (servers, loads, last), &mut added);
+        let (servers, loads, last_components) = self.route_dumps(file, snapshot, suffix, last_components);
+        if self.runtime.is_some() && self.can_start() && self.mode != ProjectMode::Refuse {
+            self.add_start(
+                &commands,
+                (suffix, nested_data),
+                (servers, loads, last_components),
+                &mut components,
+            );
         }
-        for (name, component) in added {
-            file.component.insert(name, ComponentSpec { snapshot: Some(part.id.to_string()), ..component });
+        for (name, component) in components {
+            file.component
+                .insert(name, ComponentSpec { snapshot: Some(snapshot.id.to_string()), ..component });
         }
     }
 
     /// Adds the step that starts a runtime which has just been installed, unless `file` has it; returns its name.
     fn add_runtime_start(
         &self,
-        steps: &ComposeCommands<'_>,
+        commands: &ComposeCommands<'_>,
         file: &mut PlanFile,
-        part: &Snapshot,
+        snapshot: &Snapshot,
         needs: &[String],
     ) -> Option<String> {
         let name = self.is_runtime_pending.then(|| format!("runtime-{}", self.record.runtime.program()))?;
         let title = format!("start {} with the restored settings", self.record.runtime.program());
-        let step = steps.component("start", title, vec![steps.call(["restart_runtime"])], needs.to_vec());
+        let step =
+            commands.component("start", title, vec![commands.call(["restart_runtime"])], needs.to_vec());
         file.component
             .entry(name.clone())
-            .or_insert(ComponentSpec { snapshot: Some(part.id.to_string()), ..step });
+            .or_insert(ComponentSpec { snapshot: Some(snapshot.id.to_string()), ..step });
         Some(name)
     }
 
     /// The commands that run before the files are restored. Images are fetched first, so nothing is stopped if that
     /// fails.
-    fn prepare_commands(&self, steps: &ComposeCommands<'_>) -> Vec<CommandLine> {
+    fn prepare_commands(&self, commands: &ComposeCommands<'_>) -> Vec<CommandLine> {
         let mut calls = Vec::new();
-        if self.runtime.is_some() && self.start == ProjectMode::Replace {
-            calls.extend(steps.fetch_images());
+        if self.runtime.is_some() && self.mode == ProjectMode::Replace {
+            calls.extend(commands.fetch_images());
         }
-        calls.push(steps.call(self.marker.call(self.start)));
+        calls.push(commands.call(self.marker.write_call(self.mode)));
         if self.runtime.is_none() {
             return calls;
         }
-        for one in &self.present {
-            if !self.keeps(one) {
-                calls.push(steps.call(["remove", &one.id]));
-            } else if self.start == ProjectMode::Replace {
-                calls.push(steps.call(["stop", &one.id]));
+        for container in &self.existing_containers {
+            if !self.reuses(container) {
+                calls.push(commands.call(["remove", &container.id]));
+            } else if self.mode == ProjectMode::Replace {
+                calls.push(commands.call(["stop", &container.id]));
             }
         }
-        calls.extend(self.layout.create_volume_calls(&self.record).into_iter().map(|call| steps.call(call)));
-        calls.extend(self.overrides.iter().map(|file| steps.call(["retire", &file.to_string_lossy()])));
+        calls.extend(
+            self.layout.create_volume_calls(&self.record).into_iter().map(|call| commands.call(call)),
+        );
+        calls.extend(self.overrides.iter().map(|file| commands.call(["retire", &file.to_string_lossy()])));
         let replaced = self.replaced_servers();
-        calls.extend(replaced.iter().map(|place| steps.call(["set_aside", place])));
+        calls.extend(replaced.iter().map(|place| commands.call(["set_aside", place])));
         calls
     }
 
     /// The data directories that are recreated, because the snapshot has no usable file copy of them.
     fn replaced_servers(&self) -> Vec<String> {
-        let dumped = self.record.dumped.iter().filter(|_| self.start == ProjectMode::Replace);
+        let dumped = self.record.dumped.iter().filter(|_| self.mode == ProjectMode::Replace);
         let dumped = dumped.filter(|(_, top)| !self.layout.has_server(&top.path));
         dumped
             .map(|(_, top)| self.layout.destination_of(&self.record, &top.path).display().to_string())
             .collect()
     }
 
-    /// Redirects the dump loads of `part` to the project's containers. Returns the database containers with their engines,
-    /// the loads that the other services depend on, and `last` plus the loads that creating the containers depends on.
+    /// Redirects the dump loads of `snapshot` to the project's containers. Returns the database containers with their engines,
+    /// the loads that the other services depend on, and `last_components` plus the loads that creating the containers depends on.
     fn route_dumps<'p>(
         &'p self,
         file: &mut PlanFile,
-        part: &'p Snapshot,
+        snapshot: &'p Snapshot,
         suffix: &str,
-        mut last: Vec<String>,
+        mut last_components: Vec<String>,
     ) -> (Vec<(&'p Container, &'p str)>, Vec<String>, Vec<String>) {
-        let (mut servers, mut loads, files) = (Vec::new(), Vec::new(), last.clone());
-        let place = |path: &Path| self.layout.destination_of(&self.record, path).display().to_string();
+        let (mut servers, mut loads, files) = (Vec::new(), Vec::new(), last_components.clone());
+        let destination = |path: &Path| self.layout.destination_of(&self.record, path).display().to_string();
         file.component.retain(|name, load| {
-            let is_own = name.starts_with("database-") && load.snapshot == Some(part.id.to_string());
-            let mut dumps = part.attachments.iter().filter(|dump| is_own && load.only.contains(&dump.name));
+            let is_project_load =
+                name.starts_with("database-") && load.snapshot == Some(snapshot.id.to_string());
+            let mut dumps =
+                snapshot.attachments.iter().filter(|dump| is_project_load && load.only.contains(&dump.name));
             let Some((dump, engine)) = dumps.find_map(|dump| Some((dump, dump.engine()?))) else {
                 return true;
             };
@@ -119,75 +137,77 @@ impl ProjectRescue {
                 return true;
             }
             if path.or(data).is_some() {
-                (load.file, load.to) = (path.map(place), data.map(place));
+                (load.file, load.to) = (path.map(destination), data.map(destination));
                 load.needs.extend(files.iter().cloned());
-                last.extend(
-                    matches!(self.start, ProjectMode::Restore | ProjectMode::Replace).then(|| name.clone()),
+                last_components.extend(
+                    matches!(self.mode, ProjectMode::Restore | ProjectMode::Replace).then(|| name.clone()),
                 );
-                return matches!(self.start, ProjectMode::Restore | ProjectMode::Replace);
+                return matches!(self.mode, ProjectMode::Restore | ProjectMode::Replace);
             }
             if let Some(container) = container.filter(|_| self.runtime.is_some() && self.can_start()) {
                 servers.push((container, engine.name()));
                 load.needs.push(format!("servers{suffix}"));
                 // The standard images create an empty database on first start.
-                if self.start == ProjectMode::Replace || self.layout.is_new(&self.record, container) {
+                if self.mode == ProjectMode::Replace || self.layout.starts_empty(&self.record, container) {
                     (load.method, load.restored) = (Some("replace".into()), Vec::new());
                     loads.push(name.clone());
                 }
             }
-            self.start != ProjectMode::Refuse
+            self.mode != ProjectMode::Refuse
         });
-        (servers, loads, last)
+        (servers, loads, last_components)
     }
 
     /// Adds the steps that create the containers, start the database `servers`, and start the rest after the `loads`.
     fn add_start(
         &self,
-        steps: &ComposeCommands<'_>,
+        commands: &ComposeCommands<'_>,
         (suffix, inner): (&str, &[PathBuf]),
         (servers, mut loads, mut last): (Vec<(&Container, &str)>, Vec<String>, Vec<String>),
-        added: &mut Vec<(String, ComponentSpec)>,
+        components: &mut Vec<(String, ComponentSpec)>,
     ) {
-        let (record, is_new) = (&self.record, self.start != ProjectMode::Keep);
+        let (record, is_new) = (&self.record, self.mode != ProjectMode::Keep);
         // A rescue goes on after a failed step, so each step that starts a container verifies it first.
-        let expecting = |one: &Container| if is_new { steps.verify_container(one) } else { Vec::new() };
+        let verify_calls = |one: &Container| if is_new { commands.verify_container(one) } else { Vec::new() };
         if is_new {
             // `--replace` has fetched the images before it stopped anything.
-            let mut calls = if self.is_stopped() { Vec::new() } else { steps.fetch_images() };
-            calls.extend(steps.tag_images());
-            calls.extend(record.networks.iter().map(|network| steps.call(create_network_call(network))));
+            let mut calls = if self.is_stopped() { Vec::new() } else { commands.fetch_images() };
+            calls.extend(commands.tag_images());
+            calls.extend(record.networks.iter().map(|network| commands.call(create_network_call(network))));
             calls.extend(
-                self.pins.iter().map(|(file, text)| steps.call(["mark", &file.to_string_lossy(), text])),
+                self.image_pins_file
+                    .iter()
+                    .map(|(file, text)| commands.call(["mark", &file.to_string_lossy(), text])),
             );
-            calls.extend(steps.create_containers());
-            calls.extend(self.layout.post_create_calls(record).into_iter().map(|call| steps.call(call)));
-            calls.extend(self.layout.restore_owner_call(record, inner).map(|call| steps.call(call)));
+            calls.extend(commands.create_containers());
+            calls.extend(self.layout.post_create_calls(record).into_iter().map(|call| commands.call(call)));
+            calls.extend(self.layout.restore_owner_call(record, inner).map(|call| commands.call(call)));
             let (name, title) =
                 (format!("containers{suffix}"), format!("create the containers of {}", record.name));
-            added.push((
+            components.push((
                 name.clone(),
-                steps.component("create", title, calls, std::mem::replace(&mut last, vec![name])),
+                commands.component("create", title, calls, std::mem::replace(&mut last, vec![name])),
             ));
         }
         if !servers.is_empty() {
             let calls = servers
                 .iter()
-                .flat_map(|(one, engine)| [expecting(one), vec![steps.start_server(one, engine)]]);
+                .flat_map(|(one, engine)| [verify_calls(one), vec![commands.start_server(one, engine)]]);
             let (name, title) =
                 (format!("servers{suffix}"), format!("start the database servers of {}", record.name));
             let needs = std::mem::replace(&mut last, vec![name.clone()]);
-            added.push((name, steps.component("start", title, calls.flatten().collect(), needs)));
+            components.push((name, commands.component("start", title, calls.flatten().collect(), needs)));
         }
-        let mut calls: Vec<_> = record.containers_to_start().flat_map(expecting).collect();
-        calls.push(steps.call(self.marker.call(ProjectMode::Keep)));
-        calls.extend(steps.start_services());
+        let mut calls: Vec<_> = record.containers_to_start().flat_map(verify_calls).collect();
+        calls.push(commands.call(self.marker.write_call(ProjectMode::Keep)));
+        calls.extend(commands.start_services());
         calls.extend(
-            record.containers.iter().filter_map(|one| Some(steps.call(self.check_variables_call(one)?))),
+            record.containers.iter().filter_map(|one| Some(commands.call(self.check_variables_call(one)?))),
         );
-        calls.extend(self.replaced_servers().iter().map(|place| steps.call(["drop_aside", place])));
+        calls.extend(self.replaced_servers().iter().map(|place| commands.call(["drop_aside", place])));
         loads.extend(last);
         let title = format!("start the project {}", record.name);
-        added.push((format!("project{suffix}"), steps.component("up", title, calls, loads)));
+        components.push((format!("project{suffix}"), commands.component("up", title, calls, loads)));
     }
 
     /// The call that compares the variables that the compose file leaves open in `container` with their recorded

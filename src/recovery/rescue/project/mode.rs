@@ -41,9 +41,9 @@ impl ProjectMarker {
         }
     }
 
-    /// The path of another file of the project, with the name's `ending`.
-    pub(crate) fn sibling_path(&self, ending: &str) -> PathBuf {
-        self.file.with_extension(ending)
+    /// The path of another file of the project, with the name's `suffix`.
+    pub(crate) fn sibling_path(&self, suffix: &str) -> PathBuf {
+        self.file.with_extension(suffix)
     }
 
     fn text(&self, next: ProjectMode) -> String {
@@ -56,7 +56,7 @@ impl ProjectMarker {
     }
 
     /// The call that writes the marker, so that a repeated rescue continues in mode `next`.
-    pub(crate) fn call(&self, next: ProjectMode) -> Vec<String> {
+    pub(crate) fn write_call(&self, next: ProjectMode) -> Vec<String> {
         to_argv(["mark", &self.file.to_string_lossy(), &self.text(next)])
     }
 
@@ -69,34 +69,40 @@ impl ProjectMarker {
 }
 
 impl ProjectMode {
-    /// `present` are the project's containers on this machine.
+    /// `existing_containers` are the project's containers on this machine.
     pub(crate) fn decide(
         marker: &ProjectMarker,
         record: &ProjectRecord,
-        present: &[Container],
+        existing_containers: &[Container],
         has_data: bool,
-        replaces: bool,
+        replace_data: bool,
     ) -> Self {
         // A rescue starts the servers by itself, to load their dumps.
         let is_server = |one: &Container| record.dumped.iter().any(|(name, _)| *name == one.name);
-        let serves = present.iter().any(|one| one.is_running && !is_server(one));
-        let is_here = has_data || present.iter().any(|one| one.is_running);
+        let is_app_running = existing_containers.iter().any(|one| one.is_running && !is_server(one));
+        let exists_locally = has_data || existing_containers.iter().any(|one| one.is_running);
         // After `compose down --volumes`, its directory may still hold newer files that are not its own.
-        let is_guest =
+        let is_in_shared_dir =
             record.directory.as_ref().is_some_and(|path| record.is_shared_directory(&record.real_path(path)));
-        let has_neighbours = (replaces || is_guest) && record.compose_files.iter().any(|file| file.exists());
+        let has_neighbours =
+            (replace_data || is_in_shared_dir) && record.compose_files.iter().any(|file| file.exists());
         // A project that an earlier rescue started may have been removed since.
-        let marked = marker.read().filter(|marked| *marked != ProjectMode::Keep || is_here);
-        Self::of(marked, is_here || has_neighbours, serves, replaces)
+        let recorded_mode = marker.read().filter(|marked| *marked != ProjectMode::Keep || exists_locally);
+        Self::of(recorded_mode, exists_locally || has_neighbours, is_app_running, replace_data)
     }
 
-    fn of(marked: Option<Self>, is_here: bool, serves: bool, replaces: bool) -> Self {
-        match marked {
-            _ if !is_here => ProjectMode::Restore,
-            _ if replaces => ProjectMode::Replace,
+    fn of(
+        recorded_mode: Option<Self>,
+        exists_locally: bool,
+        is_app_running: bool,
+        replace_data: bool,
+    ) -> Self {
+        match recorded_mode {
+            _ if !exists_locally => ProjectMode::Restore,
+            _ if replace_data => ProjectMode::Replace,
             // Somebody has started it since the rescue was interrupted.
-            Some(ProjectMode::Restore) if serves => ProjectMode::Keep,
-            Some(ProjectMode::Replace) if serves => ProjectMode::Refuse,
+            Some(ProjectMode::Restore) if is_app_running => ProjectMode::Keep,
+            Some(ProjectMode::Replace) if is_app_running => ProjectMode::Refuse,
             marked => marked.unwrap_or(ProjectMode::Refuse),
         }
     }

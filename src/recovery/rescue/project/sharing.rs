@@ -23,70 +23,75 @@ pub(crate) struct ReplaceScope {
 
 /// What the containers outside a project use on this machine.
 struct OtherContainers<'c> {
-    written: Vec<(PathBuf, &'c Container)>,
+    writable_mounts: Vec<(PathBuf, &'c Container)>,
     directories: Vec<PathBuf>,
 }
 
 impl<'c> OtherContainers<'c> {
-    fn among(all: &'c [Container], record: &ProjectRecord) -> Self {
+    fn collect(containers: &'c [Container], record: &ProjectRecord) -> Self {
         // Ignore containers that were run manually, for example to inspect a volume, and have exited.
-        let counts = |one: &&Container| match one.labels.get(PROJECT_LABEL) {
+        let is_other = |one: &&Container| match one.labels.get(PROJECT_LABEL) {
             Some(name) => *name != record.name,
             None => one.is_running || !["", "no"].contains(&one.restart.as_str()),
         };
-        let real = |path: PathBuf| path.canonicalize().unwrap_or(path);
-        let mut written = Vec::new();
-        for one in all.iter().filter(counts) {
-            for mount in one.mounts.iter().filter(|mount| mount.is_writable) {
+        let canonicalize = |path: PathBuf| path.canonicalize().unwrap_or(path);
+        let mut writable_mounts = Vec::new();
+        for container in containers.iter().filter(is_other) {
+            for mount in container.mounts.iter().filter(|mount| mount.is_writable) {
                 let path = record.path_of(mount).or_else(|| mount.path_outside.clone());
-                written.extend(path.filter(|path| holds_data(path)).map(|path| (real(path), one)));
+                writable_mounts
+                    .extend(path.filter(|path| holds_data(path)).map(|path| (canonicalize(path), container)));
             }
         }
-        Self { written, directories: all.iter().filter(counts).filter_map(directory).map(real).collect() }
+        Self {
+            writable_mounts,
+            directories: containers.iter().filter(is_other).filter_map(directory).map(canonicalize).collect(),
+        }
     }
 }
 
 impl ReplaceScope {
-    /// `own` are the folders that may hold the project's own data, and `all` are this machine's containers. A folder
+    /// `own` are the folders that may hold the project's own data, and `containers` are this machine's containers. A folder
     /// for which `has_files` is false has nothing to preserve. Fails if a database cannot be rolled back without
     /// affecting others.
     pub(crate) fn find(
         record: &ProjectRecord,
-        own: &[PathBuf],
-        all: &[Container],
+        own_data_dirs: &[PathBuf],
+        containers: &[Container],
         has_files: &dyn Fn(&Path) -> bool,
     ) -> Result<Self, String> {
-        let (neighbours, databases) = (OtherContainers::among(all, record), databases(record));
-        databases.iter().try_for_each(|path| ensure_unshared(path, record, &neighbours))?;
+        let (others, databases) = (OtherContainers::collect(containers, record), databases(record));
+        databases.iter().try_for_each(|path| ensure_unshared(path, record, &others))?;
         let directory = record.directory.as_ref().map(|path| record.real_path(path));
-        let private = directory.as_ref().filter(|path| !record.is_shared_directory(path));
+        let private_dir = directory.as_ref().filter(|path| !record.is_shared_directory(path));
         let volumes =
             record.volumes.iter().filter_map(|saved| Some((&saved.top.as_ref()?.path, &saved.volume)));
         let volume_at =
             |path: &PathBuf| volumes.clone().find(|(top, _)| *top == path).map(|(_, volume)| volume);
-        let is_certain = |path: &&PathBuf| {
-            private.is_some()
+        let is_certainly_own = |path: &&PathBuf| {
+            private_dir.is_some()
                 || databases.iter().any(|database| database.starts_with(path))
                 || volume_at(path).is_some_and(|volume| volume.backing() == VolumeBacking::Runtime)
         };
-        let mut cleared: Vec<PathBuf> = own.iter().filter(is_certain).cloned().collect();
+        let mut cleared: Vec<PathBuf> = own_data_dirs.iter().filter(is_certainly_own).cloned().collect();
 
-        let (written, theirs) = (record.writable_paths(), || neighbours.written.iter().map(|(path, _)| path));
+        let (writable_paths, other_paths) =
+            (record.writable_paths(), || others.writable_mounts.iter().map(|(path, _)| path));
         let is_shared = |path: &PathBuf| {
             let owner = volume_at(path).and_then(|volume| volume.labels.get(PROJECT_LABEL));
             if databases.contains(path) {
                 false
-            } else if private == Some(path) {
-                neighbours.directories.contains(path)
+            } else if private_dir == Some(path) {
+                others.directories.contains(path)
             } else if record.is_shared_directory(path) || owner.is_some_and(|owner| *owner != record.name) {
                 true
-            } else if cleared.iter().chain(private).any(|own| path.starts_with(own)) {
+            } else if cleared.iter().chain(private_dir).any(|own| path.starts_with(own)) {
                 // A container that mounts a parent folder, such as a file manager, does not make this one shared.
-                theirs().any(|other| other == path)
+                other_paths().any(|other| other == path)
             } else {
-                !written.iter().any(|own| path.starts_with(own))
-                    || theirs().any(|other| path.starts_with(other))
-                    || cleared.iter().chain(private).any(|own| own.starts_with(path))
+                !writable_paths.iter().any(|own| path.starts_with(own))
+                    || other_paths().any(|other| path.starts_with(other))
+                    || cleared.iter().chain(private_dir).any(|own| own.starts_with(path))
             }
         };
         let used = record
@@ -94,13 +99,15 @@ impl ReplaceScope {
             .chain(volumes.clone().map(|(top, _)| top.clone()))
             .chain(directory.clone());
         let used: BTreeSet<PathBuf> = used.filter(|path| record.saves(path)).collect();
-        let inside = theirs().chain(&neighbours.directories).filter(|path| record.saves_incidentally(path));
-        let preserved = used.iter().filter(|path| is_shared(path)).chain(inside);
+        let nested_foreign =
+            other_paths().chain(&others.directories).filter(|path| record.saves_incidentally(path));
+        let preserved = used.iter().filter(|path| is_shared(path)).chain(nested_foreign);
         let preserved: BTreeSet<PathBuf> = preserved.filter(|path| has_files(path)).cloned().collect();
         cleared.retain(|path| !preserved.contains(path));
         // A database may have a mount of its own in a preserved folder.
-        let is_left =
-            |path: &&PathBuf| own.iter().any(|own| preserved.contains(own) && path.starts_with(own));
+        let is_left = |path: &&PathBuf| {
+            own_data_dirs.iter().any(|own| preserved.contains(own) && path.starts_with(own))
+        };
         cleared.extend(databases.iter().filter(is_left).filter(|path| has_files(path)).cloned());
         let needed = used.difference(&preserved).cloned().chain(record.files()).collect();
         Ok(Self { cleared, preserved, needed })
@@ -129,7 +136,7 @@ fn databases(record: &ProjectRecord) -> BTreeSet<PathBuf> {
 fn ensure_unshared(
     database: &Path,
     record: &ProjectRecord,
-    neighbours: &OtherContainers<'_>,
+    others: &OtherContainers<'_>,
 ) -> Result<(), String> {
     let place = database.display();
     if record.is_shared_directory(database) {
@@ -138,7 +145,7 @@ fn ensure_unshared(
              `lifeboat restore`"
         ));
     }
-    match neighbours.written.iter().find(|(path, one)| path == database && one.is_running) {
+    match others.writable_mounts.iter().find(|(path, one)| path == database && one.is_running) {
         Some((_, one)) => Err(format!(
             "it has a database in {place}, which the container {} also writes to; if that whole folder may be rolled \
              back, stop that container, then rerun this command",

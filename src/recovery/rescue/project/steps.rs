@@ -13,7 +13,7 @@ use crate::plan::file::model::ComponentSpec;
 
 const SCRIPT: &str = include_str!("steps.sh");
 /// The id of the action in which a database server reads all its data files, to check them.
-pub(crate) const EXAMINE: &str = "examine";
+pub(crate) const CHECK_DATA_ACTION: &str = "examine";
 
 /// How this machine gets an image.
 #[derive(PartialEq, Eq)]
@@ -52,21 +52,24 @@ impl<'r> ComposeCommands<'r> {
         name_prefix: &'r str,
         is_runtime_pending: bool,
     ) -> Self {
-        let has = |name: &str| !is_runtime_pending && runtime.image_id(name).is_some();
+        let has_image = |name: &str| !is_runtime_pending && runtime.image_id(name).is_some();
         let image = |id: &'r str| {
-            let (saved, own) = (record.images.iter().find(|saved| saved.id == id), id.to_owned());
-            let (name, supply) = match saved {
-                _ if has(id) => (own, ImageSource::Local),
+            let (saved, owned_id) = (record.images.iter().find(|saved| saved.id == id), id.to_owned());
+            let (name, source) = match saved {
+                _ if has_image(id) => (owned_id, ImageSource::Local),
                 Some(SavedImage { file: Some(file), .. }) => {
-                    (own, ImageSource::Load(format!("{DIRECTORY}/{file}")))
+                    (owned_id, ImageSource::Load(format!("{DIRECTORY}/{file}")))
                 }
                 Some(saved) if !saved.digests.is_empty() => {
                     let digest = digest_for(saved);
-                    (digest.to_owned(), if has(digest) { ImageSource::Local } else { ImageSource::Pull })
+                    (
+                        digest.to_owned(),
+                        if has_image(digest) { ImageSource::Local } else { ImageSource::Pull },
+                    )
                 }
-                _ => (own, ImageSource::Unknown),
+                _ => (owned_id, ImageSource::Unknown),
             };
-            RequiredImage { id, name, source: supply }
+            RequiredImage { id, name, source }
         };
         let ids: BTreeSet<&str> = record.containers.iter().map(|one| one.image_id.as_str()).collect();
         Self { record, runtime, compose, name_prefix, images: ids.into_iter().map(image).collect() }
@@ -74,9 +77,9 @@ impl<'r> ComposeCommands<'r> {
 
     /// A call of one function of the script.
     pub(crate) fn call<W: AsRef<str>>(&self, call: impl IntoIterator<Item = W>) -> CommandLine {
-        let fixed = to_argv(["sh", "-c", SCRIPT, "sh", self.runtime.program()]);
+        let prefix = to_argv(["sh", "-c", SCRIPT, "sh", self.runtime.program()]);
         let call = call.into_iter().map(|word| word.as_ref().to_owned());
-        CommandLine { unconfined: true, ..CommandLine::new(fixed.into_iter().chain(call)) }
+        CommandLine { unconfined: true, ..CommandLine::new(prefix.into_iter().chain(call)) }
     }
 
     pub(crate) fn component(
@@ -104,12 +107,12 @@ impl<'r> ComposeCommands<'r> {
     }
 
     /// Whether this machine has the image of `container`, or can get it.
-    fn is_known(&self, container: &Container) -> bool {
+    fn is_image_available(&self, container: &Container) -> bool {
         self.images.iter().any(|image| image.id == container.image_id && image.source != ImageSource::Unknown)
     }
 
     /// The images that `fetch_images` adds to this machine.
-    pub(crate) fn fetched(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn fetched_images(&self) -> impl Iterator<Item = &str> {
         let fetched = self
             .images
             .iter()
@@ -131,32 +134,37 @@ impl<'r> ComposeCommands<'r> {
     /// Gives each image the name that the compose file has for it, so that a later `compose up` keeps it too.
     pub(crate) fn tag_images(&self) -> Vec<CommandLine> {
         let is_tag = |one: &&Container| !one.image.contains('@') && !one.image_id.contains(&one.image);
-        let containers = self.record.containers.iter().filter(|one| self.is_known(one)).filter(is_tag);
+        let containers =
+            self.record.containers.iter().filter(|one| self.is_image_available(one)).filter(is_tag);
         containers.map(|one| self.call(["name_image", self.image_of(one), &one.image])).collect()
     }
 
-    fn up<'c>(&self, option: &str, containers: impl Iterator<Item = &'c Container>) -> Option<CommandLine> {
+    fn compose_up<'c>(
+        &self,
+        option: &str,
+        containers: impl Iterator<Item = &'c Container>,
+    ) -> Option<CommandLine> {
         let services: Vec<&str> = containers.map(Container::service).collect();
         let count = |name: &str| services.iter().filter(|other| **other == name).count();
         // A drill's copy has one container per service.
-        let several = services.iter().filter(|name| count(name) > 1 && self.name_prefix.is_empty());
+        let scaled_services = services.iter().filter(|name| count(name) > 1 && self.name_prefix.is_empty());
         let scales: BTreeSet<String> =
-            several.map(|name| format!("--scale={name}={}", count(name))).collect();
+            scaled_services.map(|name| format!("--scale={name}={}", count(name))).collect();
         let is_exact = self.images.iter().all(|image| image.source != ImageSource::Unknown);
-        let (compose, pulls) = (self.compose.as_ref()?, if is_exact { "never" } else { "missing" });
-        let mut call = to_argv(["up", pulls, &compose.len().to_string()]);
+        let (compose, pull_policy) = (self.compose.as_ref()?, if is_exact { "never" } else { "missing" });
+        let mut call = to_argv(["up", pull_policy, &compose.len().to_string()]);
         call.extend(compose.iter().cloned().chain(to_argv([option, "--no-recreate"])).chain(scales));
         Some(self.call(call.into_iter().chain(to_argv(BTreeSet::from_iter(services)))))
     }
 
     pub(crate) fn create_containers(&self) -> Option<CommandLine> {
-        self.up("--no-start", self.record.containers.iter())
+        self.compose_up("--no-start", self.record.containers.iter())
     }
 
     /// The calls that fail unless the new `container` has the image and the mounts that the old one had.
     pub(crate) fn verify_container(&self, container: &Container) -> Vec<CommandLine> {
         let image = ["expect_image", &container.name, self.image_of(container), &container.image];
-        let mut calls = Vec::from_iter(self.is_known(container).then(|| self.call(image)));
+        let mut calls = Vec::from_iter(self.is_image_available(container).then(|| self.call(image)));
         for mount in &container.mounts {
             let is_named = |name: &str| {
                 self.record
@@ -182,7 +190,7 @@ impl<'r> ComposeCommands<'r> {
     /// Starts the containers that ran at backup time, and waits until they are stable and healthy.
     pub(crate) fn start_services(&self) -> Vec<CommandLine> {
         let names = || self.record.containers_to_start().map(|one| self.name_of(one));
-        let start = self.up("-d", self.record.containers_to_start());
+        let start = self.compose_up("-d", self.record.containers_to_start());
         let start = start.unwrap_or_else(|| self.call(to_argv(["start"]).into_iter().chain(names())));
         // A container that was not running may be a one-shot task.
         let marked = self
@@ -201,8 +209,9 @@ fn digest_for(image: &SavedImage) -> &str {
     if image.name.contains('@') {
         return &image.name;
     }
-    let is_own = |digest: &&String| digest.split('@').next().is_some_and(|place| image.name.contains(place));
-    image.digests.iter().find(is_own).or(image.digests.first()).map_or(&image.id, String::as_str)
+    let is_same_registry =
+        |digest: &&String| digest.split('@').next().is_some_and(|repository| image.name.contains(repository));
+    image.digests.iter().find(is_same_registry).or(image.digests.first()).map_or(&image.id, String::as_str)
 }
 
 pub(crate) fn to_argv<'w>(words: impl IntoIterator<Item = &'w str>) -> Vec<String> {

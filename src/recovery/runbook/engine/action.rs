@@ -27,14 +27,14 @@ pub(crate) enum ActionResult {
         /// The exit status or HTTP status.
         status: Option<i64>,
         /// The person who decided the outcome.
-        by: Option<String>,
+        decided_by: Option<String>,
     },
     /// The action failed.
     Failed {
         error: String,
         /// The exit status or HTTP status.
         status: Option<i64>,
-        by: Option<String>,
+        decided_by: Option<String>,
         /// Whether another attempt may succeed.
         may_retry: bool,
     },
@@ -44,22 +44,22 @@ pub(crate) enum ActionResult {
 
 impl ActionResult {
     fn succeeded(output: impl Into<Value>) -> Self {
-        Self::Succeeded { output: output.into(), status: None, by: None }
+        Self::Succeeded { output: output.into(), status: None, decided_by: None }
     }
 
     /// A success that a person or a timeout decided.
     pub(crate) fn decided(output: impl Into<Value>, by: &str) -> Self {
-        Self::Succeeded { output: output.into(), status: None, by: Some(by.to_owned()) }
+        Self::Succeeded { output: output.into(), status: None, decided_by: Some(by.to_owned()) }
     }
 
     /// A retryable failure.
     fn failed(error: impl Into<String>) -> Self {
-        Self::Failed { error: error.into(), status: None, by: None, may_retry: true }
+        Self::Failed { error: error.into(), status: None, decided_by: None, may_retry: true }
     }
 
     /// A permanent failure.
     pub(crate) fn failed_permanently(error: impl Into<String>) -> Self {
-        Self::Failed { error: error.into(), status: None, by: None, may_retry: false }
+        Self::Failed { error: error.into(), status: None, decided_by: None, may_retry: false }
     }
 }
 
@@ -80,25 +80,26 @@ impl RunbookEngine<'_> {
         step: &RunbookStep,
         path: &str,
     ) -> Result<ActionResult, RunbookError> {
-        let values = self.log.with_state(|state| scope.values(state, Some(step)));
-        let done = match &step.action {
-            StepAction::Notify(notify) => return self.notify(scope, step, path, notify, &values),
+        let values = self.log.with_state(|state| scope.template_values(state, Some(step)));
+        let result = match &step.action {
+            StepAction::Notify(notify) => return self.run_notify(scope, step, path, notify, &values),
             StepAction::Approval(_) | StepAction::Manual(_) | StepAction::Choice(_) => {
                 return self.await_answer(scope, step, path, (&values, false));
             }
             StepAction::Parallel(steps) => return self.run_parallel_step(scope, steps),
             StepAction::Nested(nested) => return self.run_nested(scope, step, path, nested, &values),
             StepAction::Command(command) => {
-                prepare(&command.program, scope, &values, path, self.context.services)
-                    .map(|prepared| self.command(step, &prepared, &command.program.success, command.output))
+                prepare(&command.program, scope, &values, path, self.context.services).map(|prepared| {
+                    self.run_command(step, &prepared, &command.program.success_codes, command.output)
+                })
             }
-            StepAction::Http(http) => Ok(self.http(scope, step, &http.call, http.output, &values)),
-            StepAction::Check(condition) => match self.condition(scope, step, path, condition) {
+            StepAction::Http(http) => Ok(self.run_http(scope, step, &http.call, http.output, &values)),
+            StepAction::Check(condition) => match self.test_condition(scope, step, path, condition) {
                 Ok(Ok(())) => Ok(ActionResult::succeeded(true)),
                 Ok(Err(unmet)) => Ok(ActionResult::failed(unmet.into_text())),
                 Err(flow) => Ok(ActionResult::Unfinished(flow)),
             },
-            StepAction::Wait(wait) => Ok(self.wait(scope, step, path, wait)),
+            StepAction::Wait(wait) => Ok(self.run_wait(scope, step, path, wait)),
             StepAction::Backup(_)
             | StepAction::Restore(_)
             | StepAction::Rescue(_)
@@ -107,25 +108,25 @@ impl RunbookEngine<'_> {
             | StepAction::Database(_)
             | StepAction::Plan(_) => self.run_lifeboat(step, path, &values),
         };
-        Ok(done.unwrap_or_else(ActionResult::failed_permanently))
+        Ok(result.unwrap_or_else(ActionResult::failed_permanently))
     }
 
     /// The `--once` name for applying a plan. A child process that outlives its run may complete the plan;
     /// the resumed run then finds the result by this name instead of applying the plan again. An operator's
     /// `--repeat` changes the name, which forces the plan to be applied again.
-    fn once_key(&self, path: &str) -> String {
+    fn idempotency_key(&self, path: &str) -> String {
         self.log.with_state(|state| {
-            let repeated = state.steps.get(path).and_then(|known| known.repeated.as_ref());
-            let again = repeated.map(|answer| format!("#{answer}")).unwrap_or_default();
-            format!("{}/{path}{again}", state.header.run)
+            let repeated = state.steps.get(path).and_then(|known| known.repeat_answer_id.as_ref());
+            let repeat_suffix = repeated.map(|answer| format!("#{answer}")).unwrap_or_default();
+            format!("{}/{path}{repeat_suffix}", state.header.run)
         })
     }
 
-    fn command(
+    fn run_command(
         &self,
         step: &RunbookStep,
         prepared: &PreparedProgram,
-        success: &[i32],
+        success_codes: &[i32],
         form: OutputForm,
     ) -> ActionResult {
         match program::run(prepared, step.timeout, &self.stop) {
@@ -133,7 +134,7 @@ impl RunbookEngine<'_> {
             Ok(finished) if finished.kill_reason == Some(KillReason::Interrupted) => {
                 ActionResult::Unfinished(StepFlow::Stop)
             }
-            Ok(finished) => self.classify_exit(&finished, prepared, success, form),
+            Ok(finished) => self.classify_exit(&finished, prepared, success_codes, form),
         }
     }
 
@@ -141,7 +142,7 @@ impl RunbookEngine<'_> {
         &self,
         finished: &CommandOutput,
         prepared: &PreparedProgram,
-        success: &[i32],
+        success_codes: &[i32],
         form: OutputForm,
     ) -> ActionResult {
         use engine::sys::child::ExitReason;
@@ -150,7 +151,8 @@ impl RunbookEngine<'_> {
             ExitReason::Killed(_) => None,
         };
         let status = code.map(i64::from);
-        let is_success = finished.kill_reason.is_none() && code.is_some_and(|code| success.contains(&code));
+        let is_success =
+            finished.kill_reason.is_none() && code.is_some_and(|code| success_codes.contains(&code));
         if !is_success {
             let mut error = format!("it {}", finished.describe());
             let stdout = finished.text();
@@ -161,53 +163,53 @@ impl RunbookEngine<'_> {
             return ActionResult::Failed {
                 error: redact(&error, &prepared.secrets),
                 status,
-                by: None,
+                decided_by: None,
                 may_retry: true,
             };
         }
         let text = redact(finished.text().trim(), &prepared.secrets);
-        match output(&text, form, finished.is_stdout_truncated) {
-            Ok(output) => ActionResult::Succeeded { output, status, by: None },
-            Err(error) => ActionResult::Failed { error, status, by: None, may_retry: false },
+        match parse_output(&text, form, finished.is_stdout_truncated) {
+            Ok(output) => ActionResult::Succeeded { output, status, decided_by: None },
+            Err(error) => ActionResult::Failed { error, status, decided_by: None, may_retry: false },
         }
     }
 
     /// Runs one of lifeboat's own commands as a child process.
     fn run_lifeboat(&self, step: &RunbookStep, path: &str, values: &Value) -> Result<ActionResult, String> {
-        let text = |template: &TextTemplate| template.render(values);
-        let mut arguments = lifeboat_arguments(&step.action, values, &text)?;
-        if matches!(&step.action, StepAction::Plan(plan) if plan.verb == "apply") {
-            arguments.push(format!("--once={}", self.once_key(path)));
+        let render = |template: &TextTemplate| template.render(values);
+        let mut arguments = lifeboat_arguments(&step.action, values, &render)?;
+        if matches!(&step.action, StepAction::Plan(plan) if plan.subcommand == "apply") {
+            arguments.push(format!("--once={}", self.idempotency_key(path)));
         }
-        let repository = step.repository.as_ref().map(text).transpose()?;
+        let repository = step.repository.as_ref().map(render).transpose()?;
         arguments.push("--json".into());
         let run = values["run"]["id"].as_str().unwrap_or_default();
-        let mut invocation = self.context.services.lifeboat(&arguments, repository.as_deref());
-        invocation = invocation.variable(program::RUN_VARIABLE, run).variable(program::STEP_VARIABLE, path);
+        let mut invocation = self.context.services.lifeboat_invocation(&arguments, repository.as_deref());
+        invocation = invocation.with_env(program::RUN_VARIABLE, run).with_env(program::STEP_VARIABLE, path);
         invocation.output_max_bytes = Some(DOCUMENT_MAX_BYTES);
         let prepared = PreparedProgram { invocation, stdin: None, secrets: Vec::new() };
         // The statuses for "partial", "late" and "degraded" are reported, but must not stop a recovery. Neither must
         // permanent data loss that `recover` reports.
-        let passing: &[_] =
+        let accepted_codes: &[_] =
             if matches!(step.action, StepAction::Recover(_)) { &[0, 4, 6] } else { &[0, 3, 5, 6] };
-        let done = self.command(step, &prepared, passing, OutputForm::Text);
-        Ok(match done {
-            ActionResult::Succeeded { output, status, by } => {
+        let result = self.run_command(step, &prepared, accepted_codes, OutputForm::Text);
+        Ok(match result {
+            ActionResult::Succeeded { output, status, decided_by: by } => {
                 // The last line is the JSON result; earlier lines report progress.
                 let text = output.as_str().unwrap_or_default();
                 let document = text.lines().last().and_then(|line| serde_json::from_str(line).ok());
                 let output = document.map_or_else(|| Value::from(tail(text.trim())), trim_output);
-                ActionResult::Succeeded { output, status, by }
+                ActionResult::Succeeded { output, status, decided_by: by }
             }
             // Do not retry: a command-line, repository or key error would only recur.
-            ActionResult::Failed { error, status: status @ Some(2 | 10 | 12), by, .. } => {
-                ActionResult::Failed { error, status, by, may_retry: false }
+            ActionResult::Failed { error, status: status @ Some(2 | 10 | 12), decided_by: by, .. } => {
+                ActionResult::Failed { error, status, decided_by: by, may_retry: false }
             }
             done => done,
         })
     }
 
-    fn http(
+    fn run_http(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
@@ -215,18 +217,18 @@ impl RunbookEngine<'_> {
         form: OutputForm,
         values: &Value,
     ) -> ActionResult {
-        match self.request(scope, step, call, values) {
+        match self.send_request(scope, step, call, values) {
             Err((error, is_in_doubt)) => ActionResult::Failed {
                 error,
                 status: None,
-                by: None,
+                decided_by: None,
                 may_retry: !is_in_doubt || step.may_repeat(),
             },
             Ok((status, text, fault)) => {
                 let status = Some(i64::from(status));
-                match fault.map_or_else(|| output(text.trim(), form, false), Err) {
-                    Ok(output) => ActionResult::Succeeded { output, status, by: None },
-                    Err(error) => ActionResult::Failed { error, status, by: None, may_retry: true },
+                match fault.map_or_else(|| parse_output(text.trim(), form, false), Err) {
+                    Ok(output) => ActionResult::Succeeded { output, status, decided_by: None },
+                    Err(error) => ActionResult::Failed { error, status, decided_by: None, may_retry: true },
                 }
             }
         }
@@ -235,41 +237,42 @@ impl RunbookEngine<'_> {
     /// Sends the request. Returns the response's status, its body, and any mismatch with the expected
     /// response. An error holds the reason and whether the request may have been received.
     #[allow(clippy::type_complexity)] // Used in only one place, right above.
-    pub(super) fn request(
+    pub(super) fn send_request(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
         call: &HttpCall,
         values: &Value,
     ) -> Result<(u16, String, Option<String>), (String, bool)> {
-        let fill = |template: &TextTemplate| template.render(values).map_err(|error| (error, false));
-        let mut request = HttpRequest::new(&call.method, fill(&call.url)?);
+        let render = |template: &TextTemplate| template.render(values).map_err(|error| (error, false));
+        let mut request = HttpRequest::new(&call.method, render(&call.url)?);
         let mut secrets = Vec::new();
         for header in &call.headers {
             let value = resolve(header, scope, values, self.context.services, &mut secrets);
             request = request.header(&header.name, value.map_err(|why| (why, false))?);
         }
         if let Some(body) = &call.body {
-            request.body = fill(body)?.into_bytes();
+            request.body = render(body)?.into_bytes();
         }
-        let limit = step.timeout.unwrap_or(HTTP_TIMEOUT);
+        let timeout = step.timeout.unwrap_or(HTTP_TIMEOUT);
         let options = HttpOptions {
-            total_timeout: limit,
-            connect_timeout: limit.min(Duration::from_secs(10)),
+            total_timeout: timeout,
+            connect_timeout: timeout.min(Duration::from_secs(10)),
             response_max_bytes: program::OUTPUT_MAX_BYTES,
             ..HttpOptions::default()
         };
         let sent = HttpClient::new(options).and_then(|client| client.send(&request));
-        let answer = sent.map_err(|error| (redact(&chain(&error), &secrets), error.is_in_doubt()))?;
-        let text = redact(&answer.text(), &secrets);
-        let is_expected = match call.expect.as_slice() {
-            [] => answer.is_success(),
-            expect => expect.contains(&answer.status),
+        let response =
+            sent.map_err(|error| (redact(&chain(&error), &secrets), error.may_have_been_processed()))?;
+        let text = redact(&response.text(), &secrets);
+        let is_expected = match call.expected_statuses.as_slice() {
+            [] => response.is_success(),
+            expect => expect.contains(&response.status),
         };
-        let wanted = call.contains.as_ref().map(fill).transpose()?;
-        let fault = match wanted {
+        let wanted = call.expected_text.as_ref().map(render).transpose()?;
+        let mismatch = match wanted {
             _ if !is_expected => {
-                Some(format!("the response has status {}: {}", answer.status, tail(text.trim())))
+                Some(format!("the response has status {}: {}", response.status, tail(text.trim())))
             }
             Some(wanted) if !text.contains(&wanted) => Some(format!(
                 "the response does not contain \
@@ -277,10 +280,10 @@ impl RunbookEngine<'_> {
             )),
             _ => None,
         };
-        Ok((answer.status, text, fault))
+        Ok((response.status, text, mismatch))
     }
 
-    fn wait(
+    fn run_wait(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
@@ -291,7 +294,7 @@ impl RunbookEngine<'_> {
             // After a crash, wait only for the remaining time, counted from the first attempt.
             WaitStep::Time(time) => {
                 let waited = self.log.with_state(|state| {
-                    let began = state.steps.get(path).map_or(state.latest, |known| known.began);
+                    let began = state.steps.get(path).map_or(state.last_event_at, |known| known.started_at);
                     crate::runbook::state::duration_between(began, self.context.clock.now())
                 });
                 if self.pause(time.saturating_sub(waited)) {
@@ -300,15 +303,15 @@ impl RunbookEngine<'_> {
                     ActionResult::Unfinished(StepFlow::Stop)
                 }
             }
-            WaitStep::Until { condition, every } => {
-                let until = step.timeout.map(|limit| self.context.clock.elapsed() + limit);
+            WaitStep::Until { condition, poll_interval: every } => {
+                let deadline = step.timeout.map(|limit| self.context.clock.elapsed() + limit);
                 loop {
-                    let why = match self.condition(scope, step, path, condition) {
+                    let why = match self.test_condition(scope, step, path, condition) {
                         Ok(Ok(())) => return ActionResult::succeeded(Value::Null),
                         Ok(Err(unmet)) => unmet.into_text(),
                         Err(flow) => return ActionResult::Unfinished(flow),
                     };
-                    if until.is_some_and(|until| self.context.clock.elapsed() >= until) {
+                    if deadline.is_some_and(|until| self.context.clock.elapsed() >= until) {
                         return ActionResult::failed(format!("timed out: {why}"));
                     }
                     if !self.pause(*every) {
@@ -319,7 +322,7 @@ impl RunbookEngine<'_> {
         }
     }
 
-    fn notify(
+    fn run_notify(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
@@ -328,20 +331,21 @@ impl RunbookEngine<'_> {
         values: &Value,
     ) -> Result<ActionResult, RunbookError> {
         let to = notify.to.iter().map(|to| to.render(values)).collect::<Result<Vec<String>, String>>();
-        let filled = to.and_then(|to| Ok((to, notify.message.render(values)?)));
-        let (to, text) = match filled {
+        let rendered = to.and_then(|to| Ok((to, notify.message.render(values)?)));
+        let (to, text) = match rendered {
             Ok(filled) => filled,
             Err(why) => return Ok(ActionResult::failed_permanently(why)),
         };
-        let is_waiting =
-            self.log.with_state(|state| state.steps.get(path).is_some_and(|known| known.asked.is_some()));
-        if let Some(done) = self.record_question(step, path, values)? {
-            return Ok(done);
+        let is_waiting = self
+            .log
+            .with_state(|state| state.steps.get(path).is_some_and(|known| known.question_state.is_some()));
+        if let Some(result) = self.record_question(step, path, values)? {
+            return Ok(result);
         }
         let message = RunMessage {
             id: self.message_id(path, "told"),
             run: self.log.with_state(|state| state.header.run.clone()),
-            title: step.title_with(values),
+            title: step.render_title(values),
             text,
             to,
             severity: notify.severity,
@@ -349,11 +353,11 @@ impl RunbookEngine<'_> {
             question: self.open_question(path),
         };
         // After a crash the message is submitted again, but the outbox deduplicates it by id.
-        let (notified, unreached) = match self.submit(step, message, values) {
-            Ok(handed) => (handed.recipients, handed.unreached),
+        let (notified, delivery_error) = match self.submit(step, message, values) {
+            Ok(handed) => (handed.recipients, handed.delivery_error),
             Err(why) => (Vec::new(), Some(why)),
         };
-        match unreached {
+        match delivery_error {
             Some(why) if notify.required && notified.is_empty() && !is_waiting => {
                 Ok(ActionResult::failed(why))
             }
@@ -364,9 +368,9 @@ impl RunbookEngine<'_> {
             unreached => {
                 let reached_nobody = unreached.is_some() && notified.is_empty();
                 if let Some(why) = unreached {
-                    let so =
+                    let consequence =
                         if reached_nobody { "nobody was reached, so the step does not wait: " } else { "" };
-                    self.context.watcher.note(&format!("step {path}: {so}{why}"));
+                    self.context.observer.note(&format!("step {path}: {consequence}{why}"));
                 }
                 self.await_answer(scope, step, path, (values, reached_nobody))
             }
@@ -378,7 +382,7 @@ impl RunbookEngine<'_> {
         scope: &RunbookScope<'_>,
         steps: &[RunbookStep],
     ) -> Result<ActionResult, RunbookError> {
-        let flow = self.parallel(scope, steps)?;
+        let flow = self.run_parallel(scope, steps)?;
         if flow != StepFlow::Continue {
             return Ok(ActionResult::Unfinished(flow));
         }
@@ -387,7 +391,7 @@ impl RunbookEngine<'_> {
             .into_iter()
             .filter(|id| {
                 let path = format!("{}{id}", scope.prefix);
-                self.log.with_state(|state| state.ended(&path) == Some(StepEnd::Failed))
+                self.log.with_state(|state| state.step_end(&path) == Some(StepEnd::Failed))
             })
             .collect();
         Ok(ActionResult::succeeded(json!({ "failed": failed })))
@@ -401,14 +405,14 @@ impl RunbookEngine<'_> {
         nested: &NestedRunbook,
         values: &Value,
     ) -> Result<ActionResult, RunbookError> {
-        let inner = match self.inner_scope(scope, path, nested, values) {
+        let nested_scope = match self.nested_scope(scope, path, nested, values) {
             Ok(inner) => inner,
             Err(why) => return Ok(ActionResult::failed_permanently(why)),
         };
-        match self.run_scope(&inner)? {
+        match self.run_scope(&nested_scope)? {
             StepFlow::Continue => {}
             StepFlow::RollBack => {
-                return Ok(match self.roll_back(&inner)? {
+                return Ok(match self.roll_back(&nested_scope)? {
                     StepFlow::Continue => {
                         ActionResult::failed_permanently("the nested runbook failed and was rolled back")
                     }
@@ -417,10 +421,10 @@ impl RunbookEngine<'_> {
             }
             flow => return Ok(ActionResult::Unfinished(flow)),
         }
-        let seen = self.log.with_state(|state| inner.values(state, Some(step)));
+        let nested_values = self.log.with_state(|state| nested_scope.template_values(state, Some(step)));
         let mut outputs = Map::new();
-        for output in &inner.runbook.outputs {
-            match output.value.render(&seen) {
+        for output in &nested_scope.runbook.outputs {
+            match output.value.render(&nested_values) {
                 Ok(text) => outputs.insert(output.name.clone(), Value::from(text)),
                 Err(error) => return Ok(ActionResult::failed_permanently(error)),
             };
@@ -429,10 +433,10 @@ impl RunbookEngine<'_> {
     }
 }
 
-fn output(text: &str, form: OutputForm, is_cut: bool) -> Result<Value, String> {
+fn parse_output(text: &str, form: OutputForm, is_truncated: bool) -> Result<Value, String> {
     match form {
         OutputForm::Text => Ok(Value::from(text)),
-        OutputForm::Json if is_cut => Err("its output is too long for a JSON document".into()),
+        OutputForm::Json if is_truncated => Err("its output is too long for a JSON document".into()),
         OutputForm::Json => {
             serde_json::from_str(text).map_err(|error| format!("its output is not JSON: {error}"))
         }

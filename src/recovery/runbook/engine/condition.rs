@@ -41,17 +41,17 @@ impl UnmetCondition {
 
 impl RunbookEngine<'_> {
     /// Tests a condition. The inner error says why it is unmet; the outer one means the run must stop.
-    pub(crate) fn condition(
+    pub(crate) fn test_condition(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
         path: &str,
         condition: &StepCondition,
     ) -> Result<Result<(), UnmetCondition>, StepFlow> {
-        let values = self.log.with_state(|state| scope.values(state, Some(step)));
+        let values = self.log.with_state(|state| scope.template_values(state, Some(step)));
         Ok(match condition {
             StepCondition::Program(program) => return self.test_program(scope, step, path, program, &values),
-            StepCondition::Http(call) => match self.request(scope, step, call, &values) {
+            StepCondition::Http(call) => match self.send_request(scope, step, call, &values) {
                 Ok((_, _, None)) => Ok(()),
                 Ok((status, _, Some(why))) if status < SERVER_ERROR_MIN => Err(UnmetCondition::False(why)),
                 Ok((_, _, Some(why))) | Err((why, _)) => Err(UnmetCondition::Unknown(why)),
@@ -88,18 +88,18 @@ impl RunbookEngine<'_> {
             Ok(prepared) => prepared,
             Err(why) => return Ok(Err(UnmetCondition::Unknown(why))),
         };
-        let finished = match program::run(&prepared, step.timeout, &self.stop) {
+        let output = match program::run(&prepared, step.timeout, &self.stop) {
             Ok(finished) if finished.kill_reason == Some(KillReason::Interrupted) => {
                 return Err(StepFlow::Stop);
             }
             Ok(finished) => finished,
             Err(why) => return Ok(Err(UnmetCondition::Unknown(redact(&why, &prepared.secrets)))),
         };
-        let is_known = finished.kill_reason.is_none()
-            && matches!(finished.exit, ExitReason::Exited(code) if !EXEC_FAILURE_CODES.contains(&code));
-        match self.classify_exit(&finished, &prepared, &program.success, OutputForm::Text) {
+        let is_conclusive = output.kill_reason.is_none()
+            && matches!(output.exit, ExitReason::Exited(code) if !EXEC_FAILURE_CODES.contains(&code));
+        match self.classify_exit(&output, &prepared, &program.success_codes, OutputForm::Text) {
             ActionResult::Succeeded { .. } => Ok(Ok(())),
-            ActionResult::Failed { error, .. } if is_known => Ok(Err(UnmetCondition::False(error))),
+            ActionResult::Failed { error, .. } if is_conclusive => Ok(Err(UnmetCondition::False(error))),
             ActionResult::Failed { error, .. } => Ok(Err(UnmetCondition::Unknown(error))),
             ActionResult::Unfinished(flow) => Err(flow),
         }
@@ -110,16 +110,19 @@ fn render(template: &TextTemplate, values: &Value) -> Result<String, UnmetCondit
     template.render(values).map_err(UnmetCondition::Unknown)
 }
 
-/// Whether a server listens at `at`. Only a refused connection proves that there is none.
-fn check_listening(at: &str) -> Result<(), UnmetCondition> {
-    let found = at.to_socket_addrs().map_err(|error| UnmetCondition::Unknown(format!("{at}: {error}")))?;
-    let mut unknown = None;
-    for one in found {
-        match TcpStream::connect_timeout(&one, TCP_TIMEOUT) {
+/// Whether a server listens at `address`. Only a refused connection proves that there is none.
+fn check_listening(address: &str) -> Result<(), UnmetCondition> {
+    let addresses =
+        address.to_socket_addrs().map_err(|error| UnmetCondition::Unknown(format!("{address}: {error}")))?;
+    let mut last_error = None;
+    for socket_address in addresses {
+        match TcpStream::connect_timeout(&socket_address, TCP_TIMEOUT) {
             Ok(_) => return Ok(()),
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => {}
-            Err(error) => unknown = Some(UnmetCondition::Unknown(format!("cannot connect to {at}: {error}"))),
+            Err(error) => {
+                last_error = Some(UnmetCondition::Unknown(format!("cannot connect to {address}: {error}")))
+            }
         }
     }
-    Err(unknown.unwrap_or_else(|| UnmetCondition::False(format!("nothing is listening on {at}"))))
+    Err(last_error.unwrap_or_else(|| UnmetCondition::False(format!("nothing is listening on {address}"))))
 }

@@ -5,7 +5,7 @@
 use engine::base::duration::format_duration;
 use engine::sys::command::Invocation;
 use engine::sys::process;
-use engine::text::format::counted;
+use engine::text::format::pluralize;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -17,7 +17,7 @@ use crate::runbook::model::{
     RescueStep, RestoreStep, Runbook, RunbookFailurePolicy, RunbookStep, StepAction, StepCondition,
     TextOrSecret, WaitStep,
 };
-use crate::runbook::order::order;
+use crate::runbook::order::order_steps;
 use crate::runbook::record::{RunHeader, RunMode};
 use crate::runbook::state::RunState;
 
@@ -28,76 +28,80 @@ type Renderer<'a> = &'a dyn Fn(&TextTemplate) -> Result<String, String>;
 pub(crate) fn lifeboat_arguments(
     action: &StepAction,
     values: &Value,
-    text: Renderer<'_>,
+    render: Renderer<'_>,
 ) -> Result<Vec<String>, String> {
     let is_drill = values["run"]["mode"] == RunMode::Drill.as_str();
     match action {
-        StepAction::Backup(backup) => backup_arguments(backup, text),
-        StepAction::Restore(restore) => restore_arguments(restore, text),
-        StepAction::Rescue(rescue) => rescue_arguments(rescue, is_drill, text),
+        StepAction::Backup(backup) => backup_arguments(backup, render),
+        StepAction::Restore(restore) => restore_arguments(restore, render),
+        StepAction::Rescue(rescue) => rescue_arguments(rescue, is_drill, render),
         StepAction::Recover(recover) => {
             let mut argv = vec!["recover".to_owned(), "--if-versioned".into()];
-            let time = recover.as_of.as_ref().map(text).transpose()?.filter(|time| !time.is_empty());
+            let time = recover.as_of.as_ref().map(render).transpose()?.filter(|time| !time.is_empty());
             argv.extend(time.map(|time| format!("--as-of={time}")));
             argv.extend((!is_drill).then(|| "--apply".to_owned()));
             Ok(argv)
         }
-        StepAction::Drill(drill) => with_names("drill", &drill.names, text),
-        StepAction::Database(database) => database_arguments(database, is_drill, text),
+        StepAction::Drill(drill) => with_names("drill", &drill.names, render),
+        StepAction::Database(database) => database_arguments(database, is_drill, render),
         StepAction::Plan(plan) => {
-            let argv = plan.arguments.iter().map(text).collect::<Result<Vec<String>, String>>()?;
-            Ok([vec!["plan".to_owned(), plan.verb.clone(), text(&plan.file)?], argv].concat())
+            let argv = plan.arguments.iter().map(render).collect::<Result<Vec<String>, String>>()?;
+            Ok([vec!["plan".to_owned(), plan.subcommand.clone(), render(&plan.file)?], argv].concat())
         }
         _ => Err("the step does not run a lifeboat command".into()),
     }
 }
 
-fn backup_arguments(backup: &BackupStep, text: Renderer<'_>) -> Result<Vec<String>, String> {
+fn backup_arguments(backup: &BackupStep, render: Renderer<'_>) -> Result<Vec<String>, String> {
     let mut argv = vec!["backup".to_owned()];
     for job in &backup.jobs {
-        argv.push(text(job)?);
+        argv.push(render(job)?);
     }
     for tag in &backup.tags {
-        argv.push(format!("--tag={}", text(tag)?));
+        argv.push(format!("--tag={}", render(tag)?));
     }
     Ok(argv)
 }
 
-fn restore_arguments(restore: &RestoreStep, text: Renderer<'_>) -> Result<Vec<String>, String> {
-    let snapshot = text(&restore.snapshot)?;
+fn restore_arguments(restore: &RestoreStep, render: Renderer<'_>) -> Result<Vec<String>, String> {
+    let snapshot = render(&restore.snapshot)?;
     let source = match &restore.path {
-        Some(path) => format!("{snapshot}:{}", text(path)?),
+        Some(path) => format!("{snapshot}:{}", render(path)?),
         None => snapshot,
     };
     let mut argv = vec!["restore".to_owned(), source];
     match &restore.target {
-        Some(target) => argv.push(format!("--target={}", text(target)?)),
+        Some(target) => argv.push(format!("--target={}", render(target)?)),
         None => argv.push("--in-place".into()),
     }
     argv.extend(restore.verify.then(|| "--verify".to_owned()));
-    argv.extend(restore.trusted.then(|| "--trusted".to_owned()));
+    argv.extend(restore.trust_removed_keys.then(|| "--trusted".to_owned()));
     argv.extend(restore.delete.then(|| "--delete".to_owned()));
     Ok(argv)
 }
 
-fn with_names(command: &str, names: &[TextTemplate], text: Renderer<'_>) -> Result<Vec<String>, String> {
+fn with_names(command: &str, names: &[TextTemplate], render: Renderer<'_>) -> Result<Vec<String>, String> {
     let mut argv = vec![command.to_owned()];
     for name in names {
         // One input may name several hosts, or be empty to mean all hosts.
-        argv.extend(text(name)?.split_whitespace().map(str::to_owned));
+        argv.extend(render(name)?.split_whitespace().map(str::to_owned));
     }
     Ok(argv)
 }
 
 /// The `rescue` command line or, in a drill, the equivalent `drill` command line.
-fn rescue_arguments(rescue: &RescueStep, is_drill: bool, text: Renderer<'_>) -> Result<Vec<String>, String> {
-    let mut argv = with_names(if is_drill { "drill" } else { "rescue" }, &rescue.names, text)?;
-    argv.extend(rescue.trusted.then(|| "--trusted".to_owned()));
+fn rescue_arguments(
+    rescue: &RescueStep,
+    is_drill: bool,
+    render: Renderer<'_>,
+) -> Result<Vec<String>, String> {
+    let mut argv = with_names(if is_drill { "drill" } else { "rescue" }, &rescue.names, render)?;
+    argv.extend(rescue.trust_removed_keys.then(|| "--trusted".to_owned()));
     if !is_drill {
         if let Some(before) = &rescue.before {
-            argv.push(format!("--before={}", text(before)?));
+            argv.push(format!("--before={}", render(before)?));
         }
-        argv.push(format!("--target={}", text(&rescue.target)?));
+        argv.push(format!("--target={}", render(&rescue.target)?));
         argv.push(format!("--confirm={}", process::host_name()));
     }
     Ok(argv)
@@ -106,30 +110,30 @@ fn rescue_arguments(rescue: &RescueStep, is_drill: bool, text: Renderer<'_>) -> 
 fn database_arguments(
     database: &DatabaseStep,
     is_drill: bool,
-    text: Renderer<'_>,
+    render: Renderer<'_>,
 ) -> Result<Vec<String>, String> {
-    let mut argv = vec!["database".to_owned(), "restore".into(), text(&database.snapshot)?];
+    let mut argv = vec!["database".to_owned(), "restore".into(), render(&database.snapshot)?];
     if let Some(dump) = &database.dump {
-        argv.extend(Some(text(dump)?).filter(|name| !name.is_empty()));
+        argv.extend(Some(render(dump)?).filter(|name| !name.is_empty()));
     }
-    let at = database.at.as_ref().map(text).transpose()?.filter(|at| !at.is_empty());
+    let at = database.at.as_ref().map(render).transpose()?.filter(|at| !at.is_empty());
     for name in &database.only {
         // Point-in-time recovery restores the whole cluster, so an empty database name is ignored when `at` is set.
-        let name = Some(text(name)?).filter(|name| at.is_none() || !name.is_empty());
+        let name = Some(render(name)?).filter(|name| at.is_none() || !name.is_empty());
         argv.extend(name.map(|name| format!("--only={name}")));
     }
     argv.extend(at.map(|at| format!("--at={at}")));
     if let Some(name) = &database.rename {
-        argv.push(format!("--as={}", text(name)?));
+        argv.push(format!("--as={}", render(name)?));
     }
     for table in &database.tables {
-        argv.push(format!("--table={}", text(table)?));
+        argv.push(format!("--table={}", render(table)?));
     }
-    argv.extend(database.accept.then(|| "--accept".to_owned()));
+    argv.extend(database.accept_errors.then(|| "--accept".to_owned()));
     if let Some(to) = &database.to {
-        argv.extend(Some(text(to)?).filter(|to| !to.is_empty()).map(|to| format!("--to={to}")));
+        argv.extend(Some(render(to)?).filter(|to| !to.is_empty()).map(|to| format!("--to={to}")));
     }
-    argv.extend(database.trusted.then(|| "--trusted".to_owned()));
+    argv.extend(database.trust_removed_keys.then(|| "--trusted".to_owned()));
     argv.extend(database.replace.then(|| "--replace".to_owned()));
     argv.extend((is_drill || database.dry_run).then(|| "--dry-run".to_owned()));
     Ok(argv)
@@ -141,33 +145,37 @@ fn list(templates: &[TextTemplate], values: &Value) -> String {
 
 /// The details of a step, line by line.
 pub(crate) fn describe(step: &RunbookStep, values: &Value) -> Vec<String> {
-    let text = |template: &TextTemplate| template.preview(values);
+    let preview = |template: &TextTemplate| template.preview(values);
     let mut lines = Vec::new();
     match &step.action {
         StepAction::Notify(notify) => {
-            let title = step.title_with(values);
-            lines.push(format!("notify {} ({}): {title}", list(&notify.to, values), notify.severity.as_str()));
-            lines.extend(text(&notify.message).lines().map(|line| format!("  {line}")));
+            let title = step.render_title(values);
+            lines.push(format!(
+                "notify {} ({}): {title}",
+                list(&notify.to, values),
+                notify.severity.as_str()
+            ));
+            lines.extend(preview(&notify.message).lines().map(|line| format!("  {line}")));
         }
         StepAction::Approval(approval) => {
             lines.push(format!(
                 "ask for {} of: {}",
                 describe_quorum(approval.quorum),
-                text(&approval.question)
+                preview(&approval.question)
             ));
         }
         StepAction::Command(command) => lines.extend(program(&command.program, values)),
-        StepAction::Http(http) => lines.push(call(&http.call, values)),
+        StepAction::Http(http) => lines.push(describe_call(&http.call, values)),
         StepAction::Check(condition) => {
             lines.push(format!("check that {}", condition_text(condition, values)))
         }
         StepAction::Wait(WaitStep::Time(time)) => lines.push(format!("wait {}", format_duration(*time))),
-        StepAction::Wait(WaitStep::Until { condition, every }) => {
+        StepAction::Wait(WaitStep::Until { condition, poll_interval: every }) => {
             let what = condition_text(condition, values);
             lines.push(format!("wait until {what}, checking every {}", format_duration(*every)));
         }
         StepAction::Manual(manual) => {
-            lines.extend(text(&manual.instruction).lines().map(|line| format!("by hand: {line}")));
+            lines.extend(preview(&manual.instruction).lines().map(|line| format!("by hand: {line}")));
         }
         StepAction::Backup(_)
         | StepAction::Restore(_)
@@ -177,20 +185,20 @@ pub(crate) fn describe(step: &RunbookStep, values: &Value) -> Vec<String> {
         | StepAction::Database(_)
         | StepAction::Plan(_) => {
             // A preview never fails.
-            let argv = lifeboat_arguments(&step.action, values, &|template| Ok(text(template)));
+            let argv = lifeboat_arguments(&step.action, values, &|template| Ok(preview(template)));
             lines.push(Invocation::new("lifeboat", argv.unwrap_or_default()).display());
         }
         StepAction::Parallel(steps) => {
-            lines.push(format!("{} in parallel", counted(steps.len() as u64, "step", "steps")))
+            lines.push(format!("{} in parallel", pluralize(steps.len() as u64, "step", "steps")))
         }
         StepAction::Nested(nested) => lines.push(format!("run all of runbook {}", nested.name)),
         StepAction::Choice(choice) => {
-            lines.push(format!("ask to choose: {}", text(&choice.question)));
+            lines.push(format!("ask to choose: {}", preview(&choice.question)));
             lines.extend(choice.options.iter().map(|(value, meaning)| format!("  {value}: {meaning}")));
         }
     }
-    if let Some(asking) = step.action.answer_policy() {
-        lines.extend(describe_wait(step, asking, values));
+    if let Some(policy) = step.action.answer_policy() {
+        lines.extend(describe_wait(step, policy, values));
     }
     lines
 }
@@ -199,20 +207,21 @@ fn describe_quorum(quorum: u32) -> String {
     if quorum == 1 { "an approval".into() } else { format!("{quorum} approvals") }
 }
 
-fn describe_wait(step: &RunbookStep, asking: &AnswerPolicy, values: &Value) -> Vec<String> {
+fn describe_wait(step: &RunbookStep, policy: &AnswerPolicy, values: &Value) -> Vec<String> {
     let mut lines = Vec::new();
-    let who = if asking.who.is_empty() { "anybody".to_owned() } else { list(&asking.who, values) };
+    let who =
+        if policy.responders.is_empty() { "anybody".to_owned() } else { list(&policy.responders, values) };
     let time =
         step.timeout.map_or("with no time limit".to_owned(), |time| format!("for {}", format_duration(time)));
     lines.push(format!("wait for {who}, {time}"));
-    if !asking.notify.is_empty() {
-        lines.push(format!("notify {} that an answer is needed", list(&asking.notify, values)));
+    if !policy.notify.is_empty() {
+        lines.push(format!("notify {} that an answer is needed", list(&policy.notify, values)));
     }
-    if let Some(escalate) = &asking.escalate {
+    if let Some(escalate) = &policy.escalation_step {
         lines.push(format!("if nobody answers, run {} and wait again", escalate.name));
     }
     if step.timeout.is_some() {
-        lines.push(match &asking.on_timeout {
+        lines.push(match &policy.on_timeout {
             OnTimeout::Fail => "then fail".into(),
             OnTimeout::Proceed => "then continue without an answer".into(),
             OnTimeout::Choose(value) => format!("then choose {value}"),
@@ -247,7 +256,7 @@ fn program(program: &ProgramSpec, values: &Value) -> Vec<String> {
     lines
 }
 
-fn call(call: &HttpCall, values: &Value) -> String {
+fn describe_call(call: &HttpCall, values: &Value) -> String {
     format!("{} {}", call.method, call.url.preview(values))
 }
 
@@ -265,7 +274,7 @@ fn condition_text(condition: &StepCondition, values: &Value) -> String {
                 lines => format!("a script of {} lines succeeds", lines.len()),
             },
         },
-        StepCondition::Http(one) => format!("{} responds as expected", call(one, values)),
+        StepCondition::Http(one) => format!("{} responds as expected", describe_call(one, values)),
         StepCondition::Tcp(address) => format!("something is listening on {}", address.preview(values)),
         StepCondition::File(file) => format!("{} exists", file.preview(values)),
         StepCondition::Expression(expression) => expression.text.clone(),
@@ -301,14 +310,14 @@ pub fn plan(
     runbooks: &std::collections::BTreeMap<String, Runbook>,
 ) -> Result<Vec<PlannedStep>, RunbookError> {
     let state = RunState::begin(header.clone(), Default::default());
-    let unknown = |what: &str| RunbookError::InvalidJournal { run: header.run.clone(), what: what.into() };
+    let invalid = |what: &str| RunbookError::InvalidJournal { run: header.run.clone(), what: what.into() };
     let runbook =
-        runbooks.get(&header.runbook).ok_or_else(|| unknown("it does not contain the run's runbook"))?;
+        runbooks.get(&header.runbook).ok_or_else(|| invalid("it does not contain the run's runbook"))?;
     let inputs: Map<String, Value> = header.inputs.clone().into_iter().collect();
     let scope = RunbookScope { runbook, prefix: String::new(), inputs, depth: 0 };
     let planner = Planner { state: &state, runbooks, is_drill: header.mode == RunMode::Drill };
     let mut planned = Vec::new();
-    planner.scope(&scope, &mut planned);
+    planner.plan_scope(&scope, &mut planned);
     Ok(planned)
 }
 
@@ -326,7 +335,7 @@ pub(crate) fn plan_scope(
     };
     let state = RunState::begin(header, Default::default());
     let mut planned = Vec::new();
-    Planner { state: &state, runbooks, is_drill: false }.scope(scope, &mut planned);
+    Planner { state: &state, runbooks, is_drill: false }.plan_scope(scope, &mut planned);
     planned
 }
 
@@ -337,24 +346,24 @@ struct Planner<'a> {
 }
 
 impl Planner<'_> {
-    fn scope(&self, scope: &RunbookScope<'_>, planned: &mut Vec<PlannedStep>) {
+    fn plan_scope(&self, scope: &RunbookScope<'_>, planned: &mut Vec<PlannedStep>) {
         let handlers = scope.runbook.handler_ids();
-        for step in order(&scope.runbook.steps, &handlers).unwrap_or_default() {
-            self.step(scope, step, false, planned);
+        for step in order_steps(&scope.runbook.steps, &handlers).unwrap_or_default() {
+            self.plan_step(scope, step, false, planned);
         }
         for step in scope.runbook.all_steps().into_iter().filter(|step| handlers.contains(&step.id)) {
-            self.step(scope, step, true, planned);
+            self.plan_step(scope, step, true, planned);
         }
     }
 
-    fn step(
+    fn plan_step(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
         only_if_needed: bool,
         planned: &mut Vec<PlannedStep>,
     ) {
-        let values = scope.values(self.state, Some(step));
+        let values = scope.template_values(self.state, Some(step));
         let drill = match (&step.drill, &step.action) {
             _ if !self.is_drill => None,
             (DrillPolicy::Skip, _) => Some("left out".to_owned()),
@@ -365,7 +374,7 @@ impl Planner<'_> {
         planned.push(PlannedStep {
             step: scope.path(step),
             kind: step.action.kind(),
-            title: step.title_with(&values),
+            title: step.render_title(&values),
             phase: step.phase.as_str(),
             needs: step.needs.iter().map(|need| need.name.clone()).collect(),
             when: step.when.as_ref().map(|when| when.text.clone()),
@@ -383,7 +392,7 @@ impl Planner<'_> {
         });
         step.children().iter().for_each(|child| {
             if !scope.runbook.handler_ids().contains(&child.id) {
-                self.step(scope, child, only_if_needed, planned);
+                self.plan_step(scope, child, only_if_needed, planned);
             }
         });
         if let StepAction::Nested(nested) = &step.action
@@ -400,7 +409,7 @@ impl Planner<'_> {
                 .filter_map(|input| Some((input.name.clone(), input.value.default.clone()?)));
             let inputs = defaults.chain(inputs).collect();
             let prefix = format!("{}/", scope.path(step));
-            self.scope(&RunbookScope { runbook, prefix, inputs, depth: scope.depth + 1 }, planned);
+            self.plan_scope(&RunbookScope { runbook, prefix, inputs, depth: scope.depth + 1 }, planned);
         }
     }
 }

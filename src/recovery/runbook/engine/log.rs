@@ -16,7 +16,7 @@ pub(crate) struct RunLog<'a> {
     inner: Mutex<LogState>,
     changed: Condvar,
     clock: &'a dyn Clock,
-    watcher: &'a dyn RunObserver,
+    observer: &'a dyn RunObserver,
 }
 
 struct LogState {
@@ -30,9 +30,9 @@ impl<'a> RunLog<'a> {
         journal: Journal,
         state: RunState,
         clock: &'a dyn Clock,
-        watcher: &'a dyn RunObserver,
+        observer: &'a dyn RunObserver,
     ) -> Self {
-        Self { inner: Mutex::new(LogState { journal, state }), changed: Condvar::new(), clock, watcher }
+        Self { inner: Mutex::new(LogState { journal, state }), changed: Condvar::new(), clock, observer }
     }
 
     fn lock(&self) -> MutexGuard<'_, LogState> {
@@ -47,7 +47,7 @@ impl<'a> RunLog<'a> {
         inner.journal.append(time, &record)?;
         let entry = RunbookEntry { time, record };
         inner.state.apply(&entry);
-        self.watcher.on_entry(&entry, &inner.state);
+        self.observer.on_entry(&entry, &inner.state);
         drop(inner);
         self.changed.notify_all();
         Ok(())
@@ -57,11 +57,11 @@ impl<'a> RunLog<'a> {
         read(&self.lock().state)
     }
 
-    /// Waits until a record is written or `longest` has elapsed.
-    pub(crate) fn wait(&self, longest: Duration) {
+    /// Waits until a record is written or `timeout` has elapsed.
+    pub(crate) fn wait(&self, timeout: Duration) {
         let inner = self.lock();
         // The caller rechecks the state whether or not the wait timed out.
-        drop(self.changed.wait_timeout(inner, longest).unwrap_or_else(PoisonError::into_inner));
+        drop(self.changed.wait_timeout(inner, timeout).unwrap_or_else(PoisonError::into_inner));
     }
 
     pub(crate) fn wake(&self) {

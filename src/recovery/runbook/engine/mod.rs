@@ -31,7 +31,7 @@ use crate::runbook::engine::log::RunLog;
 pub(crate) use crate::runbook::engine::scope::RunbookScope;
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::{NestedRunbook, Runbook, RunbookFailurePolicy, RunbookStep, StepAction};
-use crate::runbook::order::order;
+use crate::runbook::order::order_steps;
 use crate::runbook::read;
 use crate::runbook::record::{OperatorAction, RunEnd, RunbookRecord, StepEnd};
 use crate::runbook::services::{RunObserver, RunServices};
@@ -45,7 +45,7 @@ const DEPTH_MAX: u32 = 8;
 pub struct RunContext<'a> {
     /// Services provided by higher layers.
     pub services: &'a dyn RunServices,
-    pub watcher: &'a dyn RunObserver,
+    pub observer: &'a dyn RunObserver,
     pub clock: &'a dyn Clock,
     pub interrupt: &'a Interrupt,
     /// The directory in which answers arrive.
@@ -96,23 +96,23 @@ pub fn execute(
     context: &RunContext<'_>,
 ) -> Result<(StopReason, RunState), RunbookError> {
     let runbooks = read::read_all(&state.header.texts);
-    let unknown = |what: String| RunbookError::InvalidJournal { run: state.header.run.clone(), what };
+    let invalid = |what: String| RunbookError::InvalidJournal { run: state.header.run.clone(), what };
     let runbook = runbooks
         .get(&state.header.runbook)
-        .ok_or_else(|| unknown("it does not contain the run's runbook".into()))?;
+        .ok_or_else(|| invalid("it does not contain the run's runbook".into()))?;
     let inputs: Map<String, Value> = state.header.inputs.clone().into_iter().collect();
-    let log = RunLog::new(journal, state, context.clock, context.watcher);
+    let log = RunLog::new(journal, state, context.clock, context.observer);
     let engine = RunbookEngine { log: &log, context, runbooks: &runbooks, stop: Interrupt::default() };
     let scope = RunbookScope { runbook, prefix: String::new(), inputs, depth: 0 };
-    let over = Interrupt::default();
+    let finished = Interrupt::default();
     // Process any answers that are already waiting before running the first step.
     engine.process_inbox()?;
     let result = thread::scope(|threads| {
-        let listening = threads.spawn(|| engine.poll_inbox(&over));
-        let ending = OnDrop(|| over.set());
+        let inbox_thread = threads.spawn(|| engine.poll_inbox(&finished));
+        let finish_guard = OnDrop(|| finished.set());
         let result = engine.run(&scope);
-        drop(ending);
-        match listening.join() {
+        drop(finish_guard);
+        match inbox_thread.join() {
             Ok(polled) => result.and_then(|reached| polled.map(|()| reached)),
             Err(panic) => std::panic::resume_unwind(panic),
         }
@@ -126,7 +126,7 @@ impl RunbookEngine<'_> {
         if let Some((end, _, _)) = self.log.with_state(|state| state.end.clone()) {
             return Ok(StopReason::End(end));
         }
-        let flow = match self.log.with_state(|state| state.rolling_back.clone()) {
+        let flow = match self.log.with_state(|state| state.rollback_cause.clone()) {
             Some(_) => StepFlow::RollBack,
             None => self.run_scope(scope)?,
         };
@@ -137,9 +137,10 @@ impl RunbookEngine<'_> {
         }
         match flow {
             StepFlow::Continue => {
-                let failed =
+                let has_failures =
                     |state: &RunState| state.has_failed_steps() || !state.incomplete_steps().is_empty();
-                let end = if self.log.with_state(failed) { RunEnd::DoneWithFailures } else { RunEnd::Done };
+                let end =
+                    if self.log.with_state(has_failures) { RunEnd::DoneWithFailures } else { RunEnd::Done };
                 self.log.write(RunbookRecord::Finished { end, why: None, by: None })?;
                 Ok(StopReason::End(end))
             }
@@ -161,12 +162,13 @@ impl RunbookEngine<'_> {
     /// Executes the steps of a runbook, one after the other.
     fn run_scope(&self, scope: &RunbookScope<'_>) -> Result<StepFlow, RunbookError> {
         let handlers = scope.runbook.handler_ids();
-        let steps = order(&scope.runbook.steps, &handlers).map_err(|cycle| RunbookError::InvalidJournal {
-            run: self.log.with_state(|state| state.header.run.clone()),
-            what: format!("steps depend on each other: {}", cycle.join(", ")),
-        })?;
+        let steps =
+            order_steps(&scope.runbook.steps, &handlers).map_err(|cycle| RunbookError::InvalidJournal {
+                run: self.log.with_state(|state| state.header.run.clone()),
+                what: format!("steps depend on each other: {}", cycle.join(", ")),
+            })?;
         for step in steps {
-            let flow = self.step(scope, step, scope.path(step))?;
+            let flow = self.run_step(scope, step, scope.path(step))?;
             if flow != StepFlow::Continue {
                 return Ok(flow);
             }
@@ -175,38 +177,42 @@ impl RunbookEngine<'_> {
     }
 
     /// Executes steps in parallel, each as soon as the steps that it needs have ended.
-    fn parallel(&self, scope: &RunbookScope<'_>, steps: &[RunbookStep]) -> Result<StepFlow, RunbookError> {
+    fn run_parallel(
+        &self,
+        scope: &RunbookScope<'_>,
+        steps: &[RunbookStep],
+    ) -> Result<StepFlow, RunbookError> {
         let handlers = scope.runbook.handler_ids();
         let steps: Vec<&RunbookStep> = steps.iter().filter(|step| !handlers.contains(&step.id)).collect();
-        let left = std::sync::Mutex::new(steps.iter().map(|step| step.id.clone()).collect::<Vec<_>>());
-        let is_pending = |id: &String| left.lock().is_ok_and(|left| left.contains(id));
+        let pending = std::sync::Mutex::new(steps.iter().map(|step| step.id.clone()).collect::<Vec<_>>());
+        let is_pending = |id: &String| pending.lock().is_ok_and(|left| left.contains(id));
         // Steps that stopped the run. Their dependants are left for when the run is resumed.
         let stopped = std::sync::Mutex::new(Vec::<String>::new());
         let has_stopped = |id: &String| stopped.lock().is_ok_and(|stopped| stopped.contains(id));
         let flows = thread::scope(|threads| {
-            let running: Vec<_> = steps
+            let handles: Vec<_> = steps
                 .iter()
                 .map(|step| {
-                    let (left, is_pending, stopped, has_stopped) =
-                        (&left, &is_pending, &stopped, &has_stopped);
+                    let (pending, is_pending, stopped, has_stopped) =
+                        (&pending, &is_pending, &stopped, &has_stopped);
                     threads.spawn(move || {
                         while step.needs.iter().any(|need| is_pending(&need.name)) && !self.stop.is_set() {
                             self.log.wait(INBOX_POLL_INTERVAL);
                         }
-                        let _ending = OnDrop(|| {
+                        let _finish_guard = OnDrop(|| {
                             // After a panic this step's result is unknown, so its dependants must not start.
                             if thread::panicking() {
                                 self.stop.set();
                             }
-                            if let Ok(mut left) = left.lock() {
-                                left.retain(|id| *id != step.id);
+                            if let Ok(mut pending) = pending.lock() {
+                                pending.retain(|id| *id != step.id);
                             }
                             self.log.wake();
                         });
                         let flow = if step.needs.iter().any(|need| has_stopped(&need.name)) {
                             None
                         } else {
-                            Some(self.step(scope, step, scope.path(step)))
+                            Some(self.run_step(scope, step, scope.path(step)))
                         };
                         if !matches!(flow, Some(Ok(StepFlow::Continue)))
                             && let Ok(mut stopped) = stopped.lock()
@@ -217,7 +223,7 @@ impl RunbookEngine<'_> {
                     })
                 })
                 .collect();
-            running.into_iter().map(|thread| thread.join()).collect::<Vec<_>>()
+            handles.into_iter().map(|thread| thread.join()).collect::<Vec<_>>()
         });
         let mut worst = StepFlow::Continue;
         for flow in flows {
@@ -230,7 +236,7 @@ impl RunbookEngine<'_> {
     }
 
     /// The scope of the runbook that the step at `path` runs.
-    fn inner_scope(
+    fn nested_scope(
         &self,
         scope: &RunbookScope<'_>,
         path: &str,
@@ -255,16 +261,16 @@ impl RunbookEngine<'_> {
 
     /// Runs undo steps in reverse order. Those that fail without stopping the run are added to `failed`.
     fn undo_all(&self, scope: &RunbookScope<'_>, failed: &mut Vec<String>) -> Result<StepFlow, RunbookError> {
-        for path in self.log.with_state(|state| state.order.clone()).into_iter().rev() {
+        for path in self.log.with_state(|state| state.step_order.clone()).into_iter().rev() {
             let id = path.strip_prefix(scope.prefix.as_str());
             let Some(step) = id.and_then(|id| scope.runbook.step(id)) else { continue };
-            let is_done = self.log.with_state(|state| state.ended(&path) == Some(StepEnd::Done));
+            let is_done = self.log.with_state(|state| state.step_end(&path) == Some(StepEnd::Done));
             let undo = step.rollback.as_ref().and_then(|undo| scope.runbook.step(&undo.name));
             let flow = match (undo, &step.action) {
                 (Some(undo), _) if is_done => self.undo(scope, undo, step, failed)?,
                 (_, StepAction::Nested(nested)) => {
-                    let values = self.log.with_state(|state| scope.values(state, Some(step)));
-                    match self.inner_scope(scope, &path, nested, &values) {
+                    let values = self.log.with_state(|state| scope.template_values(state, Some(step)));
+                    match self.nested_scope(scope, &path, nested, &values) {
                         Ok(inner) => self.undo_all(&inner, failed)?,
                         Err(_) => {
                             failed.extend(is_done.then_some(path));
@@ -296,25 +302,26 @@ impl RunbookEngine<'_> {
             }
             _ => None,
         };
-        let retries = fallback.is_none() || self.log.with_state(|state| state.decisions.contains_key(&path));
-        let flow = self.step_or_retry(scope, undo, path.clone(), retries)?;
-        let has_failed = self.log.with_state(|state| match state.ended(&path) {
-            Some(StepEnd::Failed) => fallback.is_none_or(|path| state.ended(&path) != Some(StepEnd::Done)),
+        let should_retry =
+            fallback.is_none() || self.log.with_state(|state| state.decisions.contains_key(&path));
+        let flow = self.run_or_retry_step(scope, undo, path.clone(), should_retry)?;
+        let has_failed = self.log.with_state(|state| match state.step_end(&path) {
+            Some(StepEnd::Failed) => fallback.is_none_or(|path| state.step_end(&path) != Some(StepEnd::Done)),
             _ => state.steps.get(&path).is_some_and(|known| known.is_blocked()),
         });
         failed.extend(has_failed.then_some(path));
         Ok(flow)
     }
 
-    /// Polls the inbox and forwards interrupts until `over` is set.
-    fn poll_inbox(&self, over: &Interrupt) -> Result<(), RunbookError> {
+    /// Polls the inbox and forwards interrupts until `finished` is set.
+    fn poll_inbox(&self, finished: &Interrupt) -> Result<(), RunbookError> {
         loop {
             if self.context.interrupt.is_set() && !self.stop.is_set() {
                 self.stop.set();
                 self.log.wake();
             }
             self.process_inbox()?;
-            if over.is_set() {
+            if finished.is_set() {
                 return Ok(());
             }
             self.log.wait(INBOX_POLL_INTERVAL);
@@ -333,28 +340,28 @@ impl RunbookEngine<'_> {
                 Ok(()) => RunbookRecord::Answered { answer },
                 Err(why) => RunbookRecord::Ignored { answer, why },
             };
-            let counts = matches!(record, RunbookRecord::Answered { .. });
+            let is_accepted = matches!(record, RunbookRecord::Answered { .. });
             self.log.write(record)?;
             remove_if_present(&file)?;
-            if is_abort && counts {
+            if is_abort && is_accepted {
                 self.stop.set();
             }
         }
         Ok(())
     }
 
-    /// Sleeps for `time`. Returns false if the run was stopped first.
-    fn pause(&self, time: Duration) -> bool {
-        let until = self.context.clock.elapsed() + time;
+    /// Sleeps for `duration`. Returns false if the run was stopped first.
+    fn pause(&self, duration: Duration) -> bool {
+        let deadline = self.context.clock.elapsed() + duration;
         loop {
             let now = self.context.clock.elapsed();
             if self.stop.is_set() {
                 return false;
             }
-            if now >= until {
+            if now >= deadline {
                 return true;
             }
-            self.log.wait((until - now).min(INBOX_POLL_INTERVAL));
+            self.log.wait((deadline - now).min(INBOX_POLL_INTERVAL));
         }
     }
 }

@@ -42,28 +42,28 @@ pub(crate) fn prepare(
     path: &str,
     services: &dyn RunServices,
 ) -> Result<PreparedProgram, String> {
-    let fill = |template: &TextTemplate| template.render(values);
+    let render = |template: &TextTemplate| template.render(values);
     let mut invocation = match &program.executable {
         Executable::Script { text, shell } => Invocation::new(shell, ["-c", text]),
         Executable::Arguments(arguments) => {
-            let words = arguments.iter().map(fill).collect::<Result<Vec<String>, String>>()?;
-            let mut words = words.into_iter();
-            let program = words.next().filter(|word| !word.is_empty()).ok_or("the program name is empty")?;
-            Invocation::new(program, words)
+            let argv = arguments.iter().map(render).collect::<Result<Vec<String>, String>>()?;
+            let mut argv = argv.into_iter();
+            let program = argv.next().filter(|word| !word.is_empty()).ok_or("the program name is empty")?;
+            Invocation::new(program, argv)
         }
     };
     let (variables, secrets) = variables(program, scope, values, path, services)?;
     invocation.environment.variables.extend(variables);
     if let Some(directory) = &program.directory {
         invocation.environment.directory =
-            Some(services.home().resolve_argument(Path::new(&fill(directory)?)));
+            Some(services.home().resolve_argument(Path::new(&render(directory)?)));
     }
     if let Some(user) = &program.user {
-        let group = program.group.as_ref().map(fill).transpose()?;
-        invocation.user = Some(ids(&fill(user)?, group.as_deref())?);
+        let group = program.group.as_ref().map(render).transpose()?;
+        invocation.user = Some(resolve_uid_gid(&render(user)?, group.as_deref())?);
     }
     invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
-    let stdin = program.stdin.as_ref().map(fill).transpose()?;
+    let stdin = program.stdin.as_ref().map(render).transpose()?;
     Ok(PreparedProgram { invocation, stdin, secrets })
 }
 
@@ -121,7 +121,7 @@ pub(crate) fn resolve(
 }
 
 /// The numeric ids of a user and a group.
-fn ids(user: &str, group: Option<&str>) -> Result<(u32, u32), String> {
+fn resolve_uid_gid(user: &str, group: Option<&str>) -> Result<(u32, u32), String> {
     let owners = OwnerCache::new();
     let uid = user.parse().ok().or_else(|| owners.uid_of(user));
     let uid = uid.ok_or_else(|| format!("there is no user {user} on this machine"))?;
@@ -134,11 +134,11 @@ fn ids(user: &str, group: Option<&str>) -> Result<(u32, u32), String> {
 
 pub(crate) fn run(
     prepared: &PreparedProgram,
-    limit: Option<Duration>,
+    timeout: Option<Duration>,
     stop: &Interrupt,
 ) -> Result<CommandOutput, String> {
     let mut invocation = prepared.invocation.clone();
-    invocation.time_limit = limit;
+    invocation.timeout = timeout;
     let input = match &prepared.stdin {
         Some(text) => ChildInput::Bytes(text.as_bytes()),
         None => ChildInput::Nothing,
@@ -156,6 +156,6 @@ pub(crate) fn redact(text: &str, secrets: &[SecretText]) -> String {
 
 /// Processes that a step has left running, identified by their inherited environment variables.
 pub(crate) fn orphaned_processes(run: &str, step: &str) -> Vec<u32> {
-    let marks = [format!("{RUN_VARIABLE}={run}"), format!("{STEP_VARIABLE}={step}")];
-    find_by_environment(&marks)
+    let env_markers = [format!("{RUN_VARIABLE}={run}"), format!("{STEP_VARIABLE}={step}")];
+    find_by_environment(&env_markers)
 }

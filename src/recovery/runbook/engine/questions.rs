@@ -28,45 +28,45 @@ impl RunbookEngine<'_> {
         path: &str,
         (values, reached_nobody): (&Value, bool),
     ) -> Result<ActionResult, RunbookError> {
-        let Some(asking) = step.action.answer_policy() else {
+        let Some(policy) = step.action.answer_policy() else {
             return Ok(ActionResult::failed_permanently("the step does not ask for an answer"));
         };
-        if let Some(done) = self.record_question(step, path, values)? {
-            return Ok(done);
+        if let Some(result) = self.record_question(step, path, values)? {
+            return Ok(result);
         }
-        self.request_answer(step, path, asking, values);
+        self.request_answer(step, path, policy, values);
         loop {
-            let Some(asked) = self.question_state(path) else {
+            let Some(question) = self.question_state(path) else {
                 return Ok(ActionResult::failed_permanently("the step's question is missing"));
             };
-            if let Some(done) = result_from_answers(&asked) {
-                return Ok(done);
+            if let Some(result) = result_from_answers(&question) {
+                return Ok(result);
             }
             if self.stop.is_set() {
                 return Ok(ActionResult::Unfinished(StepFlow::Stop));
             }
-            if reached_nobody && !self.has_escalated(scope, step, asking, &asked) {
-                match self.handle_timeout(scope, step, path, asking, (&asked, "nobody was reached"))? {
+            if reached_nobody && !self.has_escalated(scope, step, policy, &question) {
+                match self.handle_timeout(scope, step, path, policy, (&question, "nobody was reached"))? {
                     Some(done) => return Ok(done),
                     None => continue,
                 }
             }
-            if let Some(within) = asked.ask.within_ms.map(Duration::from_millis) {
-                let waited = duration_between(asked.since, self.context.clock.now());
-                if waited >= within {
+            if let Some(timeout) = question.question.within_ms.map(Duration::from_millis) {
+                let waited = duration_between(question.last_asked_at, self.context.clock.now());
+                if waited >= timeout {
                     match self.handle_timeout(
                         scope,
                         step,
                         path,
-                        asking,
-                        (&asked, "nobody answered in time"),
+                        policy,
+                        (&question, "nobody answered in time"),
                     )? {
                         Some(done) => return Ok(done),
                         None => continue,
                     }
                 }
                 if self.context.waits_for_answers {
-                    self.log.wait((within - waited).min(INBOX_POLL_INTERVAL));
+                    self.log.wait((timeout - waited).min(INBOX_POLL_INTERVAL));
                     continue;
                 }
             }
@@ -90,10 +90,10 @@ impl RunbookEngine<'_> {
         path: &str,
         values: &Value,
     ) -> Result<Option<ActionResult>, RunbookError> {
-        let Some(asking) = step.action.answer_policy().filter(|_| self.question_state(path).is_none()) else {
+        let Some(policy) = step.action.answer_policy().filter(|_| self.question_state(path).is_none()) else {
             return Ok(None);
         };
-        match render_question(step, asking, values) {
+        match render_question(step, policy, values) {
             Ok(ask) => self.log.write(RunbookRecord::Asked { step: path.to_owned(), ask })?,
             Err(why) => return Ok(Some(ActionResult::failed_permanently(why))),
         }
@@ -105,7 +105,7 @@ impl RunbookEngine<'_> {
     }
 
     fn question_state(&self, path: &str) -> Option<QuestionState> {
-        self.log.with_state(|state| state.steps.get(path).and_then(|known| known.asked.clone()))
+        self.log.with_state(|state| state.steps.get(path).and_then(|known| known.question_state.clone()))
     }
 
     /// Whether the escalation of `step` has finished and reached somebody.
@@ -113,15 +113,17 @@ impl RunbookEngine<'_> {
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
-        asking: &AnswerPolicy,
-        asked: &QuestionState,
+        policy: &AnswerPolicy,
+        question: &QuestionState,
     ) -> bool {
-        let Some(handler) = asking.escalate.as_ref().filter(|_| asked.escalated) else { return false };
-        let with = escalation_path(scope, &handler.name, step);
+        let Some(handler) = policy.escalation_step.as_ref().filter(|_| question.escalated) else {
+            return false;
+        };
+        let handler_path = escalation_path(scope, &handler.name, step);
         self.log.with_state(|state| {
-            let told = state.steps.get(&with).map(|known| known.output.get("told"));
-            state.ended(&with) == Some(StepEnd::Done)
-                && !told.flatten().and_then(Value::as_array).is_some_and(Vec::is_empty)
+            let notified = state.steps.get(&handler_path).map(|known| known.output.get("told"));
+            state.step_end(&handler_path) == Some(StepEnd::Done)
+                && !notified.flatten().and_then(Value::as_array).is_some_and(Vec::is_empty)
         })
     }
 
@@ -131,20 +133,20 @@ impl RunbookEngine<'_> {
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
         path: &str,
-        asking: &AnswerPolicy,
+        policy: &AnswerPolicy,
         (asked, why): (&QuestionState, &str),
     ) -> Result<Option<ActionResult>, RunbookError> {
-        let handler = asking.escalate.as_ref().and_then(|name| scope.runbook.step(&name.name));
+        let handler = policy.escalation_step.as_ref().and_then(|name| scope.runbook.step(&name.name));
         if let Some(handler) = handler.filter(|_| !asked.escalated) {
-            let with = escalation_path(scope, &handler.id, step);
-            let flow = self.step(scope, handler, with.clone())?;
+            let handler_path = escalation_path(scope, &handler.id, step);
+            let flow = self.run_step(scope, handler, handler_path.clone())?;
             if flow > StepFlow::RollBack {
                 return Ok(Some(ActionResult::Unfinished(flow)));
             }
-            self.log.write(RunbookRecord::Escalated { step: path.to_owned(), with })?;
+            self.log.write(RunbookRecord::Escalated { step: path.to_owned(), with: handler_path })?;
             return Ok(None);
         }
-        Ok(Some(match &asking.on_timeout {
+        Ok(Some(match &policy.on_timeout {
             OnTimeout::Fail => ActionResult::failed_permanently(why),
             OnTimeout::Proceed => ActionResult::decided(Value::Null, BY_TIME_OUT),
             OnTimeout::Choose(value) => ActionResult::decided(value.as_str(), BY_TIME_OUT),
@@ -152,40 +154,43 @@ impl RunbookEngine<'_> {
     }
 
     /// Notifies people that an answer is needed.
-    fn request_answer(&self, step: &RunbookStep, path: &str, asking: &AnswerPolicy, values: &Value) {
-        if asking.notify.is_empty() {
+    fn request_answer(&self, step: &RunbookStep, path: &str, policy: &AnswerPolicy, values: &Value) {
+        if policy.notify.is_empty() {
             return;
         }
-        let filled: Result<Vec<String>, _> = asking.notify.iter().map(|to| to.render(values)).collect();
-        let Some(asked) = self.question_state(path) else { return };
-        let told = filled.and_then(|to| {
+        let recipients: Result<Vec<String>, _> = policy.notify.iter().map(|to| to.render(values)).collect();
+        let Some(question) = self.question_state(path) else { return };
+        let submitted = recipients.and_then(|to| {
             let message = RunMessage {
                 // A question that is asked again gets a new id, so that its message is sent too.
-                id: self.message_id(path, &format!("asked-{}.{}", asked.first.seconds, asked.first.nanos)),
+                id: self.message_id(
+                    path,
+                    &format!("asked-{}.{}", question.first_asked_at.seconds, question.first_asked_at.nanos),
+                ),
                 run: self.log.with_state(|state| state.header.run.clone()),
                 to,
-                title: step.title_with(values),
-                text: asked.ask.question.clone(),
+                title: step.render_title(values),
+                text: question.question.question.clone(),
                 severity: EventSeverity::Warning,
                 is_drill: false,
                 question: self.open_question(path),
             };
             self.submit(step, message, values)
         });
-        if let Some(why) = told.map_or_else(Some, |told| told.unreached) {
-            self.context.watcher.note(&format!("step {path}: {why}"));
+        if let Some(why) = submitted.map_or_else(Some, |result| result.delivery_error) {
+            self.context.observer.note(&format!("step {path}: {why}"));
         }
     }
 
     /// The question that `record_question` has recorded, for inclusion in a message.
     pub(crate) fn open_question(&self, path: &str) -> Option<OpenQuestion> {
         let run = self.log.with_state(|state| state.header.run.clone());
-        Some(OpenQuestion { run, step: path.to_owned(), ask: self.question_state(path)?.ask })
+        Some(OpenQuestion { run, step: path.to_owned(), question: self.question_state(path)?.question })
     }
 
     /// A deterministic message id, which stays the same when the run is resumed.
-    pub(crate) fn message_id(&self, path: &str, what: &str) -> String {
-        self.log.with_state(|state| format!("{}/{path}/{what}", state.header.run))
+    pub(crate) fn message_id(&self, path: &str, suffix: &str) -> String {
+        self.log.with_state(|state| format!("{}/{path}/{suffix}", state.header.run))
     }
 
     /// Submits a message. In a drill, it is marked, and may be redirected or suppressed.
@@ -226,7 +231,7 @@ fn kind_of(action: &StepAction) -> QuestionKind {
 
 fn render_question(
     step: &RunbookStep,
-    asking: &AnswerPolicy,
+    policy: &AnswerPolicy,
     values: &Value,
 ) -> Result<OperatorQuestion, String> {
     let (template, quorum, options, evidence) = match &step.action {
@@ -238,11 +243,11 @@ fn render_question(
         StepAction::Notify(notify) => (&notify.message, 1, Vec::new(), EvidenceForm::None),
         _ => return Err("the step does not ask for an answer".into()),
     };
-    let text = |template: &TextTemplate| template.render(values);
+    let render = |template: &TextTemplate| template.render(values);
     Ok(OperatorQuestion {
         kind: kind_of(&step.action),
-        question: text(template)?,
-        who: asking.who.iter().map(text).collect::<Result<_, String>>()?,
+        question: render(template)?,
+        who: policy.responders.iter().map(render).collect::<Result<_, String>>()?,
         quorum,
         options,
         evidence,
@@ -251,30 +256,32 @@ fn render_question(
 }
 
 /// The step's result, if the answers so far are enough to decide it.
-fn result_from_answers(asked: &QuestionState) -> Option<ActionResult> {
-    let with = |deed: OperatorAction| asked.answers.iter().filter(move |answer| answer.deed == deed);
-    let told =
+fn result_from_answers(question: &QuestionState) -> Option<ActionResult> {
+    let answers_with =
+        |action: OperatorAction| question.answers.iter().filter(move |answer| answer.deed == action);
+    let note_suffix =
         |answer: &OperatorAnswer| answer.note.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
-    let refused = with(OperatorAction::Refuse).chain(with(OperatorAction::Fail)).next();
+    let refused = answers_with(OperatorAction::Refuse).chain(answers_with(OperatorAction::Fail)).next();
     if let Some(answer) = refused {
         return Some(ActionResult::Failed {
-            error: format!("{} {}{}", answer.by, answer.deed.past_tense(), told(answer)),
+            error: format!("{} {}{}", answer.by, answer.deed.past_tense(), note_suffix(answer)),
             status: None,
-            by: Some(answer.by.clone()),
+            decided_by: Some(answer.by.clone()),
             may_retry: false,
         });
     }
-    match asked.ask.kind {
+    match question.question.kind {
         QuestionKind::Approval => {
-            let names: Vec<&str> = with(OperatorAction::Approve).map(|answer| answer.by.as_str()).collect();
-            (names.len() >= asked.ask.quorum as usize)
+            let names: Vec<&str> =
+                answers_with(OperatorAction::Approve).map(|answer| answer.by.as_str()).collect();
+            (names.len() >= question.question.quorum as usize)
                 .then(|| ActionResult::decided(json!(names), &names.join(", ")))
         }
-        QuestionKind::Choice => with(OperatorAction::Choose)
+        QuestionKind::Choice => answers_with(OperatorAction::Choose)
             .next()
             .map(|answer| ActionResult::decided(json!(answer.value), &answer.by)),
         QuestionKind::Manual | QuestionKind::Acknowledgement => {
-            with(OperatorAction::Ack).next().map(|answer| match &answer.file {
+            answers_with(OperatorAction::Ack).next().map(|answer| match &answer.file {
                 Some(file) => ActionResult::decided(json!(file), &answer.by),
                 None => ActionResult::decided(json!(answer.note), &answer.by),
             })

@@ -23,7 +23,7 @@ impl RunbookScope<'_> {
     }
 
     /// The values for the templates of `step`.
-    pub(crate) fn values(&self, state: &RunState, step: Option<&RunbookStep>) -> Value {
+    pub(crate) fn template_values(&self, state: &RunState, step: Option<&RunbookStep>) -> Value {
         let header = &state.header;
         let run = json!({
             "id": header.run,
@@ -31,14 +31,14 @@ impl RunbookScope<'_> {
             "mode": header.mode.as_str(),
             "operator": state.operator,
             "host": state.host,
-            "started": utc(state.began),
+            "started": utc(state.started_at),
             "phase": step.map(|step| step.phase.as_str()).unwrap_or_default(),
         });
-        let narrow = json!({ "inputs": self.inputs, "run": run });
+        let base_values = json!({ "inputs": self.inputs, "run": run });
         let mut variables = Map::new();
         for variable in &self.runbook.variables {
             // Lint ensures that variables refer only to `inputs` and `run`.
-            let text = variable.value.preview(&narrow);
+            let text = variable.value.preview(&base_values);
             variables.insert(variable.name.clone(), Value::from(text));
         }
         json!({ "inputs": self.inputs, "run": run, "vars": variables, "steps": state.step_values(&self.prefix) })
@@ -46,13 +46,13 @@ impl RunbookScope<'_> {
 
     /// Resolves the inputs of a nested runbook, filling in its defaults.
     pub(crate) fn inputs_of(
-        inner: &Runbook,
-        given: &[crate::runbook::model::NamedValue<TextTemplate>],
+        nested_runbook: &Runbook,
+        supplied_inputs: &[crate::runbook::model::NamedValue<TextTemplate>],
         values: &Value,
     ) -> Result<Map<String, Value>, String> {
         let mut inputs = Map::new();
-        for input in &inner.inputs {
-            let supplied = given.iter().find(|given| given.name == input.name);
+        for input in &nested_runbook.inputs {
+            let supplied = supplied_inputs.iter().find(|given| given.name == input.name);
             let value = match supplied {
                 Some(supplied) => {
                     let text = supplied.value.render(values)?;
@@ -60,7 +60,12 @@ impl RunbookScope<'_> {
                 }
                 None => match &input.value.default {
                     Some(default) => default.clone(),
-                    None => return Err(format!("runbook {} requires the input {}", inner.name, input.name)),
+                    None => {
+                        return Err(format!(
+                            "runbook {} requires the input {}",
+                            nested_runbook.name, input.name
+                        ));
+                    }
                 },
             };
             inputs.insert(input.name.clone(), value);

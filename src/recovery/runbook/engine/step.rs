@@ -24,33 +24,33 @@ const ORPHAN_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl RunbookEngine<'_> {
     /// Runs or resumes a step, and returns how the run continues.
-    pub(crate) fn step(
+    pub(crate) fn run_step(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
         path: String,
     ) -> Result<StepFlow, RunbookError> {
-        self.step_or_retry(scope, step, path, matches!(step.on_failure, RunbookFailurePolicy::Halt))
+        self.run_or_retry_step(scope, step, path, matches!(step.on_failure, RunbookFailurePolicy::Halt))
     }
 
-    /// Like `step`; `retries` says whether to try again if the step failed before the run was resumed.
-    pub(crate) fn step_or_retry(
+    /// Like `step`; `should_retry` says whether to try again if the step failed before the run was resumed.
+    pub(crate) fn run_or_retry_step(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
         path: String,
-        retries: bool,
+        should_retry: bool,
     ) -> Result<StepFlow, RunbookError> {
         if self.stop.is_set() {
             return Ok(StepFlow::Stop);
         }
-        let progress = self.log.with_state(|state| state.steps.get(&path).map(|known| known.progress));
+        let status = self.log.with_state(|state| state.steps.get(&path).map(|known| known.progress));
         let mut attempts =
             self.log.with_state(|state| state.steps.get(&path).map_or(0, |known| known.attempts));
-        match progress {
+        match status {
             Some(StepStatus::Ended(StepEnd::Done | StepEnd::Skipped)) => return Ok(StepFlow::Continue),
             // A resumed run tries the step again, unless somebody has done it by hand.
-            Some(StepStatus::Ended(StepEnd::Failed)) if retries => {
+            Some(StepStatus::Ended(StepEnd::Failed)) if should_retry => {
                 match self.log.with_state(|state| state.decisions.get(&path).cloned()) {
                     Some(decision) if decision.deed == OperatorAction::Done => {
                         return self.mark_done(&path, "a person", Some(&decision));
@@ -71,16 +71,16 @@ impl RunbookEngine<'_> {
             }
             _ => {}
         }
-        let is_waiting = progress == Some(StepStatus::Waiting);
-        if matches!(progress, None | Some(StepStatus::Ended(StepEnd::Failed))) {
+        let is_waiting = status == Some(StepStatus::Waiting);
+        if matches!(status, None | Some(StepStatus::Ended(StepEnd::Failed))) {
             match self.should_run(scope, step) {
                 RunDecision::Yes => {}
                 RunDecision::No(skip, why) => {
-                    let ended = FinishedStep {
+                    let finished = FinishedStep {
                         skip: Some(skip),
                         ..FinishedStep::new(&path, StepEnd::Skipped, Some(why))
                     };
-                    self.log.write(RunbookRecord::Ended(ended))?;
+                    self.log.write(RunbookRecord::Ended(finished))?;
                     return Ok(StepFlow::Continue);
                 }
                 RunDecision::Unknown(why) => {
@@ -109,52 +109,58 @@ impl RunbookEngine<'_> {
             // A step that is already waiting for people continues to wait, and does not start again.
             if !is_waiting {
                 attempts += 1;
-                self.log.write(self.intent(scope, step, path, attempts))?;
+                self.log.write(self.intent_record(scope, step, path, attempts))?;
             }
             is_waiting = false;
-            let (error, status, by, may_retry) = match self.run_action(scope, step, path)? {
+            let (error, status, decided_by, may_retry) = match self.run_action(scope, step, path)? {
                 ActionResult::Unfinished(flow) => return Ok(flow),
-                ActionResult::Succeeded { output, status, by } => {
-                    let unknown =
+                ActionResult::Succeeded { output, status, decided_by: by } => {
+                    let delivery_error =
                         output.get("not_told").filter(|_| matches!(step.action, StepAction::Notify(_)));
-                    let missing = PartialSuccess::of(step.action.kind(), status, &output)
+                    let incomplete_reason = PartialSuccess::of(step.action.kind(), status, &output)
                         .and_then(PartialSuccess::incomplete_reason);
-                    let error = unknown.and_then(Value::as_str).map(str::to_owned).or(missing);
-                    let ended =
+                    let error =
+                        delivery_error.and_then(Value::as_str).map(str::to_owned).or(incomplete_reason);
+                    let finished =
                         FinishedStep { output, status, by, ..FinishedStep::new(path, StepEnd::Done, error) };
-                    self.log.write(RunbookRecord::Ended(ended))?;
+                    self.log.write(RunbookRecord::Ended(finished))?;
                     return Ok(StepFlow::Continue);
                 }
-                ActionResult::Failed { error, status, by, may_retry } => (error, status, by, may_retry),
+                ActionResult::Failed { error, status, decided_by: by, may_retry } => {
+                    (error, status, by, may_retry)
+                }
             };
             if may_retry && attempts <= step.retry.count {
-                let wait = retry_delay(step, attempts);
-                let after_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
+                let delay = retry_delay(step, attempts);
+                let after_ms = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
                 self.log.write(RunbookRecord::Retrying { step: path.to_owned(), error, after_ms })?;
-                if !self.pause(wait) {
+                if !self.pause(delay) {
                     return Ok(StepFlow::Stop);
                 }
                 continue;
             }
-            let ended =
-                FinishedStep { status, by, ..FinishedStep::new(path, StepEnd::Failed, Some(error.clone())) };
-            self.log.write(RunbookRecord::Ended(ended))?;
+            let finished = FinishedStep {
+                status,
+                by: decided_by,
+                ..FinishedStep::new(path, StepEnd::Failed, Some(error.clone()))
+            };
+            self.log.write(RunbookRecord::Ended(finished))?;
             return self.handle_failure(scope, step, path, error);
         }
     }
 
-    fn intent(
+    fn intent_record(
         &self,
         scope: &RunbookScope<'_>,
         step: &RunbookStep,
         path: &str,
         attempt: u32,
     ) -> RunbookRecord {
-        let values = self.log.with_state(|state| scope.values(state, Some(step)));
+        let values = self.log.with_state(|state| scope.template_values(state, Some(step)));
         RunbookRecord::Intent {
             step: path.to_owned(),
             kind: step.action.kind().to_owned(),
-            title: step.title_with(&values),
+            title: step.render_title(&values),
             phase: step.phase.as_str().to_owned(),
             attempt,
             what: if is_composite(&step.action) { Vec::new() } else { describe(step, &values) },
@@ -164,10 +170,10 @@ impl RunbookEngine<'_> {
     /// Whether a step should be done at all.
     fn should_run(&self, scope: &RunbookScope<'_>, step: &RunbookStep) -> RunDecision {
         for need in &step.needs {
-            let needed = format!("{}{}", scope.prefix, need.name);
+            let dependency_path = format!("{}{}", scope.prefix, need.name);
             let (end, is_blocked) = self.log.with_state(|state| {
-                let known = state.steps.get(&needed);
-                (state.ended(&needed), known.is_some_and(RunStepState::is_blocked))
+                let step_state = state.steps.get(&dependency_path);
+                (state.step_end(&dependency_path), step_state.is_some_and(RunStepState::is_blocked))
             });
             match end {
                 Some(StepEnd::Failed) => {
@@ -185,7 +191,7 @@ impl RunbookEngine<'_> {
                 _ => {}
             }
         }
-        let values = self.log.with_state(|state| scope.values(state, Some(step)));
+        let values = self.log.with_state(|state| scope.template_values(state, Some(step)));
         match step.when.as_ref().map(|when| (when.evaluate(&values), &when.text)) {
             None | Some((Ok(true), _)) => {}
             Some((Ok(false), text)) => {
@@ -228,15 +234,16 @@ impl RunbookEngine<'_> {
         path: &str,
     ) -> Result<InDoubtResolution, RunbookError> {
         let run = self.log.with_state(|state| state.header.run.clone());
-        let limit = self.context.clock.elapsed() + step.timeout.unwrap_or(ORPHAN_TIMEOUT).min(ORPHAN_TIMEOUT);
-        let mut alive = orphaned_processes(&run, path);
-        while !alive.is_empty() && self.context.clock.elapsed() < limit {
+        let deadline =
+            self.context.clock.elapsed() + step.timeout.unwrap_or(ORPHAN_TIMEOUT).min(ORPHAN_TIMEOUT);
+        let mut orphan_pids = orphaned_processes(&run, path);
+        while !orphan_pids.is_empty() && self.context.clock.elapsed() < deadline {
             if !self.pause(Duration::from_millis(200)) {
                 return Ok(InDoubtResolution::Unresolved);
             }
-            alive = orphaned_processes(&run, path);
+            orphan_pids = orphaned_processes(&run, path);
         }
-        let settled = |done, how: &str| {
+        let settle = |done, how: &str| {
             self.log.write(RunbookRecord::Settled { step: path.to_owned(), done, how: how.to_owned() })
         };
         match self.log.with_state(|state| state.decisions.get(path).cloned()) {
@@ -245,25 +252,27 @@ impl RunbookEngine<'_> {
                 return Ok(InDoubtResolution::Done);
             }
             Some(_) => {
-                settled(false, "a person")?;
+                settle(false, "a person")?;
                 return Ok(InDoubtResolution::Repeat);
             }
             None => {}
         }
-        let checked = step.check.as_ref().map(|check| self.condition(scope, step, path, check));
+        let check_result = step.check.as_ref().map(|check| self.test_condition(scope, step, path, check));
         let mut remark = String::new();
         // A step is never started while its earlier processes are still running, whatever the check says.
-        match checked {
+        match check_result {
             Some(Ok(Ok(()))) => {
                 self.mark_done(path, "its check", None)?;
                 return Ok(InDoubtResolution::Done);
             }
-            Some(Ok(Err(UnmetCondition::False(_)))) if alive.is_empty() => {
-                settled(false, "its check")?;
+            Some(Ok(Err(UnmetCondition::False(_)))) if orphan_pids.is_empty() => {
+                settle(false, "its check")?;
                 return Ok(InDoubtResolution::Repeat);
             }
-            None | Some(Ok(Err(UnmetCondition::Unknown(_)))) if step.may_repeat() && alive.is_empty() => {
-                settled(false, "safe to repeat")?;
+            None | Some(Ok(Err(UnmetCondition::Unknown(_))))
+                if step.may_repeat() && orphan_pids.is_empty() =>
+            {
+                settle(false, "safe to repeat")?;
                 return Ok(InDoubtResolution::Repeat);
             }
             Some(Ok(Err(UnmetCondition::Unknown(why)))) => {
@@ -271,7 +280,7 @@ impl RunbookEngine<'_> {
             }
             _ => {}
         }
-        let why = format!("{}{remark}", in_doubt_reason(&alive));
+        let why = format!("{}{remark}", in_doubt_reason(&orphan_pids));
         self.log.write(RunbookRecord::Doubt { step: path.to_owned(), why })?;
         Ok(InDoubtResolution::Unresolved)
     }
@@ -292,12 +301,12 @@ impl RunbookEngine<'_> {
             }
             RunbookFailurePolicy::Step(handler) => match scope.runbook.step(&handler.name) {
                 Some(handler) => {
-                    self.step(scope, handler, format!("{}{}@{}", scope.prefix, handler.id, step.id))
+                    self.run_step(scope, handler, format!("{}{}@{}", scope.prefix, handler.id, step.id))
                 }
                 None => Ok(StepFlow::Continue),
             },
             RunbookFailurePolicy::Rollback => {
-                if scope.prefix.is_empty() && self.log.with_state(|state| state.rolling_back.is_none()) {
+                if scope.prefix.is_empty() && self.log.with_state(|state| state.rollback_cause.is_none()) {
                     self.log.write(RunbookRecord::RollingBack { step: path.to_owned() })?;
                 }
                 Ok(StepFlow::RollBack)
@@ -306,12 +315,12 @@ impl RunbookEngine<'_> {
     }
 }
 
-/// Explains why a step is in doubt. `alive` lists its surviving processes.
-fn in_doubt_reason(alive: &[u32]) -> String {
-    if alive.is_empty() {
+/// Explains why a step is in doubt. `orphan_pids` lists its surviving processes.
+fn in_doubt_reason(orphan_pids: &[u32]) -> String {
+    if orphan_pids.is_empty() {
         return "the run was interrupted during this step, so it may or may not be done".to_owned();
     }
-    let pids = alive.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
+    let pids = orphan_pids.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
     format!("its programs are still running (process {pids}), so it may or may not be done")
 }
 
@@ -330,9 +339,10 @@ enum InDoubtResolution {
 /// The back-off delay after `attempts` attempts.
 fn retry_delay(step: &RunbookStep, attempts: u32) -> Duration {
     let retry = &step.retry;
-    let grown = retry.backoff.as_secs_f64() * retry.factor.powi(attempts.saturating_sub(1).min(64) as i32);
-    let chance = f64::from(u32::from_le_bytes(random_bytes())) / f64::from(u32::MAX) * 2.0 - 1.0;
-    let seconds = grown.min(retry.max.as_secs_f64()) * (1.0 + retry.jitter * chance);
+    let backoff_seconds =
+        retry.backoff.as_secs_f64() * retry.factor.powi(attempts.saturating_sub(1).min(64) as i32);
+    let random_factor = f64::from(u32::from_le_bytes(random_bytes())) / f64::from(u32::MAX) * 2.0 - 1.0;
+    let seconds = backoff_seconds.min(retry.max_delay.as_secs_f64()) * (1.0 + retry.jitter * random_factor);
     // The limits above ensure that the value is valid.
-    Duration::try_from_secs_f64(seconds).unwrap_or(retry.max)
+    Duration::try_from_secs_f64(seconds).unwrap_or(retry.max_delay)
 }

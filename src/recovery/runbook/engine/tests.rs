@@ -50,10 +50,10 @@ impl RunServices for TestServices {
             return Err("there is no such contact".into());
         }
         self.told.lock().unwrap().push(message.clone());
-        Ok(SubmitResult { recipients: message.to.clone(), unreached: None })
+        Ok(SubmitResult { recipients: message.to.clone(), delivery_error: None })
     }
 
-    fn lifeboat(&self, arguments: &[String], _repository: Option<&str>) -> Invocation {
+    fn lifeboat_invocation(&self, arguments: &[String], _repository: Option<&str>) -> Invocation {
         Invocation::new("echo", arguments)
     }
 
@@ -131,10 +131,10 @@ impl World {
         let interrupt = Interrupt::default();
         let context = RunContext {
             services: &self.services,
-            watcher,
+            observer: watcher,
             clock: &SystemClock,
             interrupt: &interrupt,
-            inbox: self.runs.inbox(run),
+            inbox: self.runs.inbox_dir(run),
             waits_for_answers: is_patient,
         };
         execute(journal, state, &context).unwrap()
@@ -162,7 +162,7 @@ impl World {
     fn say(&self, step: &str, deed: OperatorAction, by: &str, change: impl FnOnce(&mut OperatorAnswer)) {
         let mut answer = OperatorAnswer::new(step, deed, by, "command", SystemClock.now());
         change(&mut answer);
-        write_answer(&self.runs.inbox("r-1"), &answer).unwrap();
+        write_answer(&self.runs.inbox_dir("r-1"), &answer).unwrap();
     }
 
     fn effects(&self) -> Vec<String> {
@@ -216,7 +216,7 @@ fn what_needs_a_failed_step_is_left_out_and_what_does_not_hold_is_passed_over() 
     let (reached, state) = world.run(&body);
     assert_eq!(reached, StopReason::End(RunEnd::DoneWithFailures));
     assert_eq!(world.effects(), ["free"]);
-    assert_eq!(state.ended("further"), Some(StepEnd::Skipped));
+    assert_eq!(state.step_end("further"), Some(StepEnd::Skipped));
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn a_step_is_tried_as_often_as_it_may_be_and_then_halts_until_somebody_resumes()
                 script = 'echo x >> DIR/effects; test $(wc -l < DIR/effects) -ge 5'\n";
     let (reached, state) = world.run(body);
     assert_eq!((reached, world.effects().len()), (StopReason::Halt, 3));
-    assert_eq!(state.halted.unwrap().0, "flaky");
+    assert_eq!(state.halted_at_step.unwrap().0, "flaky");
     let (reached, _) = world.again();
     assert_eq!((reached, world.effects().len()), (StopReason::End(RunEnd::Done), 5));
 }
@@ -332,7 +332,7 @@ fn secrets_reach_programs_and_nothing_that_is_written_down() {
     assert_eq!(state.steps["a"].output, "got [secret]");
     assert_eq!(std::fs::read_to_string(world.path("token")).unwrap(), "hush-KEY\n");
     assert!(state.steps["b"].error.as_ref().unwrap().contains("bad [secret]"));
-    let journal = std::fs::read_to_string(world.runs.journal("r-1")).unwrap();
+    let journal = std::fs::read_to_string(world.runs.journal_path("r-1")).unwrap();
     assert!(!journal.contains("hush"));
 }
 

@@ -11,7 +11,7 @@ const DEPTH_MAX: usize = 20;
 const TAGS_MAX: usize = 100;
 
 pub(crate) fn check_condition(text: &str) -> Result<(), String> {
-    expression(text, None).map(drop)
+    check_expression(text, None).map(drop)
 }
 
 pub(crate) fn check_template(mut text: &str) -> Result<(), String> {
@@ -22,8 +22,8 @@ pub(crate) fn check_template(mut text: &str) -> Result<(), String> {
             return Err(format!("has more than {TAGS_MAX} tags"));
         }
         text = match rest.chars().next() {
-            Some('{') => expression(&rest[1..], Some("}}"))?,
-            Some('%') => expression(&rest[1..], Some("%}"))?,
+            Some('{') => check_expression(&rest[1..], Some("}}"))?,
+            Some('%') => check_expression(&rest[1..], Some("%}"))?,
             Some('#') => rest.split_once("#}").map_or("", |(_, behind)| behind),
             _ => rest,
         };
@@ -32,12 +32,12 @@ pub(crate) fn check_template(mut text: &str) -> Result<(), String> {
 }
 
 /// Measures the expression that `text` begins with, and returns what follows its `end`.
-fn expression<'t>(text: &'t str, end: Option<&str>) -> Result<&'t str, String> {
+fn check_expression<'t>(text: &'t str, end: Option<&str>) -> Result<&'t str, String> {
     let is_in_word = |c: char| c.is_alphanumeric() || c == '_';
     let (mut rest, mut tokens, mut depth) = (text.trim_start(), 0, 0usize);
     while let Some(first) = rest.chars().next() {
-        if let Some(behind) = end.filter(|_| depth == 0).and_then(|end| rest.strip_prefix(end)) {
-            return Ok(behind);
+        if let Some(remainder) = end.filter(|_| depth == 0).and_then(|end| rest.strip_prefix(end)) {
+            return Ok(remainder);
         }
         rest = &rest[first.len_utf8()..];
         match first {

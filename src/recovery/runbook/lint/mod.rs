@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use support::schema::diagnostic::{DIAGNOSTICS_MAX, Diagnostic, locate_and_sort};
 
 use crate::runbook::model::{Executable, OnTimeout, Runbook, RunbookStep, StepAction, WaitStep};
-use crate::runbook::order::order;
+use crate::runbook::order::order_steps;
 use crate::runbook::read;
 
 /// External names that a runbook can refer to.
@@ -28,14 +28,14 @@ pub fn lint(name: &str, source: &str, context: &LintContext) -> (Runbook, Vec<Di
     let steps = runbook.all_steps();
     findings.extend(duplicate_ids(&steps));
     findings.extend(check_step_references(&runbook, &steps));
-    findings.extend(cycles(&runbook));
+    findings.extend(check_cycles(&runbook));
     findings.extend(names::check(&runbook));
     findings.extend(secrets::check(&runbook, source));
     for step in &steps {
         findings.extend(check_step(step, context));
         findings.extend(unknown_recipients(&runbook, step, context));
     }
-    findings.extend(nested(&runbook, context));
+    findings.extend(check_nested(&runbook, context));
     let mut findings = locate_and_sort(source, findings);
     findings.dedup_by(|next, first| next.span == first.span && next.message == first.message);
     (runbook, findings)
@@ -48,8 +48,8 @@ pub fn has_errors(findings: &[Diagnostic]) -> bool {
 
 fn duplicate_ids(steps: &[&RunbookStep]) -> Vec<Diagnostic> {
     let mut seen = BTreeSet::new();
-    let twice = steps.iter().filter(|step| !seen.insert(step.id.as_str()));
-    twice
+    let duplicates = steps.iter().filter(|step| !seen.insert(step.id.as_str()));
+    duplicates
         .map(|step| {
             Diagnostic::at(step.span.clone(), format!("there is another step with the id {}", step.id))
         })
@@ -69,8 +69,8 @@ fn check_step_references(runbook: &Runbook, steps: &[&RunbookStep]) -> Vec<Diagn
             if findings.len() > DIAGNOSTICS_MAX {
                 break;
             }
-            let found = steps.iter().find(|other| other.id == need.name);
-            let message = match found {
+            let dependency = steps.iter().find(|other| other.id == need.name);
+            let message = match dependency {
                 None => format!("step {} needs {}, which does not exist", step.id, need.name),
                 Some(other) if other.id == step.id => format!("step {} needs itself", step.id),
                 Some(other) if other.phase > step.phase => format!(
@@ -108,9 +108,9 @@ fn check_step_references(runbook: &Runbook, steps: &[&RunbookStep]) -> Vec<Diagn
 }
 
 /// Finds dependency cycles between steps.
-fn cycles(runbook: &Runbook) -> Vec<Diagnostic> {
-    fn each(steps: &[RunbookStep], handlers: &BTreeSet<String>, findings: &mut Vec<Diagnostic>) {
-        if let Err(cycle) = order(steps, handlers)
+fn check_cycles(runbook: &Runbook) -> Vec<Diagnostic> {
+    fn check_level(steps: &[RunbookStep], handlers: &BTreeSet<String>, findings: &mut Vec<Diagnostic>) {
+        if let Err(cycle) = order_steps(steps, handlers)
             && let Some(step) = steps.iter().find(|step| cycle.first() == Some(&step.id))
             && cycle.len() > 1
         {
@@ -118,51 +118,53 @@ fn cycles(runbook: &Runbook) -> Vec<Diagnostic> {
             let message = format!("these steps depend on each other, so none can start: {path}");
             findings.push(Diagnostic::at(step.span.clone(), message));
         }
-        steps.iter().for_each(|step| each(step.children(), handlers, findings));
+        steps.iter().for_each(|step| check_level(step.children(), handlers, findings));
     }
     let mut findings = Vec::new();
-    each(&runbook.steps, &runbook.handler_ids(), &mut findings);
+    check_level(&runbook.steps, &runbook.handler_ids(), &mut findings);
     findings
 }
 
 fn check_step(step: &RunbookStep, context: &LintContext) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
     let mut report = |finding| findings.push(finding);
-    let here = || step.span.clone();
-    if let Some(asking) = step.action.answer_policy() {
+    let span = || step.span.clone();
+    if let Some(policy) = step.action.answer_policy() {
         if step.timeout.is_none() {
             let text = format!("step {} waits for people without a timeout", step.id);
             report(
-                Diagnostic::warning(here(), text)
+                Diagnostic::warning(span(), text)
                     .expected("a `timeout`, and `escalate` or `on_timeout` for when it expires"),
             );
         }
-        if step.timeout.is_none() && asking.escalate.is_some() {
-            report(Diagnostic::at(here(), format!("step {} never escalates: it has no `timeout`", step.id)));
+        if step.timeout.is_none() && policy.escalation_step.is_some() {
+            report(Diagnostic::at(span(), format!("step {} never escalates: it has no `timeout`", step.id)));
         }
         if let StepAction::Approval(approval) = &step.action {
-            let named = approval.answer_policy.who.iter().all(|who| who.is_plain());
-            let count = approval.answer_policy.who.len();
-            if named && count > 0 && (count as u32) < approval.quorum {
-                let text =
-                    format!("step {} requires {} approvals, but only {count} may answer", step.id, approval.quorum);
-                report(Diagnostic::at(here(), text));
+            let is_literal = approval.answer_policy.responders.iter().all(|who| who.is_literal());
+            let count = approval.answer_policy.responders.len();
+            if is_literal && count > 0 && (count as u32) < approval.quorum {
+                let text = format!(
+                    "step {} requires {} approvals, but only {count} may answer",
+                    step.id, approval.quorum
+                );
+                report(Diagnostic::at(span(), text));
             }
-            if asking.on_timeout == OnTimeout::Proceed {
+            if policy.on_timeout == OnTimeout::Proceed {
                 let text = format!("step {} counts as approved if nobody answers", step.id);
-                report(Diagnostic::warning(here(), text));
+                report(Diagnostic::warning(span(), text));
             }
         }
         if step.retry.count > 0 {
             report(Diagnostic::warning(
-                here(),
+                span(),
                 format!("step {} waits for people, so `retry` has no effect", step.id),
             ));
         }
     }
     match &step.action {
         StepAction::Backup(backup) => {
-            for job in backup.jobs.iter().filter(|job| job.is_plain()) {
+            for job in backup.jobs.iter().filter(|job| job.is_literal()) {
                 if let Some(jobs) = context.jobs.as_ref().filter(|jobs| !jobs.contains(&job.text)) {
                     let text = format!("there is no [job.{}] in the configuration", job.text);
                     report(Diagnostic::at(job.span.clone(), text).suggest(&job.text, jobs.iter().cloned()));
@@ -171,7 +173,7 @@ fn check_step(step: &RunbookStep, context: &LintContext) -> Vec<Diagnostic> {
         }
         StepAction::Wait(WaitStep::Until { .. }) if step.timeout.is_none() => {
             report(
-                Diagnostic::warning(here(), format!("step {} may wait forever", step.id))
+                Diagnostic::warning(span(), format!("step {} may wait forever", step.id))
                     .expected("a `timeout`"),
             );
         }
@@ -195,7 +197,7 @@ fn unknown_recipients(runbook: &Runbook, step: &RunbookStep, context: &LintConte
         recipients.iter().chain(step.action.answer_policy().into_iter().flat_map(|asking| &asking.notify))
     {
         let Some(name) = to.render(&values).ok().filter(|name| !known.contains(name)) else { continue };
-        let origin = if to.is_plain() { "" } else { " (the default of this input)" };
+        let origin = if to.is_literal() { "" } else { " (the default of this input)" };
         let text = format!("there is no contact, group or channel \"{name}\"{origin} in the configuration");
         findings.push(Diagnostic::warning(to.span.clone(), text).suggest(&name, known.iter().cloned()));
     }
@@ -203,29 +205,32 @@ fn unknown_recipients(runbook: &Runbook, step: &RunbookStep, context: &LintConte
 }
 
 /// Finds templates in shell commands, which would risk injection, or in scripts, which never expand them.
-fn misplaced_templates(step: &RunbookStep, what: &Executable) -> Option<Diagnostic> {
+fn misplaced_templates(step: &RunbookStep, executable: &Executable) -> Option<Diagnostic> {
     let advice =
         "variables: scripts see inputs as \"$INPUT_NAME\", variables as \"$VAR_NAME\", and `environment`";
-    match what {
+    match executable {
         Executable::Arguments(arguments) => {
             let shell = arguments.first()?.text.rsplit('/').next().unwrap_or_default().to_owned();
             let is_shell = ["sh", "bash", "dash", "zsh", "ksh", "ash"].contains(&shell.as_str());
             let is_script = arguments.iter().any(|word| word.text == "-c");
-            let filled = arguments.iter().skip(1).find(|word| !word.is_plain())?;
+            let templated_arg = arguments.iter().skip(1).find(|word| !word.is_literal())?;
             (is_shell && is_script).then(|| {
                 let text =
                     format!("step {} inserts text into a shell command, where it could run as code", step.id);
-                Diagnostic::at(filled.span.clone(), text).expected(advice)
+                Diagnostic::at(templated_arg.span.clone(), text).expected(advice)
             })
         }
         Executable::Script { text, .. } => {
             let roots = ["inputs.", "vars.", "steps.", "run."];
-            let is_filled = text.split("{{").skip(1).any(|part| {
+            let has_template = text.split("{{").skip(1).any(|part| {
                 let part = part.trim_start();
                 roots.iter().any(|root| part.starts_with(root))
             });
-            is_filled.then(|| {
-                let text = format!("the script of step {} contains a template, but templates are not expanded in scripts", step.id);
+            has_template.then(|| {
+                let text = format!(
+                    "the script of step {} contains a template, but templates are not expanded in scripts",
+                    step.id
+                );
                 Diagnostic::at(step.span.clone(), text).expected(advice)
             })
         }
@@ -233,12 +238,15 @@ fn misplaced_templates(step: &RunbookStep, what: &Executable) -> Option<Diagnost
 }
 
 /// Checks the runbooks that this runbook runs as steps.
-fn nested(runbook: &Runbook, context: &LintContext) -> Vec<Diagnostic> {
+fn check_nested(runbook: &Runbook, context: &LintContext) -> Vec<Diagnostic> {
     const DEPTH_MAX: usize = 8;
     let mut findings = Vec::new();
-    let others =
-        if runbook.nested().is_empty() { BTreeMap::new() } else { read::read_all(&context.runbooks) };
-    for nested in runbook.nested() {
+    let others = if runbook.nested_runbooks().is_empty() {
+        BTreeMap::new()
+    } else {
+        read::read_all(&context.runbooks)
+    };
+    for nested in runbook.nested_runbooks() {
         let Some(inner) = others.get(&nested.name) else {
             let text = format!("there is no runbook {}", nested.name);
             let names = context.runbooks.keys().cloned();
@@ -259,20 +267,20 @@ fn nested(runbook: &Runbook, context: &LintContext) -> Vec<Diagnostic> {
             }
         }
         // A nested runbook must not run this one, directly or indirectly.
-        let mut open = vec![(inner, 1)];
+        let mut pending = vec![(inner, 1)];
         let mut seen = BTreeSet::new();
-        while let Some((inner, depth)) = open.pop() {
+        while let Some((inner, depth)) = pending.pop() {
             if inner.name == runbook.name || depth > DEPTH_MAX {
                 let text = format!("runbook {} runs {} again", nested.name, runbook.name);
                 findings.push(Diagnostic::at(nested.span.clone(), text));
                 break;
             }
-            for next in inner.nested() {
+            for next in inner.nested_runbooks() {
                 if let Some(other) = others
                     .get(&next.name)
                     .filter(|_| seen.insert(next.name.clone()) || next.name == runbook.name)
                 {
-                    open.push((other, depth + 1));
+                    pending.push((other, depth + 1));
                 }
             }
         }

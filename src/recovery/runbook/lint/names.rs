@@ -10,7 +10,7 @@ use crate::runbook::model::{
     DrillPolicy, Executable, HttpCall, NamedValue, ProgramSpec, Runbook, RunbookStep, StepAction,
     StepCondition, TextOrSecret, WaitStep,
 };
-use crate::runbook::order::order;
+use crate::runbook::order::order_steps;
 
 const RUN_FIELDS: [&str; 7] = ["id", "runbook", "mode", "operator", "host", "started", "phase"];
 const STEP_FIELDS: [&str; 8] = ["output", "state", "done", "failed", "skipped", "error", "status", "by"];
@@ -41,37 +41,37 @@ pub(crate) fn check(runbook: &Runbook) -> Vec<Diagnostic> {
     let mut findings = Vec::new();
     let mut used = BTreeSet::new();
     for variable in &runbook.variables {
-        let known = VisibleNames { runbook, earlier: None, has_variables: false };
-        known.check(&Evaluable::Template(&variable.value), &mut findings, &mut used);
+        let visible = VisibleNames { runbook, earlier_steps: None, has_variables: false };
+        visible.check(&Evaluable::Template(&variable.value), &mut findings, &mut used);
     }
     let handlers = runbook.handler_ids();
-    let mut earlier: BTreeSet<String> = BTreeSet::new();
-    let ordered = order(&runbook.steps, &handlers).unwrap_or_else(|_| runbook.steps.iter().collect());
+    let mut earlier_steps: BTreeSet<String> = BTreeSet::new();
+    let ordered = order_steps(&runbook.steps, &handlers).unwrap_or_else(|_| runbook.steps.iter().collect());
     for step in ordered {
-        check_step_tree(runbook, step, &earlier, &mut findings, &mut used);
-        earlier.insert(step.id.clone());
-        earlier.extend(step.children().iter().map(|child| child.id.clone()));
+        check_step_tree(runbook, step, &earlier_steps, &mut findings, &mut used);
+        earlier_steps.insert(step.id.clone());
+        earlier_steps.extend(step.children().iter().map(|child| child.id.clone()));
     }
     // Handlers can run at any point, so they may refer to any step, though its value may be missing.
-    let all: BTreeSet<String> = runbook.all_steps().iter().map(|step| step.id.clone()).collect();
+    let all_ids: BTreeSet<String> = runbook.all_steps().iter().map(|step| step.id.clone()).collect();
     for step in runbook.steps.iter().filter(|step| handlers.contains(&step.id)) {
-        check_step_tree(runbook, step, &all, &mut findings, &mut used);
+        check_step_tree(runbook, step, &all_ids, &mut findings, &mut used);
     }
     for output in &runbook.outputs {
-        let known = VisibleNames { runbook, earlier: Some(&all), has_variables: true };
-        known.check(&Evaluable::Template(&output.value), &mut findings, &mut used);
+        let visible = VisibleNames { runbook, earlier_steps: Some(&all_ids), has_variables: true };
+        visible.check(&Evaluable::Template(&output.value), &mut findings, &mut used);
     }
     // Scripts get every input and variable in their environment, so unused ones cannot be detected.
     let has_scripts = runbook.all_steps().into_iter().any(|step| {
         programs(step).iter().any(|program| matches!(program.executable, Executable::Script { .. }))
     });
     if !has_scripts {
-        findings.extend(unused(runbook, &used));
+        findings.extend(check_unused(runbook, &used));
     }
     findings
 }
 
-fn unused(runbook: &Runbook, used: &BTreeSet<NameReference>) -> Vec<Diagnostic> {
+fn check_unused(runbook: &Runbook, used: &BTreeSet<NameReference>) -> Vec<Diagnostic> {
     let is_used = |root: &str, name: &str| {
         used.iter().any(|one| one.root == root && one.name.as_deref().is_none_or(|used| used == name))
     };
@@ -89,13 +89,13 @@ fn unused(runbook: &Runbook, used: &BTreeSet<NameReference>) -> Vec<Diagnostic> 
 fn check_step_tree(
     runbook: &Runbook,
     step: &RunbookStep,
-    earlier: &BTreeSet<String>,
+    earlier_steps: &BTreeSet<String>,
     findings: &mut Vec<Diagnostic>,
     used: &mut BTreeSet<NameReference>,
 ) {
-    let known = VisibleNames { runbook, earlier: Some(earlier), has_variables: true };
+    let visible = VisibleNames { runbook, earlier_steps: Some(earlier_steps), has_variables: true };
     for source in sources(step) {
-        known.check(&source, findings, used);
+        visible.check(&source, findings, used);
     }
     for secret in secrets(step) {
         if !runbook.secrets.iter().any(|known| known.name == secret.name) {
@@ -106,16 +106,16 @@ fn check_step_tree(
     }
     // A parallel step can use a sibling's values only if it lists that sibling in `needs`.
     for child in step.children() {
-        let mut earlier = earlier.clone();
-        earlier.extend(child.needs.iter().map(|need| need.name.clone()));
-        check_step_tree(runbook, child, &earlier, findings, used);
+        let mut earlier_steps = earlier_steps.clone();
+        earlier_steps.extend(child.needs.iter().map(|need| need.name.clone()));
+        check_step_tree(runbook, child, &earlier_steps, findings, used);
     }
 }
 
 struct VisibleNames<'a> {
     runbook: &'a Runbook,
     /// The steps that may be referred to; `None` where step references are not allowed.
-    earlier: Option<&'a BTreeSet<String>>,
+    earlier_steps: Option<&'a BTreeSet<String>>,
     has_variables: bool,
 }
 
@@ -166,7 +166,7 @@ impl VisibleNames<'_> {
     }
 
     fn step_reference_error(&self, id: &str, field: Option<&str>) -> Option<(String, String, Vec<String>)> {
-        let Some(earlier) = self.earlier else {
+        let Some(earlier) = self.earlier_steps else {
             return Some(("steps cannot be referred to here".into(), id.to_owned(), Vec::new()));
         };
         let ids = || earlier.iter().cloned().collect::<Vec<_>>();
@@ -199,7 +199,7 @@ pub(crate) fn programs(step: &RunbookStep) -> Vec<&ProgramSpec> {
     programs
 }
 
-fn calls(step: &RunbookStep) -> Vec<&HttpCall> {
+fn http_calls(step: &RunbookStep) -> Vec<&HttpCall> {
     let mut calls = Vec::new();
     if let StepAction::Http(http) = &step.action {
         calls.push(&http.call);
@@ -213,11 +213,11 @@ fn calls(step: &RunbookStep) -> Vec<&HttpCall> {
 }
 
 fn conditions(step: &RunbookStep) -> Vec<&StepCondition> {
-    let own = match &step.action {
+    let action_condition = match &step.action {
         StepAction::Check(condition) | StepAction::Wait(WaitStep::Until { condition, .. }) => Some(condition),
         _ => None,
     };
-    own.into_iter().chain(&step.check).collect()
+    action_condition.into_iter().chain(&step.check).collect()
 }
 
 fn secrets(step: &RunbookStep) -> Vec<&NamedValue<()>> {
@@ -233,7 +233,7 @@ fn secrets(step: &RunbookStep) -> Vec<&NamedValue<()>> {
 /// The environment variables and HTTP headers of a step.
 pub(crate) fn settings(step: &RunbookStep) -> Vec<&NamedValue<TextOrSecret>> {
     let environments = programs(step).into_iter().flat_map(|program| &program.environment);
-    environments.chain(calls(step).into_iter().flat_map(|call| &call.headers)).collect()
+    environments.chain(http_calls(step).into_iter().flat_map(|call| &call.headers)).collect()
 }
 
 /// Every template and condition of a step, excluding its children.
@@ -267,8 +267,8 @@ fn sources(step: &RunbookStep) -> Vec<Evaluable<'_>> {
         StepAction::Nested(nested) => templates.extend(nested.inputs.iter().map(|input| &input.value)),
         _ => {}
     }
-    if let Some(asking) = step.action.answer_policy() {
-        templates.extend(asking.who.iter().chain(&asking.notify));
+    if let Some(policy) = step.action.answer_policy() {
+        templates.extend(policy.responders.iter().chain(&policy.notify));
     }
     if let DrillPolicy::Redirect(to) = &step.drill {
         templates.extend(to);
@@ -280,8 +280,8 @@ fn sources(step: &RunbookStep) -> Vec<Evaluable<'_>> {
             templates.extend(arguments);
         }
     }
-    for call in calls(step) {
-        templates.extend(call.body.iter().chain(&call.contains).chain([&call.url]));
+    for call in http_calls(step) {
+        templates.extend(call.body.iter().chain(&call.expected_text).chain([&call.url]));
     }
     templates.extend(settings(step).into_iter().filter_map(|setting| match &setting.value {
         TextOrSecret::Text(template) => Some(template),

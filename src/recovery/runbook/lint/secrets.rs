@@ -52,7 +52,7 @@ pub(crate) fn check(runbook: &Runbook, source: &str) -> Vec<Diagnostic> {
         for setting in settings(step) {
             if let TextOrSecret::Text(text) = &setting.value
                 && is_secret_name(&setting.name)
-                && text.is_plain()
+                && text.is_literal()
                 && !text.text.is_empty()
             {
                 let message = format!("`{}` of step {} is a secret in plain text", setting.name, step.id);
@@ -75,16 +75,16 @@ pub(crate) fn check(runbook: &Runbook, source: &str) -> Vec<Diagnostic> {
     findings
 }
 
-fn find_prefix(source: &str, mark: &str, what: &str) -> Vec<Diagnostic> {
+fn find_prefix(source: &str, prefix: &str, description: &str) -> Vec<Diagnostic> {
     let is_word = |c: char| c.is_ascii_alphanumeric();
     source
-        .match_indices(mark)
+        .match_indices(prefix)
         .filter(|(at, _)| !source[..*at].ends_with(is_word))
-        .filter(|(at, _)| source[at + mark.len()..].starts_with(|c: char| is_word(c) || c == '-'))
+        .filter(|(at, _)| source[at + prefix.len()..].starts_with(|c: char| is_word(c) || c == '-'))
         .filter_map(|(at, _)| {
             let end = source[at..].find(['"', '\'', ' ', '\n']).map_or(source.len(), |len| at + len);
             // A short match is just an ordinary word with the same prefix.
-            (end - at >= mark.len() + 8).then(|| plaintext_error(at..at + mark.len(), what))
+            (end - at >= prefix.len() + 8).then(|| plaintext_error(at..at + prefix.len(), description))
         })
         .collect()
 }

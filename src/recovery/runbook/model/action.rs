@@ -96,11 +96,11 @@ pub struct NotifyStep {
 #[derive(Clone, Debug, Default)]
 pub struct AnswerPolicy {
     /// Who may answer; empty means anybody.
-    pub who: Vec<TextTemplate>,
+    pub responders: Vec<TextTemplate>,
     /// Recipients who are notified that an answer is needed.
     pub notify: Vec<TextTemplate>,
     /// The step to run if no answer arrives in time. The timeout then restarts.
-    pub escalate: Option<NamedValue<()>>,
+    pub escalation_step: Option<NamedValue<()>>,
     pub on_timeout: OnTimeout,
 }
 
@@ -150,7 +150,7 @@ pub struct ProgramSpec {
     pub group: Option<TextTemplate>,
     pub stdin: Option<TextTemplate>,
     /// Exit statuses that mean success.
-    pub success: Vec<i32>,
+    pub success_codes: Vec<i32>,
 }
 
 /// A program with arguments, or a script.
@@ -184,9 +184,9 @@ pub struct HttpCall {
     pub headers: Vec<NamedValue<TextOrSecret>>,
     pub body: Option<TextTemplate>,
     /// Statuses that mean success; if empty, any 2xx.
-    pub expect: Vec<u16>,
+    pub expected_statuses: Vec<u16>,
     /// Text that the response must contain.
-    pub contains: Option<TextTemplate>,
+    pub expected_text: Option<TextTemplate>,
 }
 
 /// A condition that is true or false.
@@ -209,7 +209,7 @@ pub enum WaitStep {
     Until {
         condition: StepCondition,
         /// The polling interval.
-        every: Duration,
+        poll_interval: Duration,
     },
 }
 
@@ -261,7 +261,7 @@ pub struct RestoreStep {
     /// Delete files that are not in the snapshot.
     pub delete: bool,
     /// Trust snapshots whose key has been removed.
-    pub trusted: bool,
+    pub trust_removed_keys: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -279,7 +279,7 @@ pub struct RescueStep {
     /// The target directory; `/` for the running system.
     pub target: TextTemplate,
     /// Trust snapshots whose key has been removed.
-    pub trusted: bool,
+    pub trust_removed_keys: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -299,14 +299,14 @@ pub struct DatabaseStep {
     pub rename: Option<TextTemplate>,
     pub tables: Vec<TextTemplate>,
     /// Keep the loaded database even if the load had known errors.
-    pub accept: bool,
+    pub accept_errors: bool,
     /// The destination server or file; defaults to the original.
     pub to: Option<TextTemplate>,
     /// The point in time to which a base backup is recovered.
     pub at: Option<TextTemplate>,
     pub replace: bool,
     /// Trust snapshots whose key has been removed.
-    pub trusted: bool,
+    pub trust_removed_keys: bool,
     /// Find the snapshot and its dump, but load nothing.
     pub dry_run: bool,
 }
@@ -316,7 +316,7 @@ pub struct RestorePlanStep {
     /// The path or id of a built plan or, for `build`, the path of a plan file.
     pub file: TextTemplate,
     /// `apply`, `verify` or `build`.
-    pub verb: String,
+    pub subcommand: String,
     /// Extra arguments for `lifeboat plan`.
     pub arguments: Vec<TextTemplate>,
 }

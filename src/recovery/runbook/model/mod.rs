@@ -92,10 +92,10 @@ pub enum Phase {
 
 impl Phase {
     pub(crate) const ALL: [Phase; 3] = [Phase::Activation, Phase::Recovery, Phase::Reconstitution];
-    pub(crate) const WORDS: &'static [&'static str] = &["activation", "recovery", "reconstitution"];
+    pub(crate) const NAMES: &'static [&'static str] = &["activation", "recovery", "reconstitution"];
 
     pub(crate) fn as_str(self) -> &'static str {
-        Self::WORDS[self as usize]
+        Self::NAMES[self as usize]
     }
 
     pub(crate) fn parse(word: &str) -> Option<Self> {
@@ -149,15 +149,15 @@ pub struct StepRetry {
     pub backoff: Duration,
     /// The multiplier for each subsequent delay.
     pub factor: f64,
-    pub max: Duration,
+    pub max_delay: Duration,
     /// The random variation of each delay, as a fraction from 0 to 1.
     pub jitter: f64,
 }
 
 impl Default for StepRetry {
     fn default() -> Self {
-        let (backoff, max) = (Duration::from_secs(5), Duration::from_secs(300));
-        Self { count: 0, backoff, factor: 2.0, max, jitter: 0.1 }
+        let (backoff, max_delay) = (Duration::from_secs(5), Duration::from_secs(300));
+        Self { count: 0, backoff, factor: 2.0, max_delay, jitter: 0.1 }
     }
 }
 
@@ -188,7 +188,7 @@ pub enum DrillPolicy {
 
 impl RunbookStep {
     /// The step's title, with all known values filled in.
-    pub(crate) fn title_with(&self, values: &serde_json::Value) -> String {
+    pub(crate) fn render_title(&self, values: &serde_json::Value) -> String {
         TextTemplate::of(self.title.as_str()).preview(values)
     }
 
@@ -211,7 +211,7 @@ impl RunbookStep {
             RunbookFailurePolicy::Step(step) => Some(step),
             _ => None,
         };
-        let escalate = self.action.answer_policy().and_then(|asking| asking.escalate.as_ref());
+        let escalate = self.action.answer_policy().and_then(|policy| policy.escalation_step.as_ref());
         failure.into_iter().chain(escalate).chain(&self.rollback)
     }
 }
@@ -240,9 +240,9 @@ impl Runbook {
     }
 
     /// The runbooks that this one runs as steps.
-    pub(crate) fn nested(&self) -> Vec<&NestedRunbook> {
-        let nested = |step: &&'_ RunbookStep| matches!(step.action, StepAction::Nested(_));
-        let steps = self.all_steps().into_iter().filter(nested);
+    pub(crate) fn nested_runbooks(&self) -> Vec<&NestedRunbook> {
+        let is_nested = |step: &&'_ RunbookStep| matches!(step.action, StepAction::Nested(_));
+        let steps = self.all_steps().into_iter().filter(is_nested);
         steps
             .filter_map(
                 |step| if let StepAction::Nested(nested) = &step.action { Some(nested) } else { None },

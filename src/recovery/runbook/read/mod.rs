@@ -48,14 +48,14 @@ pub fn read(name: &str, source: &str) -> (Runbook, Vec<Diagnostic>) {
     };
     file.get("schema");
     for (key, value) in file.entries("inputs") {
-        runbook.inputs.extend(input(key, value, &mut diagnostics));
+        runbook.inputs.extend(read_input(key, value, &mut diagnostics));
     }
     for (key, value) in file.entries("secrets") {
-        runbook.secrets.extend(secret(key, value, &mut diagnostics));
+        runbook.secrets.extend(read_secret(key, value, &mut diagnostics));
     }
-    runbook.steps = step::steps(&file, Phase::Activation, 0, &mut diagnostics);
-    let too_many = runbook.all_steps().get(STEPS_MAX).map(|step| step.span.clone());
-    if let Some(span) = too_many {
+    runbook.steps = step::read_steps(&file, Phase::Activation, 0, &mut diagnostics);
+    let excess_span = runbook.all_steps().get(STEPS_MAX).map(|step| step.span.clone());
+    if let Some(span) = excess_span {
         diagnostics = vec![Diagnostic::at(span, format!("a runbook may have at most {STEPS_MAX} steps"))];
         runbook.steps.clear();
     }
@@ -86,13 +86,13 @@ fn named<T>(key: &TomlKey<'_>, value: T, diagnostics: &mut Vec<Diagnostic>) -> O
     None
 }
 
-fn input(
+fn read_input(
     key: &TomlKey<'_>,
     value: &TomlValue<'_>,
     diagnostics: &mut Vec<Diagnostic>,
 ) -> Option<NamedValue<RunbookInput>> {
-    let what = format!("[inputs.{}]", key.get_ref());
-    let table = TableReader { table: value.get_ref().as_table()?, span: key.span(), label: what };
+    let label = format!("[inputs.{}]", key.get_ref());
+    let table = TableReader { table: value.get_ref().as_table()?, span: key.span(), label };
     let choices = table.spanned_strings("choices").into_iter().map(|choice| choice.name).collect();
     let kind = match table.string("type").as_deref() {
         Some("integer") => InputKind::Integer,
@@ -106,23 +106,24 @@ fn input(
         diagnostics.push(Diagnostic::at(key.span(), format!("{} lacks the key `choices`", table.label)));
     }
     let default = table.get("default").and_then(|value| {
-        let read = match value.get_ref() {
+        let parsed = match value.get_ref() {
             DeValue::Boolean(flag) => Some(Json::from(*flag)),
             DeValue::String(text) => Some(Json::from(text.as_ref())),
             number => integer(number).map(Json::from),
         };
-        let read = read.ok_or("it has the wrong type".to_owned()).and_then(|read| kind.validate(read));
-        read.map_err(|why| {
-            let message = format!("`default` of {}: {why}", table.label);
-            diagnostics.push(Diagnostic::at(value.span(), message).expected(kind.expected()));
-        })
-        .ok()
+        let validated = parsed.ok_or("it has the wrong type".to_owned()).and_then(|read| kind.validate(read));
+        validated
+            .map_err(|why| {
+                let message = format!("`default` of {}: {why}", table.label);
+                diagnostics.push(Diagnostic::at(value.span(), message).expected(kind.expected()));
+            })
+            .ok()
     });
     let help = table.string("description").unwrap_or_default();
     named(key, RunbookInput { kind, default, help }, diagnostics)
 }
 
-fn secret(
+fn read_secret(
     key: &TomlKey<'_>,
     value: &TomlValue<'_>,
     diagnostics: &mut Vec<Diagnostic>,
@@ -149,7 +150,7 @@ fn secret(
 
 impl InputKind {
     /// The names of all types.
-    pub(crate) const WORDS: &'static [&'static str] =
+    pub(crate) const NAMES: &'static [&'static str] =
         &["text", "integer", "boolean", "path", "duration", "choice"];
 
     /// A description of the type.
@@ -182,7 +183,7 @@ impl InputKind {
 
     /// Returns the value if it has this type.
     fn validate(&self, value: Json) -> Result<Json, String> {
-        let fits = match (self, &value) {
+        let is_valid = match (self, &value) {
             (InputKind::Integer, Json::Number(number)) => number.is_i64(),
             (InputKind::Boolean, Json::Bool(_)) => true,
             (InputKind::Text, Json::String(text)) => !text.chars().any(char::is_control),
@@ -193,7 +194,7 @@ impl InputKind {
             (InputKind::Choice(choices), Json::String(text)) => choices.contains(text),
             _ => false,
         };
-        if fits { Ok(value) } else { Err(format!("{value} is not {}", self.expected())) }
+        if is_valid { Ok(value) } else { Err(format!("{value} is not {}", self.expected())) }
     }
 }
 

@@ -17,7 +17,7 @@ use crate::runbook::model::NamedValue;
 #[cfg(test)]
 thread_local! {
     /// Keys that were read, to be compared with the schema.
-    pub(crate) static ASKED: std::cell::RefCell<std::collections::BTreeSet<&'static str>> = Default::default();
+    pub(crate) static KEYS_READ: std::cell::RefCell<std::collections::BTreeSet<&'static str>> = Default::default();
 }
 
 /// A TOML table, with its position and a label for messages.
@@ -33,7 +33,7 @@ pub(crate) struct TableReader<'t, 'i> {
 impl<'t, 'i> TableReader<'t, 'i> {
     pub(crate) fn get(&self, key: &'static str) -> Option<&'t TomlValue<'i>> {
         #[cfg(test)]
-        ASKED.with_borrow_mut(|asked| asked.insert(key));
+        KEYS_READ.with_borrow_mut(|asked| asked.insert(key));
         self.table.get(key)
     }
 
@@ -89,8 +89,8 @@ impl<'t, 'i> TableReader<'t, 'i> {
     /// A nested table.
     pub(crate) fn table(&self, key: &'static str) -> Option<TableReader<'t, 'i>> {
         let value = self.get(key)?;
-        let what = format!("`{key}` of {}", self.label);
-        Some(TableReader { table: value.get_ref().as_table()?, span: value.span(), label: what })
+        let label = format!("`{key}` of {}", self.label);
+        Some(TableReader { table: value.get_ref().as_table()?, span: value.span(), label })
     }
 
     /// The entries of a table with user-defined keys. They are returned in file order, which is the order in

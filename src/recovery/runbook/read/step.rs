@@ -26,7 +26,7 @@ const DEFAULT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 type DiagnosticSink<'m> = &'m mut Vec<Diagnostic>;
 
 /// Parses the `[[step]]` tables in `parent`. `phase` is the default for the first step.
-pub(crate) fn steps(
+pub(crate) fn read_steps(
     parent: &TableReader<'_, '_>,
     mut phase: Phase,
     depth: u32,
@@ -35,7 +35,7 @@ pub(crate) fn steps(
     let mut steps = Vec::new();
     for (table, span) in listed_tables(parent.get("step")) {
         let table = TableReader { table, span, label: String::new() };
-        if let Some(step) = step(table, phase, depth, diagnostics) {
+        if let Some(step) = read_step(table, phase, depth, diagnostics) {
             phase = step.phase;
             steps.push(step);
         }
@@ -43,7 +43,7 @@ pub(crate) fn steps(
     steps
 }
 
-fn step(
+fn read_step(
     mut table: TableReader<'_, '_>,
     phase: Phase,
     depth: u32,
@@ -54,27 +54,27 @@ fn step(
     table.span = id.span.clone();
     let kind = table.string("kind")?;
     let phase = table.string("phase").and_then(|word| Phase::parse(&word)).unwrap_or(phase);
-    let check = table.table("check").and_then(|table| condition(&table, diagnostics));
+    let check = table.table("check").and_then(|table| read_condition(&table, diagnostics));
     Some(RunbookStep {
         title: table.string("title").unwrap_or_else(|| id.name.replace('_', " ")),
         phase,
         needs: table.spanned_strings("needs"),
         when: table.expression("when"),
         timeout: table.duration("timeout"),
-        retry: retry(&table),
-        on_failure: on_failure(&table),
+        retry: read_retry(&table),
+        on_failure: read_on_failure(&table),
         rollback: table.spanned_string("rollback"),
         idempotent: table.bool("idempotent"),
         check,
-        drill: drill(&table),
+        drill: read_drill_policy(&table),
         repository: table.template("repository"),
-        action: action(&kind, &table, phase, depth, diagnostics)?,
+        action: read_action(&kind, &table, phase, depth, diagnostics)?,
         id: id.name,
         span: id.span,
     })
 }
 
-fn action(
+fn read_action(
     kind: &str,
     table: &TableReader<'_, '_>,
     phase: Phase,
@@ -83,18 +83,22 @@ fn action(
 ) -> Option<StepAction> {
     let text = |key| table.template(key).unwrap_or_default();
     Some(match kind {
-        "notify" => notify(table, diagnostics),
+        "notify" => read_notify(table, diagnostics),
         "approval" => StepAction::Approval(ApprovalStep {
             question: text("question"),
             quorum: table.integers("quorum").pop().unwrap_or(1),
-            answer_policy: answer_policy(table),
+            answer_policy: read_answer_policy(table),
         }),
-        "command" => {
-            StepAction::Command(CommandStep { program: program(table, diagnostics)?, output: output(table) })
-        }
-        "http" => StepAction::Http(HttpStep { call: http(table, text("url")), output: output(table) }),
-        "check" => StepAction::Check(condition(table, diagnostics)?),
-        "wait" => wait(table, diagnostics)?,
+        "command" => StepAction::Command(CommandStep {
+            program: program(table, diagnostics)?,
+            output: read_output_form(table),
+        }),
+        "http" => StepAction::Http(HttpStep {
+            call: read_http_call(table, text("url")),
+            output: read_output_form(table),
+        }),
+        "check" => StepAction::Check(read_condition(table, diagnostics)?),
+        "wait" => read_wait(table, diagnostics)?,
         "manual" => StepAction::Manual(ManualStep {
             instruction: text("instruction"),
             evidence: match table.string("evidence").as_deref() {
@@ -102,18 +106,18 @@ fn action(
                 Some("file") => EvidenceForm::File,
                 _ => EvidenceForm::None,
             },
-            answer_policy: answer_policy(table),
+            answer_policy: read_answer_policy(table),
         }),
-        "choice" => choice(table, diagnostics),
+        "choice" => read_choice(table, diagnostics),
         "backup" => {
             StepAction::Backup(BackupStep { jobs: table.templates("jobs"), tags: table.templates("tags") })
         }
-        "restore" => restore(table, diagnostics),
+        "restore" => read_restore(table, diagnostics),
         "rescue" => StepAction::Rescue(RescueStep {
             names: table.templates("names"),
             before: table.template("before"),
             target: text("target"),
-            trusted: table.bool("trusted").unwrap_or(false),
+            trust_removed_keys: table.bool("trusted").unwrap_or(false),
         }),
         "recover" => StepAction::Recover(RecoverStep { as_of: table.template("as_of") }),
         "drill" => StepAction::Drill(DrillStep { names: table.templates("names") }),
@@ -123,16 +127,16 @@ fn action(
             only: table.templates("only"),
             rename: table.template("as"),
             tables: table.templates("tables"),
-            accept: table.bool("accept").unwrap_or(false),
+            accept_errors: table.bool("accept").unwrap_or(false),
             to: table.template("to"),
             at: table.template("at"),
             replace: table.bool("replace").unwrap_or(false),
-            trusted: table.bool("trusted").unwrap_or(false),
+            trust_removed_keys: table.bool("trusted").unwrap_or(false),
             dry_run: table.bool("dry_run").unwrap_or(false),
         }),
         "plan" => StepAction::Plan(RestorePlanStep {
             file: text("file"),
-            verb: table.string("verb").unwrap_or("apply".into()),
+            subcommand: table.string("verb").unwrap_or("apply".into()),
             arguments: table.templates("arguments"),
         }),
         "parallel" if depth >= DEPTH_MAX || listed_tables(table.get("step")).is_empty() => {
@@ -140,7 +144,7 @@ fn action(
             diagnostics.push(Diagnostic::at(table.span.clone(), message));
             return None;
         }
-        "parallel" => StepAction::Parallel(steps(table, phase, depth + 1, diagnostics)),
+        "parallel" => StepAction::Parallel(read_steps(table, phase, depth + 1, diagnostics)),
         "runbook" => {
             let name = table.spanned_string("runbook")?;
             let inputs = templates(table, "inputs", diagnostics);
@@ -150,11 +154,11 @@ fn action(
     })
 }
 
-fn answer_policy(table: &TableReader<'_, '_>) -> AnswerPolicy {
+fn read_answer_policy(table: &TableReader<'_, '_>) -> AnswerPolicy {
     AnswerPolicy {
-        who: table.templates("who"),
+        responders: table.templates("who"),
         notify: table.templates("notify"),
-        escalate: table.spanned_string("escalate"),
+        escalation_step: table.spanned_string("escalate"),
         on_timeout: match table.string("on_timeout").as_deref() {
             None | Some("fail") => OnTimeout::Fail,
             Some("proceed") => OnTimeout::Proceed,
@@ -163,12 +167,14 @@ fn answer_policy(table: &TableReader<'_, '_>) -> AnswerPolicy {
     }
 }
 
-fn notify(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepAction {
-    let is_acknowledged = table.bool("acknowledge").unwrap_or(false);
-    let asking = AnswerPolicy { notify: Vec::new(), ..answer_policy(table) };
-    if !is_acknowledged && (asking.escalate.is_some() || !asking.who.is_empty()) {
-        let message =
-            format!("{} does not wait for an acknowledgement, so `who` and `escalate` have no effect", table.label);
+fn read_notify(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepAction {
+    let needs_acknowledgement = table.bool("acknowledge").unwrap_or(false);
+    let policy = AnswerPolicy { notify: Vec::new(), ..read_answer_policy(table) };
+    if !needs_acknowledgement && (policy.escalation_step.is_some() || !policy.responders.is_empty()) {
+        let message = format!(
+            "{} does not wait for an acknowledgement, so `who` and `escalate` have no effect",
+            table.label
+        );
         diagnostics.push(Diagnostic::at(table.span.clone(), message).expected("acknowledge = true"));
     }
     StepAction::Notify(NotifyStep {
@@ -179,20 +185,20 @@ fn notify(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepA
             .and_then(|word| EventSeverity::parse(&word))
             .unwrap_or(EventSeverity::Info),
         required: table.bool("required").unwrap_or(false),
-        acknowledge: is_acknowledged.then_some(asking),
+        acknowledge: needs_acknowledgement.then_some(policy),
     })
 }
 
-fn choice(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepAction {
+fn read_choice(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepAction {
     let entries = table.entries("options").into_iter();
-    let meaning = |value: &TomlValue<'_>| entry_template(value).map(|text| text.text).unwrap_or_default();
+    let description = |value: &TomlValue<'_>| entry_template(value).map(|text| text.text).unwrap_or_default();
     let options: Vec<(String, String)> =
-        entries.map(|(key, value)| (key.get_ref().to_string(), meaning(value))).collect();
-    let mut asking = answer_policy(table);
-    if asking.on_timeout == OnTimeout::Proceed {
-        asking.on_timeout = OnTimeout::Choose("proceed".into());
+        entries.map(|(key, value)| (key.get_ref().to_string(), description(value))).collect();
+    let mut policy = read_answer_policy(table);
+    if policy.on_timeout == OnTimeout::Proceed {
+        policy.on_timeout = OnTimeout::Choose("proceed".into());
     }
-    if let OnTimeout::Choose(value) = &asking.on_timeout
+    if let OnTimeout::Choose(value) = &policy.on_timeout
         && !options.iter().any(|(option, _)| option == value)
     {
         let span = table.get("on_timeout").map_or(table.span.clone(), |value| value.span());
@@ -203,11 +209,11 @@ fn choice(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepA
     StepAction::Choice(ChoiceStep {
         question: table.template("question").unwrap_or_default(),
         options,
-        answer_policy: asking,
+        answer_policy: policy,
     })
 }
 
-fn restore(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepAction {
+fn read_restore(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> StepAction {
     let target = table.template("target");
     if target.is_some() == table.bool("in_place").unwrap_or(false) {
         let message = format!("{} needs either `target` or `in_place = true`", table.label);
@@ -219,17 +225,18 @@ fn restore(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Step
         target,
         verify: table.bool("verify").unwrap_or(true),
         delete: table.bool("delete").unwrap_or(false),
-        trusted: table.bool("trusted").unwrap_or(false),
+        trust_removed_keys: table.bool("trusted").unwrap_or(false),
     })
 }
 
-fn wait(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Option<StepAction> {
-    let every = table.duration("every").unwrap_or(DEFAULT_POLL_INTERVAL).max(Duration::from_millis(10));
+fn read_wait(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Option<StepAction> {
+    let poll_interval =
+        table.duration("every").unwrap_or(DEFAULT_POLL_INTERVAL).max(Duration::from_millis(10));
     match (table.duration("for"), table.table("until")) {
         (Some(time), None) => Some(StepAction::Wait(WaitStep::Time(time))),
         (None, Some(until)) => {
-            let condition = condition(&until, diagnostics)?;
-            Some(StepAction::Wait(WaitStep::Until { condition, every }))
+            let condition = read_condition(&until, diagnostics)?;
+            Some(StepAction::Wait(WaitStep::Until { condition, poll_interval }))
         }
         _ => {
             let message = format!("{} needs either `for` or `until`", table.label);
@@ -239,16 +246,16 @@ fn wait(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Option<
     }
 }
 
-fn condition(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Option<StepCondition> {
+fn read_condition(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Option<StepCondition> {
     let names = ["run", "script", "http", "tcp", "file", "expression"];
     let present: Vec<&str> = names.into_iter().filter(|name| table.table.contains_key(*name)).collect();
-    let [one] = present.as_slice() else {
+    let [key] = present.as_slice() else {
         let message = format!("{} needs exactly one of {}", table.label, names.join(", "));
         diagnostics.push(Diagnostic::at(table.span.clone(), message));
         return None;
     };
-    Some(match *one {
-        "http" => StepCondition::Http(Box::new(http(table, table.template("http")?))),
+    Some(match *key {
+        "http" => StepCondition::Http(Box::new(read_http_call(table, table.template("http")?))),
         "tcp" => StepCondition::Tcp(table.template("tcp")?),
         "file" => StepCondition::File(table.template("file")?),
         "expression" => StepCondition::Expression(table.expression("expression")?),
@@ -256,20 +263,20 @@ fn condition(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Op
     })
 }
 
-fn http(table: &TableReader<'_, '_>, url: TextTemplate) -> HttpCall {
+fn read_http_call(table: &TableReader<'_, '_>, url: TextTemplate) -> HttpCall {
     HttpCall {
         method: table.string("method").unwrap_or("GET".into()),
         url,
-        headers: settings(table, "headers"),
+        headers: read_settings(table, "headers"),
         body: table.template("body"),
-        expect: table.integers("expect"),
-        contains: table.template("contains"),
+        expected_statuses: table.integers("expect"),
+        expected_text: table.template("contains"),
     }
 }
 
 fn program(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Option<ProgramSpec> {
     let arguments = table.templates("run");
-    let what = match (arguments.is_empty(), table.string("script")) {
+    let executable = match (arguments.is_empty(), table.string("script")) {
         (false, None) => Executable::Arguments(arguments),
         (true, Some(text)) => {
             Executable::Script { text, shell: table.string("shell").unwrap_or("/bin/sh".into()) }
@@ -282,22 +289,22 @@ fn program(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Opti
     };
     let success = table.integers("success");
     Some(ProgramSpec {
-        executable: what,
-        environment: settings(table, "environment"),
+        executable,
+        environment: read_settings(table, "environment"),
         directory: table.template("directory"),
         user: table.template("user"),
         group: table.template("group"),
         stdin: table.template("stdin"),
-        success: if success.is_empty() { vec![0] } else { success },
+        success_codes: if success.is_empty() { vec![0] } else { success },
     })
 }
 
-fn output(table: &TableReader<'_, '_>) -> OutputForm {
+fn read_output_form(table: &TableReader<'_, '_>) -> OutputForm {
     if table.string("output").as_deref() == Some("json") { OutputForm::Json } else { OutputForm::Text }
 }
 
 /// A table whose values may be secrets.
-fn settings(table: &TableReader<'_, '_>, key: &'static str) -> Vec<NamedValue<TextOrSecret>> {
+fn read_settings(table: &TableReader<'_, '_>, key: &'static str) -> Vec<NamedValue<TextOrSecret>> {
     let setting = |value: &TomlValue<'_>| match value.get_ref() {
         DeValue::String(_) => entry_template(value).map(TextOrSecret::Text),
         other => {
@@ -313,19 +320,19 @@ fn settings(table: &TableReader<'_, '_>, key: &'static str) -> Vec<NamedValue<Te
         .collect()
 }
 
-fn retry(table: &TableReader<'_, '_>) -> StepRetry {
+fn read_retry(table: &TableReader<'_, '_>) -> StepRetry {
     let Some(table) = table.table("retry") else { return StepRetry::default() };
     let default = StepRetry::default();
     StepRetry {
         count: table.integers("count").pop().unwrap_or(0),
         backoff: table.duration("backoff").unwrap_or(default.backoff),
         factor: table.number("factor").unwrap_or(default.factor),
-        max: table.duration("max").unwrap_or(default.max),
+        max_delay: table.duration("max").unwrap_or(default.max_delay),
         jitter: table.number("jitter").unwrap_or(default.jitter),
     }
 }
 
-fn on_failure(table: &TableReader<'_, '_>) -> RunbookFailurePolicy {
+fn read_on_failure(table: &TableReader<'_, '_>) -> RunbookFailurePolicy {
     let Some(value) = table.get("on_failure") else { return RunbookFailurePolicy::Halt };
     match value.get_ref() {
         DeValue::Table(step) => match spanned_strings(step.get("step")).into_iter().next() {
@@ -342,7 +349,7 @@ fn on_failure(table: &TableReader<'_, '_>) -> RunbookFailurePolicy {
     }
 }
 
-fn drill(table: &TableReader<'_, '_>) -> DrillPolicy {
+fn read_drill_policy(table: &TableReader<'_, '_>) -> DrillPolicy {
     let Some(value) = table.get("drill") else { return DrillPolicy::Run };
     match value.get_ref() {
         DeValue::Table(redirect) => {

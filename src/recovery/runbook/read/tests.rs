@@ -6,7 +6,7 @@ use support::schema::{SchemaField, ValueKind};
 
 use super::read;
 use crate::runbook::model::{InputKind, StepAction};
-use crate::runbook::read::reader::ASKED;
+use crate::runbook::read::reader::KEYS_READ;
 use crate::runbook::schema::{FILE, KINDS};
 
 /// A runbook with a step of every kind, and keys of every sort.
@@ -127,11 +127,11 @@ fn every_key_of_the_schema_is_asked_for_and_no_other() {
             }
         }
     }
-    ASKED.take();
+    KEYS_READ.take();
     assert_eq!(read("r", ALL).1, []);
     let mut known = BTreeSet::new();
     names(FILE, &mut known);
-    assert_eq!(ASKED.take(), known);
+    assert_eq!(KEYS_READ.take(), known);
 }
 
 #[test]

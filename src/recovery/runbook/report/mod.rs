@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::runbook::model::{Phase, Runbook};
 use crate::runbook::record::{RunEnd, RunMode, RunbookRecord, SkipReason, StepEnd};
-pub use crate::runbook::report::text::{document, line};
+pub use crate::runbook::report::text::{document, format_entry};
 use crate::runbook::runs::LoadedRun;
 use crate::runbook::state::{RunState, RunStepState, StepStatus, duration_between};
 
@@ -108,21 +108,21 @@ pub struct TimelineEvent {
 }
 
 /// The report of a run. `runbook` is the version recorded in its journal.
-pub fn report(read: &LoadedRun, runbook: Option<&Runbook>, copied_lines: Option<usize>) -> RunReport {
-    let state = &read.state;
-    let ended = state.end.as_ref().map_or(state.latest, |(_, time, _)| *time);
+pub fn report(run: &LoadedRun, runbook: Option<&Runbook>, copied_lines: Option<usize>) -> RunReport {
+    let state = &run.state;
+    let ended = state.end.as_ref().map_or(state.last_event_at, |(_, time, _)| *time);
     let seconds = |duration: Duration| duration.as_secs_f64();
     let steps: Vec<StepReport> = state
-        .order
+        .step_order
         .iter()
         .filter_map(|path| Some(step_report(path, state.steps.get(path)?, ended)))
         .collect();
     let is_pause = |step: &&StepReport| step.kind == "wait";
     let is_composite = |step: &&StepReport| step.kind == "parallel" || step.kind == "runbook";
-    let machine = steps.iter().filter(|step| !is_pause(step) && !is_composite(step));
+    let machine_steps = steps.iter().filter(|step| !is_pause(step) && !is_composite(step));
     let rto = runbook.and_then(|runbook| runbook.rto);
-    let recovered = recovery_time(state, runbook);
-    let is_over = matches!(state.end, Some((RunEnd::Done | RunEnd::DoneWithFailures, _, _)));
+    let recovery_duration = recovery_time(state, runbook);
+    let is_done = matches!(state.end, Some((RunEnd::Done | RunEnd::DoneWithFailures, _, _)));
     RunReport {
         schema: "lifeboat.runbook-report/1",
         run: state.header.run.clone(),
@@ -133,35 +133,35 @@ pub fn report(read: &LoadedRun, runbook: Option<&Runbook>, copied_lines: Option<
         end: state.end.as_ref().map(|(end, ..)| *end),
         operator: state.header.operator.clone(),
         host: state.header.host.clone(),
-        began: state.began,
+        began: state.started_at,
         ended,
-        total_seconds: seconds(duration_between(state.began, ended)),
-        machine_seconds: machine.map(|step| (step.seconds - step.people_seconds).max(0.0)).sum::<f64>()
+        total_seconds: seconds(duration_between(state.started_at, ended)),
+        machine_seconds: machine_steps.map(|step| (step.seconds - step.people_seconds).max(0.0)).sum::<f64>()
             + POSITIVE_ZERO,
         people_seconds: steps.iter().map(|step| step.people_seconds).sum::<f64>() + POSITIVE_ZERO,
         pause_seconds: steps.iter().filter(is_pause).map(|step| step.seconds).sum::<f64>() + POSITIVE_ZERO,
-        recovered_seconds: recovered.map(seconds),
+        recovered_seconds: recovery_duration.map(seconds),
         rto_seconds: rto.map(|rto| rto.as_secs()),
-        rto_met: rto.zip(recovered).filter(|_| is_over).map(|(rto, took)| took <= rto),
+        rto_met: rto.zip(recovery_duration).filter(|_| is_done).map(|(rto, took)| took <= rto),
         rpo_seconds: runbook.and_then(|runbook| runbook.rpo).map(|rpo| rpo.as_secs()),
         phases: phases(state, ended),
-        gaps: gaps(read, rto, recovered),
+        gaps: gaps(run, rto, recovery_duration),
         steps,
-        timeline: read
+        timeline: run
             .entries
             .iter()
-            .map(|entry| TimelineEvent { time: entry.time, what: line(entry) })
+            .map(|entry| TimelineEvent { time: entry.time, what: format_entry(entry) })
             .collect(),
-        journal_lines: read.entries.len(),
-        journal_head: hex::encode(&read.head),
+        journal_lines: run.entries.len(),
+        journal_head: hex::encode(&run.head_hash),
         copied_lines,
     }
 }
 
 fn step_report(path: &str, step: &RunStepState, now: Timestamp) -> StepReport {
-    let end = step.ended.unwrap_or(now);
-    let people = match (&step.asked, step.ended) {
-        (Some(asked), None) => duration_between(asked.first, now),
+    let end = step.ended_at.unwrap_or(now);
+    let answer_wait = match (&step.question_state, step.ended_at) {
+        (Some(asked), None) => duration_between(asked.first_asked_at, now),
         _ => step.answer_wait,
     };
     StepReport {
@@ -170,12 +170,12 @@ fn step_report(path: &str, step: &RunStepState, now: Timestamp) -> StepReport {
         kind: step.kind.clone(),
         phase: step.phase.clone(),
         state: step.progress.as_str(),
-        began: step.began,
-        ended: step.ended,
-        seconds: duration_between(step.began, end).as_secs_f64(),
-        people_seconds: people.as_secs_f64(),
+        began: step.started_at,
+        ended: step.ended_at,
+        seconds: duration_between(step.started_at, end).as_secs_f64(),
+        people_seconds: answer_wait.as_secs_f64(),
         attempts: step.attempts,
-        by: step.by.clone(),
+        by: step.decided_by.clone(),
         error: step.error.clone(),
         was_due: step.attempts > 0
             || step.progress != StepStatus::Ended(StepEnd::Skipped)
@@ -187,7 +187,7 @@ fn step_report(path: &str, step: &RunStepState, now: Timestamp) -> StepReport {
 /// Whether skipping the step left work undone, unlike a branch that `when` did not take.
 fn is_omitted(step: &RunStepState) -> bool {
     let restores = ["restore", "rescue", "database", "plan"].contains(&step.kind.as_str());
-    step.is_blocked() || (restores && step.skip == Some(SkipReason::Drill))
+    step.is_blocked() || (restores && step.skip_reason == Some(SkipReason::Drill))
 }
 
 /// Whether a drill reduced this recovery step to a dry run, whose time says nothing about the objective.
@@ -200,39 +200,41 @@ fn is_dry_run(state: &RunState, step: &RunStepState) -> bool {
 fn recovery_time(state: &RunState, runbook: Option<&Runbook>) -> Option<Duration> {
     let has_unreached = runbook.is_some_and(|runbook| {
         let handlers = runbook.handler_ids();
-        let mut due = runbook.steps.iter().filter(|step| !handlers.contains(&step.id));
-        due.any(|step| step.phase == Phase::Recovery && !state.steps.contains_key(&step.id))
+        let mut main_steps = runbook.steps.iter().filter(|step| !handlers.contains(&step.id));
+        main_steps.any(|step| step.phase == Phase::Recovery && !state.steps.contains_key(&step.id))
     });
-    let of_recovery = state.steps.values().filter(|step| step.phase == Phase::Recovery.as_str());
+    let recovery_steps = state.steps.values().filter(|step| step.phase == Phase::Recovery.as_str());
     let is_complete = |step: &RunStepState| match step.progress {
         StepStatus::Ended(StepEnd::Done) if is_dry_run(state, step) => false,
-        StepStatus::Ended(StepEnd::Done) => step.status != Some(i64::from(ErrorKind::Partial.exit_status())),
+        StepStatus::Ended(StepEnd::Done) => {
+            step.status_code != Some(i64::from(ErrorKind::Partial.exit_status()))
+        }
         StepStatus::Ended(StepEnd::Skipped) => !is_omitted(step),
         _ => false,
     };
-    if has_unreached || state.rolling_back.is_some() || !of_recovery.clone().all(is_complete) {
+    if has_unreached || state.rollback_cause.is_some() || !recovery_steps.clone().all(is_complete) {
         return None;
     }
-    let done = of_recovery.filter(|step| step.progress == StepStatus::Ended(StepEnd::Done));
-    done.filter_map(|step| step.ended).max().map(|last| duration_between(state.began, last))
+    let done = recovery_steps.filter(|step| step.progress == StepStatus::Ended(StepEnd::Done));
+    done.filter_map(|step| step.ended_at).max().map(|last| duration_between(state.started_at, last))
 }
 
 fn phases(state: &RunState, now: Timestamp) -> Vec<PhaseReport> {
-    let of = |phase: &'static Phase| {
+    let phase_report = |phase: &'static Phase| {
         let steps: Vec<&RunStepState> =
             state.steps.values().filter(|step| step.phase == phase.as_str() && step.attempts > 0).collect();
-        let first = steps.iter().map(|step| step.began).min()?;
-        let last = steps.iter().map(|step| step.ended.unwrap_or(now)).max()?;
+        let first = steps.iter().map(|step| step.started_at).min()?;
+        let last = steps.iter().map(|step| step.ended_at.unwrap_or(now)).max()?;
         let seconds = duration_between(first, last).as_secs_f64();
         Some(PhaseReport { phase: phase.as_str(), steps: steps.len(), seconds })
     };
-    Phase::ALL.iter().filter_map(of).collect()
+    Phase::ALL.iter().filter_map(phase_report).collect()
 }
 
-fn gaps(read: &LoadedRun, rto: Option<Duration>, recovered: Option<Duration>) -> Vec<String> {
-    let state = &read.state;
+fn gaps(run: &LoadedRun, rto: Option<Duration>, recovery_duration: Option<Duration>) -> Vec<String> {
+    let state = &run.state;
     let mut gaps = Vec::new();
-    if let (Some(rto), Some(took)) = (rto, recovered)
+    if let (Some(rto), Some(took)) = (rto, recovery_duration)
         && took > rto
     {
         gaps.push(format!(
@@ -241,7 +243,7 @@ fn gaps(read: &LoadedRun, rto: Option<Duration>, recovered: Option<Duration>) ->
             format_duration(rto)
         ));
     }
-    for path in &state.order {
+    for path in &state.step_order {
         let Some(step) = state.steps.get(path) else { continue };
         let why = step.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
         match step.progress {
@@ -251,7 +253,8 @@ fn gaps(read: &LoadedRun, rto: Option<Duration>, recovered: Option<Duration>) ->
             }
             StepStatus::Ended(StepEnd::Done) if step.partial_success().is_some() => {
                 gaps.extend(
-                    step.partial_success().map(|short| format!("step {path} did not fully succeed: {}", short.why)),
+                    step.partial_success()
+                        .map(|short| format!("step {path} did not fully succeed: {}", short.why)),
                 );
             }
             StepStatus::Ended(StepEnd::Done) if is_dry_run(state, step) => gaps.push(format!(
@@ -263,7 +266,7 @@ fn gaps(read: &LoadedRun, rto: Option<Duration>, recovered: Option<Duration>) ->
             StepStatus::Ended(_) => {}
             other => gaps.push(format!("step {path} is {}{why}", other.as_str())),
         }
-        if step.asked.as_ref().is_some_and(|asked| asked.escalated) {
+        if step.question_state.as_ref().is_some_and(|asked| asked.escalated) {
             gaps.push(format!("step {path}: nobody answered in time, so others were asked"));
         }
         if let Some(why) = step.output.get("not_told").and_then(|why| why.as_str()) {
@@ -273,7 +276,7 @@ fn gaps(read: &LoadedRun, rto: Option<Duration>, recovered: Option<Duration>) ->
             gaps.push(format!("step {path} continued although nobody answered"));
         }
     }
-    for entry in &read.entries {
+    for entry in &run.entries {
         match &entry.record {
             RunbookRecord::Settled { step, done, how } => {
                 let what = if *done { "it is treated as done" } else { "it was repeated" };

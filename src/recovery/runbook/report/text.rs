@@ -10,8 +10,8 @@ use engine::text::report::{ReportDocument, SectionBody};
 use crate::runbook::record::{FinishedStep, QuestionKind, RunEnd, RunbookEntry, RunbookRecord, StepEnd};
 use crate::runbook::report::{RunReport, StepReport};
 
-pub fn line(entry: &RunbookEntry) -> String {
-    let because = |why: &Option<String>| why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+pub fn format_entry(entry: &RunbookEntry) -> String {
+    let reason_suffix = |why: &Option<String>| why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
     let text = match &entry.record {
         RunbookRecord::Began(header) => {
             let mode = header.mode.as_str();
@@ -23,8 +23,8 @@ pub fn line(entry: &RunbookEntry) -> String {
         }
         RunbookRecord::Resumed { operator, host } => format!("{operator} resumed the run on {host}"),
         RunbookRecord::Intent { step, attempt, kind, title, .. } => {
-            let again = if *attempt > 1 { format!(", attempt {attempt}") } else { String::new() };
-            format!("{step}: {kind}: {title}{again}")
+            let attempt_suffix = if *attempt > 1 { format!(", attempt {attempt}") } else { String::new() };
+            format!("{step}: {kind}: {title}{attempt_suffix}")
         }
         RunbookRecord::Retrying { step, error, after_ms } => {
             format!("{step}: failed, retrying in {}: {error}", seconds(*after_ms as f64 / 1000.0))
@@ -36,15 +36,21 @@ pub fn line(entry: &RunbookEntry) -> String {
                 QuestionKind::Manual => "waits for manual action",
                 QuestionKind::Choice => "waits for a choice",
             };
-            let of = if ask.who.is_empty() { String::new() } else { format!(" from {}", ask.who.join(", ")) };
-            format!("{step}: {what}{of}: {}", ask.question)
+            let responders =
+                if ask.who.is_empty() { String::new() } else { format!(" from {}", ask.who.join(", ")) };
+            format!("{step}: {what}{responders}: {}", ask.question)
         }
         RunbookRecord::Answered { answer } => {
             let value = answer.value.as_ref().map(|value| format!(" {value}")).unwrap_or_default();
             let step = if answer.step.is_empty() { String::new() } else { format!("{}: ", answer.step) };
             let slot = answer.slot.as_ref().map(|(label, _)| format!(", slot {label}")).unwrap_or_default();
-            let note = because(&answer.note);
-            format!("{step}{} {}{value} (via {}{slot}){note}", answer.by, answer.deed.past_tense(), answer.via)
+            let note = reason_suffix(&answer.note);
+            format!(
+                "{step}{} {}{value} (via {}{slot}){note}",
+                answer.by,
+                answer.deed.past_tense(),
+                answer.via
+            )
         }
         RunbookRecord::Ignored { answer, why } => {
             format!("{}: an answer from {} was ignored: {why}", answer.step, answer.by)
@@ -59,10 +65,12 @@ pub fn line(entry: &RunbookEntry) -> String {
         RunbookRecord::Ended(FinishedStep { step, end, error, by, .. }) => {
             let by = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
             match end {
-                StepEnd::Done if error.is_some() => format!("{step}: only PARTLY done{}", because(error)),
+                StepEnd::Done if error.is_some() => {
+                    format!("{step}: only PARTLY done{}", reason_suffix(error))
+                }
                 StepEnd::Done => format!("{step}: done{by}"),
-                StepEnd::Failed => format!("{step}: failed{}", because(error)),
-                StepEnd::Skipped => format!("{step}: skipped{}", because(error)),
+                StepEnd::Failed => format!("{step}: failed{}", reason_suffix(error)),
+                StepEnd::Skipped => format!("{step}: skipped{}", reason_suffix(error)),
             }
         }
         RunbookRecord::Halted { step, why } => {
@@ -75,7 +83,7 @@ pub fn line(entry: &RunbookEntry) -> String {
         RunbookRecord::RollingBack { step } => format!("{step} failed: rolling back"),
         RunbookRecord::Finished { end, why, by } => {
             let by = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
-            format!("the run is over: {}{by}{}", end.as_str(), because(why))
+            format!("the run is over: {}{by}{}", end.as_str(), reason_suffix(why))
         }
     };
     text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
@@ -85,7 +93,7 @@ pub fn line(entry: &RunbookEntry) -> String {
 pub fn document(report: &RunReport) -> ReportDocument {
     let mut document = ReportDocument::new(format!("Report of run {}", report.run));
     add_overview(report, &mut document);
-    document.continue_section(SectionBody::Pairs(facts(report)));
+    document.continue_section(SectionBody::Pairs(summary_fields(report)));
     let gap = |gap: &String| format!("{gap} (owner: .......... until: ..........)");
     let gaps = if report.gaps.is_empty() {
         SectionBody::Text("None.".into())
@@ -94,9 +102,9 @@ pub fn document(report: &RunReport) -> ReportDocument {
     };
     document.add("Gaps", gaps);
     let summary_of = |step: &StepReport| Some(format!("{}: {}", step.step, step.summary.as_ref()?));
-    let back: Vec<String> = report.steps.iter().filter_map(summary_of).collect();
-    if !back.is_empty() {
-        document.add("What was recovered", SectionBody::Lines(back));
+    let summaries: Vec<String> = report.steps.iter().filter_map(summary_of).collect();
+    if !summaries.is_empty() {
+        document.add("What was recovered", SectionBody::Lines(summaries));
     }
     let phases = report.phases.iter();
     let rows = phases.map(|phase| vec![phase.phase.into(), phase.steps.to_string(), seconds(phase.seconds)]);
@@ -121,32 +129,32 @@ pub fn document(report: &RunReport) -> ReportDocument {
 
 /// The top of the page: the verdict, a breakdown of the time, and the recovery time compared with the RTO.
 fn add_overview(report: &RunReport, document: &mut ReportDocument) {
-    let is_short = report.recovered_seconds.is_none() && was_recovery_needed(report);
+    let is_unrecovered = report.recovered_seconds.is_none() && was_recovery_needed(report);
     let (tone, headline) = match report.end {
         None => (Tone::Warn, "The run is not finished"),
         Some(RunEnd::Aborted) => (Tone::Bad, "The run was aborted"),
         Some(RunEnd::RolledBack) => (Tone::Bad, "The run was rolled back"),
         Some(RunEnd::DoneWithFailures) => (Tone::Bad, "Done, but some steps failed"),
         Some(RunEnd::Done) if report.rto_met == Some(false) => (Tone::Bad, "Recovered, but too late"),
-        Some(RunEnd::Done) if is_short => (Tone::Warn, "Done, without a complete recovery"),
+        Some(RunEnd::Done) if is_unrecovered => (Tone::Warn, "Done, without a complete recovery"),
         Some(RunEnd::Done) if !report.gaps.is_empty() => (Tone::Warn, "Done, with gaps to close"),
         Some(RunEnd::Done) if report.rto_met == Some(true) => (Tone::Good, "Recovered in time"),
         Some(RunEnd::Done) => (Tone::Good, "The run is done"),
     };
     let detail =
         format!("{} ({}), started by {} on {}.", report.title, report.mode, report.operator, report.host);
-    document.verdict(tone, headline, &detail);
+    document.add_verdict(tone, headline, &detail);
     let numbers = [
         (Tone::Dim, seconds(report.total_seconds), "total time"),
         (Tone::Dim, seconds(report.machine_seconds), "machine time"),
         (Tone::Dim, seconds(report.people_seconds), "waited for people"),
         (if report.gaps.is_empty() { Tone::Dim } else { tone }, report.gaps.len().to_string(), "gaps"),
     ];
-    document.figure(None, &figure::numbers(&numbers));
+    document.add_figure(None, &figure::numbers(&numbers));
     if let Some(rto) = report.rto_seconds.filter(|_| was_recovery_needed(report)) {
         let gauges = vec![Gauge::new("Recovery", report.recovered_seconds, Some(rto as f64), figure::time)];
         let card = StatusCard { tone, title: report.runbook.clone(), state: report.state.into(), gauges };
-        document.figure(None, &figure::cards(vec![card]));
+        document.add_figure(None, &figure::cards(vec![card]));
     }
 }
 
@@ -155,8 +163,8 @@ fn was_recovery_needed(report: &RunReport) -> bool {
     report.steps.iter().any(|one| one.phase == "recovery" && one.was_due)
 }
 
-fn facts(report: &RunReport) -> Vec<(String, String)> {
-    let mut facts = vec![
+fn summary_fields(report: &RunReport) -> Vec<(String, String)> {
+    let mut fields = vec![
         ("Runbook".to_owned(), format!("{} ({})", report.title, report.runbook)),
         ("Mode".to_owned(), report.mode.to_owned()),
         ("State".to_owned(), report.state.to_owned()),
@@ -168,7 +176,7 @@ fn facts(report: &RunReport) -> Vec<(String, String)> {
         ("Planned waits".to_owned(), seconds(report.pause_seconds)),
     ];
     if let Some(recovered) = report.recovered_seconds {
-        let against = report.rto_seconds.map(|rto| {
+        let rto_comparison = report.rto_seconds.map(|rto| {
             let verdict = match report.rto_met {
                 Some(true) => "met",
                 Some(false) => "MISSED",
@@ -176,25 +184,25 @@ fn facts(report: &RunReport) -> Vec<(String, String)> {
             };
             format!(" (objective {}: {verdict})", format_duration(Duration::from_secs(rto)))
         });
-        facts.push((
+        fields.push((
             "Recovered after".to_owned(),
-            format!("{}{}", seconds(recovered), against.unwrap_or_default()),
+            format!("{}{}", seconds(recovered), rto_comparison.unwrap_or_default()),
         ));
     }
     if report.recovered_seconds.is_none() && was_recovery_needed(report) {
         let answer = if report.gaps.is_empty() { "NO" } else { "NO: see the gaps" };
-        facts.push(("Recovered".to_owned(), answer.to_owned()));
+        fields.push(("Recovered".to_owned(), answer.to_owned()));
     }
     if let Some(rpo) = report.rpo_seconds {
-        facts.push(("Recovery point objective".to_owned(), format_duration(Duration::from_secs(rpo))));
+        fields.push(("Recovery point objective".to_owned(), format_duration(Duration::from_secs(rpo))));
     }
     let copied = match report.copied_lines {
         Some(copied) => format!("; {copied} lines in the repository"),
         None => String::new(),
     };
-    facts.push((
+    fields.push((
         "Journal".to_owned(),
         format!("{} lines, hash chain intact, head {}{copied}", report.journal_lines, report.journal_head),
     ));
-    facts
+    fields
 }

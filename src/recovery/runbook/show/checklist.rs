@@ -4,7 +4,7 @@
 //! step with space for who did it and when, and the recipients with their phone numbers.
 
 use engine::base::duration::format_duration;
-use engine::text::format::counted;
+use engine::text::format::pluralize;
 use engine::text::report::{ReportDocument, SectionBody};
 
 use crate::runbook::engine::PlannedStep;
@@ -19,8 +19,8 @@ fn group_by_phase(planned: &[PlannedStep]) -> Vec<(&'static str, Vec<&PlannedSte
     let mut chapters: Vec<(&'static str, Vec<&PlannedStep>)> = Phase::ALL
         .iter()
         .map(|phase| {
-            let of = |step: &&PlannedStep| step.phase == phase.as_str() && !step.only_if_needed;
-            (phase.title(), planned.iter().filter(of).collect())
+            let is_in_phase = |step: &&PlannedStep| step.phase == phase.as_str() && !step.only_if_needed;
+            (phase.title(), planned.iter().filter(is_in_phase).collect())
         })
         .collect();
     chapters.push(("Only if needed", planned.iter().filter(|step| step.only_if_needed).collect()));
@@ -32,8 +32,8 @@ fn remarks(step: &PlannedStep) -> Vec<String> {
     let mut remarks = Vec::new();
     remarks.extend(step.when.as_ref().map(|when| format!("Only when {when}")));
     remarks.extend((!step.needs.is_empty()).then(|| format!("After {}", step.needs.join(", "))));
-    let limit = step.timeout_seconds.map(std::time::Duration::from_secs);
-    remarks.extend(limit.map(|limit| format!("Within {}", format_duration(limit))));
+    let timeout = step.timeout_seconds.map(std::time::Duration::from_secs);
+    remarks.extend(timeout.map(|limit| format!("Within {}", format_duration(limit))));
     match step.on_failure.as_str() {
         "halt" => {}
         "continue" => remarks.push("If it fails: continue".into()),
@@ -44,7 +44,7 @@ fn remarks(step: &PlannedStep) -> Vec<String> {
 }
 
 /// The checklist, for printing as Markdown or HTML.
-pub fn checklist(runbook: &Runbook, planned: &[PlannedStep], people: &[ContactLine]) -> ReportDocument {
+pub fn checklist(runbook: &Runbook, planned: &[PlannedStep], contacts: &[ContactLine]) -> ReportDocument {
     let mut report = ReportDocument::new(&runbook.title);
     let mut paragraph = |text: String| {
         if !text.is_empty() {
@@ -55,11 +55,11 @@ pub fn checklist(runbook: &Runbook, planned: &[PlannedStep], people: &[ContactLi
     paragraph(objectives(runbook).join("; "));
     paragraph(format!("Started at {BLANK} by {BLANK}"));
     if !runbook.inputs.is_empty() {
-        report.add("Inputs", SectionBody::Pairs(runbook.inputs.iter().map(input).collect()));
+        report.add("Inputs", SectionBody::Pairs(runbook.inputs.iter().map(input_row).collect()));
     }
     let mut number = 0;
     for (title, steps) in group_by_phase(planned) {
-        report.add(title, SectionBody::Text(counted(steps.len() as u64, "step", "steps")));
+        report.add(title, SectionBody::Text(pluralize(steps.len() as u64, "step", "steps")));
         for step in steps {
             number += 1;
             report.continue_section(SectionBody::Tasks(vec![format!(
@@ -74,16 +74,17 @@ pub fn checklist(runbook: &Runbook, planned: &[PlannedStep], people: &[ContactLi
             report.continue_section(SectionBody::Text(format!("Done at {BLANK} by {BLANK} remarks {BLANK}")));
         }
     }
-    if !people.is_empty() {
-        let how = |how: &str| if how.is_empty() { BLANK.to_owned() } else { how.to_owned() };
-        let people = people.iter().map(|person| (person.name.clone(), how(&person.details)));
-        report.add("Contacts", SectionBody::Pairs(people.collect()));
+    if !contacts.is_empty() {
+        let details_or_blank = |how: &str| if how.is_empty() { BLANK.to_owned() } else { how.to_owned() };
+        let contact_rows =
+            contacts.iter().map(|person| (person.name.clone(), details_or_blank(&person.details)));
+        report.add("Contacts", SectionBody::Pairs(contact_rows.collect()));
     }
     report
 }
 
 /// An input with its description, its default, and a blank for the actual value.
-fn input(input: &NamedValue<RunbookInput>) -> (String, String) {
+fn input_row(input: &NamedValue<RunbookInput>) -> (String, String) {
     (format!("<{}>", input.name), format!("{} {BLANK}", describe_input(input)))
 }
 

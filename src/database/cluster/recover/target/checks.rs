@@ -7,10 +7,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use engine::base::monitor::MonitorEvent;
-use engine::repo::wal::base::SYSTEM;
-use engine::repo::wal::local::system_of;
+use engine::repo::wal::base::SYSTEM_ID_KEY;
+use engine::repo::wal::local::system_id_of;
 use engine::sys::command::{ChildInput, Invocation};
-use engine::sys::open_files::{external_data_dirs, identity, other_processes, service};
+use engine::sys::open_files::{external_data_dirs, identity, other_processes, systemd_service};
 use engine::sys::{process, space};
 use engine::text::escape::path as shown;
 use engine::text::format;
@@ -71,16 +71,16 @@ fn stop_server(dir: &Path, context: &RecoveryContext<'_>) {
         return;
     };
     context
-        .reading
+        .browse
         .monitor
         .event(MonitorEvent::Warning(&format!("the server in {} has no tables, and is stopped", shown(dir))));
-    let stop = match service(pid).filter(|unit| unit.starts_with("postgresql")) {
+    let stop = match systemd_service(pid).filter(|unit| unit.starts_with("postgresql")) {
         Some(unit) => Invocation::new("systemctl", ["stop", &unit]),
-        None => Invocation::shell(r#"kill -INT "$server""#).variable("server", pid.to_string()),
+        None => Invocation::shell(r#"kill -INT "$server""#).with_env("server", pid.to_string()),
     };
     let is_stopping = stop
         .without_secrets()
-        .run(ChildInput::Nothing, Some(context.reading.interrupt))
+        .run(ChildInput::Nothing, Some(context.browse.interrupt))
         .is_ok_and(|end| end.is_success());
     let begun = Instant::now();
     while is_stopping && server_in(dir).is_some() && begun.elapsed() < SHUTDOWN_TIMEOUT {
@@ -110,7 +110,7 @@ impl TargetCluster<'_> {
             }
         }
         journal::undo(&self.data, self.owner)?;
-        self.data.clear()?;
+        self.data.remove_staging()?;
         if is_left { remove(&earlier).map_err(cannot("remove", &earlier)) } else { Ok(()) }
     }
 
@@ -169,13 +169,13 @@ impl TargetCluster<'_> {
         if !is_cluster {
             return refuse("is not empty, and holds no cluster: move its contents away first");
         }
-        let is_other = |system: u64| context.dump.details.get(SYSTEM) != Some(&system.to_string());
+        let is_other = |system: u64| context.dump.details.get(SYSTEM_ID_KEY) != Some(&system.to_string());
         // Installing the package has started it. A container would only start it again. Machines from one image share
         // the cluster's identifier, but only the original has an archiver.
         if self.may_replace()
             && self.is_unused()
             && self.layout.mounts.is_none()
-            && (system_of(dir).is_ok_and(is_other)
+            && (system_id_of(dir).is_ok_and(is_other)
                 || !exists(&dir.join(archiver::DIRECTORY).join(archiver::KEY_FILE)))
         {
             stop_server(dir, context);
@@ -187,7 +187,7 @@ impl TargetCluster<'_> {
         if let Some(pid) = server_in(dir) {
             return Err(server_running_error(dir, pid));
         }
-        if self.is_delta() && system_of(dir).is_ok_and(is_other) && !self.is_unused() {
+        if self.is_delta() && system_id_of(dir).is_ok_and(is_other) && !self.is_unused() {
             return refuse(
                 "holds another cluster, which --delta would destroy; without it, that one is kept",
             );
@@ -204,7 +204,7 @@ impl TargetCluster<'_> {
     /// Fails if a server was started in any target directory since it was claimed.
     pub(crate) fn ensure_stopped(&self) -> Result<(), LoadError> {
         let mut occupied =
-            self.cluster_dirs().filter(|place| !place.is_direct() && !place.contents().is_empty());
+            self.cluster_dirs().filter(|place| !place.is_unstaged() && !place.contents().is_empty());
         occupied
             .find_map(|place| Some(server_running_error(&place.dir, server_in(&place.dir)?)))
             .map_or(Ok(()), Err)
@@ -281,7 +281,7 @@ impl TargetCluster<'_> {
             let home = file.subject.parse().ok().and_then(|oid| self.tablespaces.get(&oid));
             let dir = home.map_or(&self.data.dir, |home| &home.dir);
             let Some(room) = dir.ancestors().find_map(|above| space::free(above).ok()) else { continue };
-            needs.entry(room.device).or_insert((dir, room.bytes, 0)).2 += file.bytes;
+            needs.entry(room.device).or_insert((dir, room.free_bytes, 0)).2 += file.bytes;
         }
         let Some((dir, free, needed)) = needs.into_values().find(|(_, free, needed)| free < needed) else {
             return Ok(());

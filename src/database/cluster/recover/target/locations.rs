@@ -6,8 +6,8 @@
 
 use std::path::{Path, PathBuf};
 
-use engine::repo::wal::base::SYSTEM;
-use engine::repo::wal::local::system_of;
+use engine::repo::wal::base::SYSTEM_ID_KEY;
+use engine::repo::wal::local::system_id_of;
 use engine::text::escape::path as shown;
 
 use crate::cluster::recover::RecoveryContext;
@@ -15,7 +15,7 @@ use crate::cluster::recover::directory::{ClusterDirectory, entry_names, is_mount
 use crate::cluster::recover::target::checks::original_directory_error;
 use crate::cluster::recover::target::{TablespaceLocation, TargetCluster, WAL_DIR};
 use crate::error::LoadError;
-use crate::manifest::layout::{TABLESPACES, join_normalized};
+use crate::manifest::layout::{TABLESPACES_DIR, join_normalized};
 
 impl TargetCluster<'_> {
     pub(super) fn read_old_links(&mut self) {
@@ -88,11 +88,11 @@ impl TargetCluster<'_> {
         location: &Path,
         context: &RecoveryContext<'_>,
     ) -> Result<Option<ClusterDirectory>, LoadError> {
-        let inner = format!("{TABLESPACES}/{oid}");
+        let inner = format!("{TABLESPACES_DIR}/{oid}");
         let own = TablespaceLocation { dir: self.data.dir.join(&inner), link: format!("../{inner}").into() };
         // The administrator may have moved it since.
-        let is_same = system_of(&self.data.dir)
-            .is_ok_and(|system| context.dump.details.get(SYSTEM) == Some(&system.to_string()));
+        let is_same = system_id_of(&self.data.dir)
+            .is_ok_and(|system| context.dump.details.get(SYSTEM_ID_KEY) == Some(&system.to_string()));
         let present =
             self.old_links.get(Path::new(&format!("pg_tblspc/{oid}"))).filter(|dir| is_same && dir.is_dir());
         let is_moved = |dir: &&PathBuf| {

@@ -11,15 +11,15 @@ fn repairable(findings: &[CheckFinding]) -> impl Iterator<Item = &str> {
 }
 
 impl FindingCollector {
-    pub(crate) fn repairable(&mut self, code: &'static str, object: &str, what: &str) {
-        let id = self.damage(code, object, what, Remedy::Repair);
-        if let Some(finding) = self.list.get_mut(id as usize).filter(|finding| finding.object == object) {
+    pub(crate) fn add_repairable(&mut self, code: &'static str, object: &str, message: &str) {
+        let id = self.add_damage(code, object, message, Remedy::Repair);
+        if let Some(finding) = self.findings.get_mut(id as usize).filter(|finding| finding.object == object) {
             (finding.is_mendable, finding.consequence.text) = (true, NO_LOSS.into());
         }
     }
 
     pub(crate) fn repairable_objects(&self) -> impl Iterator<Item = &str> {
-        repairable(&self.list)
+        repairable(&self.findings)
     }
 
     pub(crate) fn has_lost_snapshot(&self, id: &str) -> bool {
@@ -28,7 +28,7 @@ impl FindingCollector {
 
     /// Whether there is any finding about `object`.
     pub(crate) fn mentions(&self, object: &str) -> bool {
-        self.list.iter().any(|finding| finding.object == object)
+        self.findings.iter().any(|finding| finding.object == object)
     }
 }
 
@@ -37,28 +37,28 @@ impl CheckReport {
         repairable(&self.findings)
     }
 
-    /// Applies the repairs `done` after the check: repaired objects become warnings, and new damage is added.
-    pub fn mark_repaired(&mut self, done: &SidecarRepairReport) {
-        let mut new = FindingCollector::default();
+    /// Applies the repairs `repairs` after the check: repaired objects become warnings, and new damage is added.
+    pub fn mark_repaired(&mut self, repairs: &SidecarRepairReport) {
+        let mut new_findings = FindingCollector::default();
         let is_new = |key: &&ObjectKey| self.findings.iter().all(|one| one.object != key.as_str());
-        for key in done.repaired.iter().chain(done.failed.keys()).filter(is_new) {
-            new.repairable("mendable", key.as_str(), "it is damaged");
+        for key in repairs.repaired.iter().chain(repairs.failed.keys()).filter(is_new) {
+            new_findings.add_repairable("mendable", key.as_str(), "it is damaged");
         }
-        self.mendable_count += new.damage_count;
-        for key in done.lost.iter().filter(is_new).filter(|key| key.kind().properties().is_bulk) {
-            new.damage(
+        self.mendable_count += new_findings.damage_count;
+        for key in repairs.lost.iter().filter(is_new).filter(|key| key.kind().properties().is_bulk) {
+            new_findings.add_damage(
                 "parity-exceeded",
                 key.as_str(),
                 "it is damaged, and cannot be repaired",
                 Remedy::ReadData,
             );
         }
-        self.damage_count += new.damage_count;
-        self.findings.append(&mut new.list);
+        self.damage_count += new_findings.damage_count;
+        self.findings.append(&mut new_findings.findings);
         for finding in
             self.findings.iter_mut().filter(|one| one.is_mendable && one.severity == CheckSeverity::Damage)
         {
-            if ObjectKey::new(&finding.object).is_ok_and(|key| done.repaired.contains(&key)) {
+            if ObjectKey::new(&finding.object).is_ok_and(|key| repairs.repaired.contains(&key)) {
                 (finding.severity, finding.code, finding.is_mendable) =
                     (CheckSeverity::Warning, "mended", false);
                 finding.what =
@@ -69,6 +69,7 @@ impl CheckReport {
                 self.warning_count += 1;
             }
         }
-        self.counts.unprotected_objects = self.counts.unprotected_objects.saturating_sub(done.sidecars_added);
+        self.counts.unprotected_objects =
+            self.counts.unprotected_objects.saturating_sub(repairs.sidecars_added);
     }
 }

@@ -18,7 +18,7 @@ use crate::repo::snapshot::choose::series;
 /// A pack is rewritten only if at least 1/N of its needed bytes can be regrouped.
 pub(crate) const SIMILAR_SHARE_DIVISOR: u64 = 3;
 /// A run of digits in a name is a date if it has this many.
-const DATE_DIGITS: usize = 8;
+const DATE_DIGITS_MIN: usize = 8;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CandidatePack {
@@ -28,17 +28,21 @@ pub(crate) struct CandidatePack {
     pub needed_bytes: u64,
     /// The needed bytes that no job's newest snapshot needs.
     pub history_bytes: u64,
-    chunks: usize,
+    chunk_count: usize,
 }
 
 /// Each job's newest snapshots: by date, by sequence number, and with all its dumps. `snapshots` is sorted oldest first.
-pub(crate) fn newest(snapshots: &[Snapshot]) -> HashSet<SnapshotId> {
+pub(crate) fn newest_snapshot_ids(snapshots: &[Snapshot]) -> HashSet<SnapshotId> {
     let mut jobs: HashMap<String, Vec<&Snapshot>> = HashMap::new();
     snapshots.iter().for_each(|one| jobs.entry(series(one)).or_default().push(one));
     let mut ids = HashSet::new();
-    for own in jobs.values() {
+    for job_snapshots in jobs.values() {
         let is_complete = |one: &&&Snapshot| one.attachments.iter().all(|dump| dump.fault.is_none());
-        let last = [own.last(), own.iter().max_by_key(|one| one.number()), own.iter().rfind(is_complete)];
+        let last = [
+            job_snapshots.last(),
+            job_snapshots.iter().max_by_key(|one| one.number()),
+            job_snapshots.iter().rfind(is_complete),
+        ];
         ids.extend(last.into_iter().flatten().map(|one| one.id));
     }
     ids
@@ -50,53 +54,55 @@ pub(crate) fn find(
     snapshots: &[Snapshot],
     may_move: impl Fn(&PackName) -> bool,
 ) -> Result<Vec<Vec<CandidatePack>>, CollectError> {
-    let is_open = |name: &&PackName| {
-        PackGrouping::of(name) != PackGrouping::Closed && marked.needed.contains_key(name) && may_move(name)
+    let is_candidate = |name: &&PackName| {
+        PackGrouping::of(name) != PackGrouping::Closed
+            && marked.needed_packs.contains_key(name)
+            && may_move(name)
     };
     let mut packs: HashMap<PackName, Option<CandidatePack>> =
-        marked.anchors.keys().filter(is_open).map(|name| (*name, None)).collect();
+        marked.anchors.keys().filter(is_candidate).map(|name| (*name, None)).collect();
     if packs.is_empty() {
         return Ok(Vec::new());
     }
     marked.for_each_use(&mut |place, used| {
-        let Some(one) = packs.get_mut(&place.pack) else { return };
-        let one = one.get_or_insert(CandidatePack {
+        let Some(slot) = packs.get_mut(&place.pack) else { return };
+        let candidate = slot.get_or_insert(CandidatePack {
             pack: pack_row(place),
             age: 0,
             needed_bytes: 0,
             history_bytes: 0,
-            chunks: 0,
+            chunk_count: 0,
         });
-        one.chunks += 1;
-        one.needed_bytes += place.stored_share();
-        one.history_bytes += if used == ChunkUse::History { place.stored_share() } else { 0 };
+        candidate.chunk_count += 1;
+        candidate.needed_bytes += place.stored_share();
+        candidate.history_bytes += if used == ChunkUse::History { place.stored_share() } else { 0 };
     })?;
 
     let ages: HashMap<SnapshotId, usize> =
         snapshots.iter().enumerate().map(|(age, one)| (one.id, age)).collect();
     let mut jobs: BTreeMap<String, BTreeMap<_, CandidatePack>> = BTreeMap::new();
-    for one in packs
+    for candidate in packs
         .into_values()
         .flatten()
         .filter(|one| one.history_bytes * SIMILAR_SHARE_DIVISOR >= one.needed_bytes)
     {
-        let anchor = &marked.anchors[&one.pack.name];
+        let anchor = &marked.anchors[&candidate.pack.name];
         let age = ages[&anchor.snapshot];
-        let place = (without_dates(&anchor.path), anchor.position, age, one.pack.name);
-        jobs.entry(series(&snapshots[age])).or_default().insert(place, CandidatePack { age, ..one });
+        let sort_key = (without_dates(&anchor.path), anchor.position_ppm, age, candidate.pack.name);
+        jobs.entry(series(&snapshots[age])).or_default().insert(sort_key, CandidatePack { age, ..candidate });
     }
 
     // Fewer than a segment takes, so that the new packs of a batch are published all at once.
     let (max_chunks, mut batches) = (MemoryBudget::current().segment_chunks() / 2, Vec::new());
     for packs in jobs.into_values() {
         let (mut batch, mut chunks) = (Vec::new(), 0);
-        for one in packs.into_values() {
-            if chunks + one.chunks > max_chunks && !batch.is_empty() {
+        for candidate in packs.into_values() {
+            if chunks + candidate.chunk_count > max_chunks && !batch.is_empty() {
                 batches.push(std::mem::take(&mut batch));
                 chunks = 0;
             }
-            chunks += one.chunks;
-            batch.push(one);
+            chunks += candidate.chunk_count;
+            batch.push(candidate);
         }
         batches.push(batch);
     }
@@ -105,10 +111,10 @@ pub(crate) fn find(
 
 /// The same path for `dump-2026-12-01.sql` and `dump-2026-12-02.sql`.
 fn without_dates(path: &[u8]) -> Vec<u8> {
-    let is_of_date = |byte: &u8| byte.is_ascii_digit() || b"-_:.T".contains(byte);
-    let parts = path.chunk_by(|one, next| is_of_date(one) == is_of_date(next));
+    let is_date_char = |byte: &u8| byte.is_ascii_digit() || b"-_:.T".contains(byte);
+    let parts = path.chunk_by(|one, next| is_date_char(one) == is_date_char(next));
     parts
-        .filter(|part| part.iter().filter(|byte| byte.is_ascii_digit()).count() < DATE_DIGITS)
+        .filter(|part| part.iter().filter(|byte| byte.is_ascii_digit()).count() < DATE_DIGITS_MIN)
         .flatten()
         .copied()
         .collect()

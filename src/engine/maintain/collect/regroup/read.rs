@@ -18,7 +18,7 @@ use crate::repo::read::{IndexedRepository, ReadError};
 use crate::sys::parallel::{self, lock};
 
 /// Maximum memory for one download, counting its frames and its decompressed blocks.
-const DOWNLOAD_BYTES: usize = 12 << 20;
+const DOWNLOAD_MAX_BYTES: usize = 12 << 20;
 
 /// The chunks of a new block.
 pub(crate) type PlannedBlock = (PackGrouping, Vec<LocatedChunk>);
@@ -49,83 +49,90 @@ impl BatchReader<'_> {
     pub(crate) fn has_newest_key(&self, pack: &PackRow) -> bool {
         let newest = self.indexed.repository().keyring().pack_recipient(pack.kind).to_string();
         let mut identities = self.indexed.identities(pack.kind).unwrap_or_default().to_vec();
-        let older = identities.extract_if(.., |one| one.to_recipient().to_string() != newest).count();
-        older == 0
+        let older_key_count =
+            identities.extract_if(.., |one| one.to_recipient().to_string() != newest).count();
+        older_key_count == 0
             || PackReader::open(&identities, pack.sealed_len, |range| self.indexed.fetch(&pack.name, range))
                 .is_ok()
     }
 
-    /// Applies `make` to the unverified contents of each of `chunks`.
-    pub(crate) fn map<T: Send>(
+    /// Applies `transform` to the unverified contents of each of `chunks`.
+    pub(crate) fn map_chunks<T: Send>(
         &self,
         chunks: impl Iterator<Item = ChunkLocation>,
-        make: impl Fn(&[u8]) -> T + Sync,
+        transform: impl Fn(&[u8]) -> T + Sync,
     ) -> Result<Vec<T>, CollectError> {
         let spans = self.indexed.spans(chunks.zip(0usize..).collect());
         let downloads = self
             .indexed
             .repository()
             .client()
-            .concurrency(MemoryBudget::current().fetch_bytes() / DOWNLOAD_BYTES);
-        let made = parallel::try_map(downloads.max(parallel::workers(0)), &spans, |span| {
+            .concurrency(MemoryBudget::current().fetch_bytes() / DOWNLOAD_MAX_BYTES);
+        let results = parallel::try_map(downloads.max(parallel::worker_count(0)), &spans, |span| {
             if self.interrupt.is_set() {
                 return Err(CollectError::Interrupted);
             }
-            let of = |((place, at), block): (&(ChunkLocation, usize), Bytes)| {
-                (*at, make(&block[place.offset as usize..][..place.len as usize]))
+            let map_chunk = |((location, index), block): (&(ChunkLocation, usize), Bytes)| {
+                (*index, transform(&block[location.offset as usize..][..location.len as usize]))
             };
             Ok(span
                 .iter()
                 .zip(self.indexed.read_span(span).map_err(CollectError::Repack)?)
-                .map(of)
+                .map(map_chunk)
                 .collect::<Vec<_>>())
         })?;
-        let mut made: Vec<(usize, T)> = made.into_iter().flatten().collect();
-        made.sort_unstable_by_key(|(at, _)| *at);
-        Ok(made.into_iter().map(|(_, one)| one).collect())
+        let mut results: Vec<(usize, T)> = results.into_iter().flatten().collect();
+        results.sort_unstable_by_key(|(at, _)| *at);
+        Ok(results.into_iter().map(|(_, one)| one).collect())
     }
 
     /// Verifies and compresses `blocks`, as many at a time as memory allows.
     pub(crate) fn compress(
         &self,
         mut blocks: &[PlannedBlock],
-        take: &FrameCallback<'_>,
+        on_frame: &FrameCallback<'_>,
     ) -> Result<(), CollectError> {
-        let idle = Mutex::new(Vec::new());
+        let idle_compressors = Mutex::new(Vec::new());
         while !blocks.is_empty() {
-            let mut room = MemoryBudget::current().regroup_bytes();
+            let mut remaining_bytes = MemoryBudget::current().regroup_bytes();
             let fits = |(_, chunks): &&PlannedBlock| {
-                room.checked_sub(raw_bytes(chunks)).map(|left| room = left).is_some()
+                remaining_bytes.checked_sub(raw_bytes(chunks)).map(|left| remaining_bytes = left).is_some()
             };
             let batch;
             (batch, blocks) = blocks.split_at(blocks.iter().take_while(fits).count().max(1));
-            let contents = self
-                .map(batch.iter().flat_map(|(_, chunks)| chunks).map(|(_, place)| *place), <[u8]>::to_vec)?;
+            let contents = self.map_chunks(
+                batch.iter().flat_map(|(_, chunks)| chunks).map(|(_, place)| *place),
+                <[u8]>::to_vec,
+            )?;
             let mut rest = &contents[..];
             let filled: Vec<_> =
                 batch.iter().filter_map(|block| Some((block, rest.split_off(..block.1.len())?))).collect();
-            parallel::try_map(parallel::workers(0), &filled, |((grouping, chunks), contents)| {
-                let sums = chunks.iter().zip(*contents).map(|(chunk, plain)| self.verified(chunk, plain));
+            parallel::try_map(parallel::worker_count(0), &filled, |((grouping, chunks), contents)| {
+                let sums = chunks.iter().zip(*contents).map(|(chunk, plain)| self.verify_chunk(chunk, plain));
                 let (sums, mut frame) = (sums.collect::<Result<Vec<_>, _>>()?, Vec::new());
-                let mut compressor = lock(&idle)
+                let mut compressor = lock(&idle_compressors)
                     .pop()
                     .map_or_else(BlockCompressor::for_versions, Ok)
                     .map_err(CollectError::Compress)?;
                 let rows = compressor
                     .compress(&mut contents.concat(), &sums, &mut frame)
                     .map_err(CollectError::Compress)?;
-                lock(&idle).push(compressor);
-                take(*grouping, &frame, rows)
+                lock(&idle_compressors).push(compressor);
+                on_frame(*grouping, &frame, rows)
             })?;
         }
         Ok(())
     }
 
-    fn verified(&self, (id, place): &LocatedChunk, plain: &[u8]) -> Result<ChecksummedChunk, CollectError> {
+    fn verify_chunk(
+        &self,
+        (id, location): &LocatedChunk,
+        plain: &[u8],
+    ) -> Result<ChecksummedChunk, CollectError> {
         let chunk = ChecksummedChunk::of(plain, |plain| self.indexed.id_of(ChunkKind::Data, plain));
         chunk
             .expect_id(id)
-            .map_err(|_| CollectError::Repack(ReadError::Mismatch { id: *id, pack: place.pack }))
+            .map_err(|_| CollectError::Repack(ReadError::Mismatch { id: *id, pack: location.pack }))
     }
 }
 

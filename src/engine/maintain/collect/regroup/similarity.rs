@@ -11,11 +11,11 @@ use crate::pack::grouping::PackGrouping;
 const WINDOW_BYTES: usize = 24;
 const SKETCH_HASHES: usize = 32;
 /// A chunk joins the cluster with which it shares this many hashes.
-const SHARED_MIN: usize = 4;
+const SHARED_HASHES_MIN: usize = 4;
 /// Maximum versions per block: restoring one version decompresses all the others.
 const MEMBERS_MAX: usize = 10;
 /// A block with this many versions is not rewritten just to add another.
-const MEMBERS_CLOSED: usize = 7;
+const CLOSED_MEMBERS_MIN: usize = 7;
 /// Clusters share a block until it has this size.
 const BLOCK_MIN_BYTES: usize = 512 << 10;
 
@@ -60,17 +60,17 @@ pub(crate) struct Clusterer {
 impl Clusterer {
     /// Adds the next chunk.
     pub(crate) fn add(&mut self, Sketch(hashes): &Sketch) -> ClusterId {
-        let own = self.clusters.len() as u32;
+        let index = self.clusters.len() as u32;
         let mut votes: Vec<u32> = hashes.iter().filter_map(|hash| self.branches.get(hash)).copied().collect();
         votes.sort_unstable();
         let cluster = match votes.chunk_by(PartialEq::eq).max_by_key(|same| same.len()) {
-            Some(same) if same.len() * 2 >= hashes.len().max(2 * SHARED_MIN) => {
+            Some(same) if same.len() * 2 >= hashes.len().max(2 * SHARED_HASHES_MIN) => {
                 self.clusters[same[0] as usize]
             }
-            Some(same) if same.len() >= SHARED_MIN => {
-                ClusterId { branch: own, ..self.clusters[same[0] as usize] }
+            Some(same) if same.len() >= SHARED_HASHES_MIN => {
+                ClusterId { branch: index, ..self.clusters[same[0] as usize] }
             }
-            _ => ClusterId { root: own, branch: own },
+            _ => ClusterId { root: index, branch: index },
         };
         for hash in hashes {
             self.branches.entry(*hash).or_insert(cluster.branch);
@@ -81,14 +81,15 @@ impl Clusterer {
 }
 
 /// Splits `clusters` into blocks. A large cluster gives several of about equal length.
-pub(crate) fn blocks<'a, T: Copy + 'a>(
+pub(crate) fn split_into_blocks<'a, T: Copy + 'a>(
     clusters: impl Iterator<Item = &'a [T]>,
     bytes_of: impl Fn(&T) -> usize,
 ) -> Vec<(PackGrouping, Vec<T>)> {
     let mut blocks = Vec::new();
-    let mut filling = [PackGrouping::Open, PackGrouping::Closed].map(|grouping| (grouping, Vec::new(), 0));
+    let mut open_blocks =
+        [PackGrouping::Open, PackGrouping::Closed].map(|grouping| (grouping, Vec::new(), 0));
     for members in clusters {
-        let (grouping, block, bytes) = &mut filling[usize::from(members.len() >= MEMBERS_CLOSED)];
+        let (grouping, block, bytes) = &mut open_blocks[usize::from(members.len() >= CLOSED_MEMBERS_MIN)];
         for part in members.chunks(members.len().div_ceil(members.len().div_ceil(MEMBERS_MAX))) {
             for (at, member) in part.iter().enumerate() {
                 let is_full = at == 0 && *bytes >= BLOCK_MIN_BYTES
@@ -102,7 +103,7 @@ pub(crate) fn blocks<'a, T: Copy + 'a>(
             }
         }
     }
-    blocks.extend(filling.map(|(grouping, block, _)| (grouping, block)));
+    blocks.extend(open_blocks.map(|(grouping, block, _)| (grouping, block)));
     blocks.retain(|(_, block)| !block.is_empty());
     blocks
 }
@@ -138,7 +139,7 @@ mod tests {
         fn each_member_is_in_one_block_of_a_legal_size(
             clusters in prop::collection::vec(prop::collection::vec(1..limits::CHUNK_MAX_BYTES, 1..40), 0..9)
         ) {
-            let blocks = blocks(clusters.iter().map(Vec::as_slice), |bytes| *bytes);
+            let blocks = split_into_blocks(clusters.iter().map(Vec::as_slice), |bytes| *bytes);
             for (_, block) in &blocks {
                 prop_assert!(block.len() == 1 || block.iter().sum::<usize>() <= limits::BLOCK_TARGET_MAX_BYTES);
             }

@@ -104,7 +104,8 @@ impl History {
     fn base(&mut self, job: usize) {
         let number = self.log.len() as u64 + 1;
         let [start, end] = [40, 400].map(|offset| Lsn((number << SIZE_BITS) + offset));
-        let details = [(base::SYSTEM, SYSTEM.to_string()), (base::WINDOW, WINDOWS[job].to_string())];
+        let details =
+            [(base::SYSTEM_ID_KEY, SYSTEM.to_string()), (base::WINDOW_KEY, WINDOWS[job].to_string())];
         self.world.known().attachments.push(Attachment {
             name: format!("job{job}"),
             engine: Some("postgres-base".into()),
@@ -155,7 +156,7 @@ impl History {
             Step::Protect(number) => {
                 let at = self.choose(number, |one| one.harm.is_none() && one.is_owed())?;
                 let new = NewDecision::protect(&[self.made[at].snapshot.id], None);
-                decisions::decide(
+                decisions::write_decision(
                     self.afar(HOSTS.len()).client(),
                     self.world.keyring(),
                     new,
@@ -257,7 +258,10 @@ impl History {
         self.check(machine, true);
         self.made.iter_mut().for_each(|one| one.is_given_up |= one.harm == Some(Harm::Lost));
         let refused = self.prune_as_check_says(machine, Some(0));
-        assert!(!matches!(refused, Err(CollectError::Lost { .. })), "accepting every loss leads out");
+        assert!(
+            !matches!(refused, Err(CollectError::LostSnapshots { .. })),
+            "accepting every loss leads out"
+        );
     }
 
     fn prune_as_check_says(
@@ -273,7 +277,7 @@ impl History {
         self.world.max_time = seconds.map(Duration::from_secs);
         let pruned = self.world.collect(&self.machine(machine), Duration::ZERO).map(|report| report.ending);
         match &pruned {
-            Err(CollectError::Lost { .. } | CollectError::Snapshot { .. }) => {
+            Err(CollectError::LostSnapshots { .. } | CollectError::UnreadableSnapshot { .. }) => {
                 assert!(self.was_harmed, "false alarm: {found:?}");
                 assert!(!found.is_empty(), "check finds nothing: {pruned:?}");
             }
@@ -402,7 +406,7 @@ fn losses_that_are_easily_taken_for_something_else_stop_prune() {
         let mut history = History::on(World::new());
         steps.iter().for_each(|step| history.take(*step).unwrap());
         let pruned = history.prune_as_check_says(3, None);
-        assert!(matches!(pruned, Err(CollectError::Lost { .. })), "{steps:?}: {pruned:?}");
+        assert!(matches!(pruned, Err(CollectError::LostSnapshots { .. })), "{steps:?}: {pruned:?}");
         history.put_back(history.choose(0, |one| one.harm == Some(Harm::Lost)).unwrap());
         assert_eq!(history.prune_as_check_says(3, None).unwrap(), CollectOutcome::Done, "{steps:?}");
     }

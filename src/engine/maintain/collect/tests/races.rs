@@ -90,8 +90,8 @@ fn what_was_written_anew_twice_is_not_written_a_third_time() {
             condemned: going,
             doomed: &HashSet::new(),
             revoked: HashSet::new(),
-            earlier: None,
-            newest: None,
+            previous_result: None,
+            newest_snapshots: None,
         };
         let marked =
             mark(&survey, std::slice::from_ref(&snapshot), &choice, &NullMonitor, &Interrupt::default());

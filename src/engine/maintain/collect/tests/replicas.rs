@@ -10,7 +10,7 @@ use bytes::Bytes;
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Clock as _;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::replicas::explain;
+use crate::maintain::collect::replicas::refine_error;
 use crate::maintain::collect::tests::stage::{Staged, failure};
 use crate::maintain::collect::tests::world::World;
 use crate::repo::open::Repository;
@@ -168,7 +168,7 @@ fn without(world: &World, away: usize) -> Repository {
 fn die_while_condemning(world: &World) {
     let (all, first) = (world.client(), client_of(&world.stores[..1], None));
     let newest = epoch_store::newest(&all, world.keyring()).unwrap();
-    let list = epoch_store::write_list(&all, newest.next, Vec::new()).unwrap();
+    let list = epoch_store::write_list(&all, newest.next_number, Vec::new()).unwrap();
     let epoch = epoch_store::successor(&newest, "dead", world.clock.now()).condemn(list);
     assert!(epoch_store::write(&first, world.keyring(), &epoch).unwrap());
 }
@@ -197,7 +197,7 @@ fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_the_old_de
     world.forget(&world.plain(), snapshot.id).unwrap();
     let client = client_of(&world.stores, Some(2));
     let undo = Decisions::read(&client, world.keyring()).unwrap().undo(DecisionKind::Forget, &[snapshot.id]);
-    decisions::decide(&client, world.keyring(), undo, world.clock.now()).unwrap();
+    decisions::write_decision(&client, world.keyring(), undo, world.clock.now()).unwrap();
     for _ in 0..2 {
         world.collect(&without(&world, 2), Duration::ZERO).unwrap();
     }
@@ -217,7 +217,7 @@ fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_a_forget_t
     world.forget(&without(&world, 0), snapshot.id).unwrap();
     let client = client_of(&world.stores, Some(0));
     let undo = Decisions::read(&client, world.keyring()).unwrap().undo(DecisionKind::Forget, &[snapshot.id]);
-    decisions::decide(&client, world.keyring(), undo, world.clock.now()).unwrap();
+    decisions::write_decision(&client, world.keyring(), undo, world.clock.now()).unwrap();
     for repository in [without(&world, 0), without(&world, 0), world.plain(), world.plain(), world.plain()] {
         world.collect(&repository, Duration::ZERO).unwrap();
         assert_eq!(listing::list(&world.client(), world.keyring()).unwrap().len(), 1);
@@ -232,7 +232,7 @@ fn a_chunk_that_a_slow_replica_did_not_list_is_not_called_damage() {
     let chunk = world.known().snapshots[&id].1[0];
     let explained = |repository: Repository| {
         let source = Box::new(ReadError::Missing { id: chunk });
-        explain(&repository, CollectError::Damaged { id, path: "/001".into(), source })
+        refine_error(&repository, CollectError::Damaged { id, path: "/001".into(), source })
     };
     assert!(matches!(explained(world.plain()), CollectError::ReplicaTimeout));
     for (store, key) in world.keys("packs/", 1).iter().flat_map(|key| [(1, key), (2, key)]) {

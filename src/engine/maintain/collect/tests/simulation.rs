@@ -176,7 +176,7 @@ impl Run<'_> {
             }
             let Ok(decisions) = Decisions::read(client, keyring) else { continue };
             let undo = decisions.undo(DecisionKind::Forget, &[chosen.id]);
-            if decisions::decide(client, keyring, undo, chosen.time).is_err() {
+            if decisions::write_decision(client, keyring, undo, chosen.time).is_err() {
                 continue;
             }
             let answer = Visibility::read(client, keyring).map(|now| now.undelete_outcome(chosen));
@@ -254,7 +254,7 @@ impl Run<'_> {
         let ledger = epoch_store::read_ledger(client, &newest.epoch)?;
         let listed = listing::list(client, keyring)?;
         let all = ledger.iter().chain(listed.iter().map(|entry| &entry.id)).map(|id| id.0).collect();
-        let ledger = epoch_store::write_list(client, newest.next, all)?;
+        let ledger = epoch_store::write_list(client, newest.next_number, all)?;
         let epoch = epoch_store::successor(&newest, "here", now).begin_revocation(&keys).revoke(ledger);
         epoch_store::write(client, keyring, &epoch)?;
         Ok(())
@@ -358,7 +358,7 @@ impl Run<'_> {
         assert_eq!(chunks, needed.len(), "each chunk lies in one pack");
         assert_eq!(self.world.count("sessions/") + self.world.count("decisions/"), 0);
         let indexed = repository.load_index().unwrap();
-        assert_eq!(indexed.index().described().len(), packs.len(), "the index names what is there");
+        assert_eq!(indexed.index().described_packs().len(), packs.len(), "the index names what is there");
         for entry in &shown {
             let root = entry.snapshot.as_ref().unwrap().root.decode().unwrap();
             for file in indexed.read_tree(&root).unwrap() {

@@ -41,7 +41,7 @@ fn what_only_a_forgotten_snapshot_needs_goes_and_all_else_stays() {
     assert_eq!(world.count("decisions/"), 0, "a decision about what is gone goes too");
     // No segment names what is gone.
     let survey = repository.clone().load_index().unwrap();
-    assert_eq!(survey.index().described().len(), world.count("packs/"));
+    assert_eq!(survey.index().described_packs().len(), world.count("packs/"));
     assert_eq!(world.collect(&repository, PATIENT).unwrap().segments_deleted, 0);
 }
 
@@ -110,7 +110,8 @@ fn what_is_taken_back_before_the_end_of_a_collection_is_kept() {
     world.forget(&repository, old.id).unwrap();
     assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, CollectOutcome::Waits);
     let decisions = Decisions::read(&client, keyring).unwrap();
-    decisions::decide(&client, keyring, decisions.undo(DecisionKind::Forget, &[old.id]), old.time).unwrap();
+    decisions::write_decision(&client, keyring, decisions.undo(DecisionKind::Forget, &[old.id]), old.time)
+        .unwrap();
     let answer = || Visibility::read(&client, keyring).unwrap().undelete_outcome(&old);
     assert_eq!(answer(), UndeleteOutcome::Undecided);
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().packs_deleted, 0);
@@ -158,7 +159,7 @@ fn a_host_refuses_an_older_state_than_it_has_seen() {
     }
     let error = world.back_up(&repository, &[1]).unwrap_err();
     let is_rolled_back = |error: &epoch_store::EpochError| {
-        matches!(error, epoch_store::EpochError::RolledBack { known: 4, found: 0 })
+        matches!(error, epoch_store::EpochError::RolledBack { highest_seen: 4, found: 0 })
     };
     assert!(
         matches!(&error, OpenError::Session(SessionError::Epoch(error)) if is_rolled_back(error)),
@@ -317,6 +318,6 @@ fn nothing_is_deleted_while_a_decision_cannot_be_read() {
     world.forget(&repository, old.id).unwrap();
     let packs = world.count("packs/");
     let refused = world.collect(&repository, PATIENT);
-    assert!(matches!(refused, Err(CollectError::Decision { .. })), "{refused:?}");
+    assert!(matches!(refused, Err(CollectError::InvalidDecision { .. })), "{refused:?}");
     assert_eq!(world.count("packs/"), packs);
 }

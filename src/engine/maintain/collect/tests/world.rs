@@ -122,7 +122,7 @@ impl World {
     pub fn on(replicas: usize) -> Self {
         let stores: Vec<MemoryStore> = (0..replicas).map(|_| MemoryStore::timed()).collect();
         let client = client_of(&stores, None);
-        KEYS.0.create(&client, KEYS.1.root("tests").unwrap()).unwrap();
+        KEYS.0.create(&client, KEYS.1.root_key("tests").unwrap()).unwrap();
         // Nothing here has to outlive the test, so it need not wait for a disk.
         let memory = Path::new("/dev/shm");
         let base: PathBuf = if memory.is_dir() { memory.into() } else { std::env::temp_dir() };
@@ -166,7 +166,7 @@ impl World {
     /// The repository as the holder of another key opens it.
     pub fn repository_of(&self, keyring: Keyring, name: &str, client: Client) -> Repository {
         let at = |what: &str| self.local.path().join(name).join(what);
-        let paths = LocalPaths { cache: at("cache"), state: at("state"), listener: SharedMonitor::default() };
+        let paths = LocalPaths { cache: at("cache"), state: at("state"), monitor: SharedMonitor::default() };
         Repository::from_parts(client, KEYS.0.clone(), keyring, None, paths).unwrap()
     }
 
@@ -175,7 +175,7 @@ impl World {
         let mut config = KEYS.0.clone();
         config.set_exclusive_create(false);
         let at = |what: &str| self.local.path().join("lone").join(what);
-        let paths = LocalPaths { cache: at("cache"), state: at("state"), listener: SharedMonitor::default() };
+        let paths = LocalPaths { cache: at("cache"), state: at("state"), monitor: SharedMonitor::default() };
         Repository::from_parts(self.client(), config, KEYS.1.clone(), None, paths).unwrap()
     }
 
@@ -339,7 +339,7 @@ impl World {
     pub fn forget(&self, repository: &Repository, id: SnapshotId) -> Result<(), decisions::DecisionError> {
         self.known().unwanted.insert(id);
         let new = Decisions::read(repository.client(), &KEYS.1)?.forget(&[id]);
-        decisions::decide(repository.client(), &KEYS.1, new, self.clock.now()).map(drop)
+        decisions::write_decision(repository.client(), &KEYS.1, new, self.clock.now()).map(drop)
     }
 
     /// The keys below `prefix` that at least `holders` stores have.

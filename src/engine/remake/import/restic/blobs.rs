@@ -61,7 +61,7 @@ impl BlobLocation {
 }
 
 pub(crate) struct BlobIndex<'a> {
-    pub files: &'a ResticRepository,
+    pub restic: &'a ResticRepository,
     /// Each pack, with the end of its last blob.
     packs: Vec<(ResticId, u64)>,
     /// Sorted by id.
@@ -76,20 +76,20 @@ pub(crate) struct BlobReader {
     zstd: Option<zstd::bulk::Decompressor<'static>>,
     /// Parts of packs with trees, by pack and offset.
     windows: HashMap<(u32, u64), Bytes>,
-    order: VecDeque<(u32, u64)>,
+    eviction_order: VecDeque<(u32, u64)>,
 }
 
 impl<'a> BlobIndex<'a> {
     /// Reads the index. A damaged index file causes a warning; the blobs that it listed are reported later as missing.
     pub(crate) fn load(
-        files: &'a ResticRepository,
+        restic: &'a ResticRepository,
         monitor: &dyn Monitor,
         threads: usize,
     ) -> Result<Self, ImportError> {
         let blobs =
-            Mutex::new(Self { files, packs: Vec::new(), rows: Vec::new(), read_bytes: AtomicU64::new(0) });
-        parallel::try_map(files.concurrency().max(threads), &files.list("index/")?, |id| {
-            match files.read::<IndexFile>(&format!("index/{id}"), Some(id))? {
+            Mutex::new(Self { restic, packs: Vec::new(), rows: Vec::new(), read_bytes: AtomicU64::new(0) });
+        parallel::try_map(restic.concurrency().max(threads), &restic.list("index/")?, |id| {
+            match restic.read::<IndexFile>(&format!("index/{id}"), Some(id))? {
                 Ok(file) => blobs.lock().unwrap_or_else(PoisonError::into_inner).add(file),
                 Err(why) => monitor.event(MonitorEvent::Warning(&format!(
                     "restic's index file {} cannot be used: {why}; run `restic repair index` to rebuild it",
@@ -129,8 +129,8 @@ impl<'a> BlobIndex<'a> {
         Some(if row.unpacked_len > 0 { row.unpacked_len } else { row.sealed_len - OVERHEAD_BYTES })
     }
 
-    fn open(&self, row: &BlobLocation, sealed: &[u8], reader: &mut BlobReader) -> Option<Bytes> {
-        let mut plain = self.files.key.open(sealed)?;
+    fn decode_blob(&self, row: &BlobLocation, sealed: &[u8], reader: &mut BlobReader) -> Option<Bytes> {
+        let mut plain = self.restic.key.open(sealed)?;
         let len = row.unpacked_len as usize;
         if len > 0 {
             let zstd = reader.zstd.get_or_insert_default();
@@ -144,15 +144,15 @@ impl<'a> BlobIndex<'a> {
         let mut damage = None;
         for row in self.locations(id) {
             let pack = &self.packs[row.pack as usize].0;
-            let sealed = self.files.read_pack(pack, row.start()..row.end())?;
-            match sealed
-                .and_then(|sealed| self.open(row, &sealed, reader).ok_or_else(|| "it is damaged".into()))
-            {
+            let sealed = self.restic.read_pack(pack, row.start()..row.end())?;
+            match sealed.and_then(|sealed| {
+                self.decode_blob(row, &sealed, reader).ok_or_else(|| "it is damaged".into())
+            }) {
                 Ok(plain) => return Ok(Ok(plain)),
                 Err(why) => damage = Some(format!("restic's pack {}: {why}", pack.short())),
             }
         }
-        Ok(Err(damage.unwrap_or_else(|| not_indexed(id))))
+        Ok(Err(damage.unwrap_or_else(|| not_indexed_message(id))))
     }
 
     /// Reads a part of a file's contents.
@@ -168,38 +168,38 @@ impl<'a> BlobIndex<'a> {
         ids: &[ResticId],
         reader: &mut BlobReader,
     ) -> Result<Vec<Result<Bytes, String>>, ImportError> {
-        let gap = if self.files.concurrency() > 1 { GAP_MAX_BYTES } else { 4096 };
+        let gap = if self.restic.concurrency() > 1 { GAP_MAX_BYTES } else { 4096 };
         let first_location = |(at, id): (usize, &ResticId)| Some((at, *self.locations(id).next()?));
-        let mut wanted: Vec<(usize, BlobLocation)> =
+        let mut locations: Vec<(usize, BlobLocation)> =
             ids.iter().enumerate().filter_map(first_location).collect();
-        wanted.sort_unstable_by_key(|(_, row)| (row.pack, row.offset));
+        locations.sort_unstable_by_key(|(_, row)| (row.pack, row.offset));
         let mut plain = vec![None; ids.len()];
         for run in
-            wanted.chunk_by(|(_, one), (_, next)| one.pack == next.pack && next.start() <= one.end() + gap)
+            locations.chunk_by(|(_, one), (_, next)| one.pack == next.pack && next.start() <= one.end() + gap)
         {
             let (first, end) = (run[0].1, run.iter().map(|(_, row)| row.end()).max().unwrap_or(0));
-            let Ok(sealed) = self.files.read_pack(&self.packs[first.pack as usize].0, first.start()..end)?
+            let Ok(sealed) = self.restic.read_pack(&self.packs[first.pack as usize].0, first.start()..end)?
             else {
                 continue;
             };
             for (at, row) in run {
-                let from = (row.offset - first.offset) as usize;
-                plain[*at] = self.open(row, &sealed[from..from + row.sealed_len as usize], reader);
+                let offset = (row.offset - first.offset) as usize;
+                plain[*at] = self.decode_blob(row, &sealed[offset..offset + row.sealed_len as usize], reader);
             }
         }
         self.read_bytes
             .fetch_add(plain.iter().flatten().map(|plain| plain.len() as u64).sum(), Ordering::Relaxed);
         // Whatever failed is read alone, which saves its neighbours and tries its other copies.
-        let settle = |(id, plain): (&ResticId, Option<Bytes>)| {
+        let read_if_missing = |(id, plain): (&ResticId, Option<Bytes>)| {
             plain.map_or_else(|| self.read_data(id, reader), |it| Ok(Ok(it)))
         };
-        ids.iter().zip(plain).map(settle).collect()
+        ids.iter().zip(plain).map(read_if_missing).collect()
     }
 
     pub(crate) fn read_tree(&self, id: &ResticId, reader: &mut BlobReader) -> ReadOutcome<Bytes> {
-        if let Some(row) = self.locations(id).next().filter(|_| self.files.concurrency() > 1)
-            && let Some(sealed) = self.in_window(row, reader)?
-            && let Some(plain) = self.open(row, &sealed, reader)
+        if let Some(row) = self.locations(id).next().filter(|_| self.restic.concurrency() > 1)
+            && let Some(sealed) = self.read_from_window(row, reader)?
+            && let Some(plain) = self.decode_blob(row, &sealed, reader)
         {
             return Ok(Ok(plain));
         }
@@ -207,16 +207,20 @@ impl<'a> BlobIndex<'a> {
     }
 
     /// The sealed blob, if it lies within one window that can be read.
-    fn in_window(&self, row: &BlobLocation, reader: &mut BlobReader) -> Result<Option<Bytes>, ImportError> {
+    fn read_from_window(
+        &self,
+        row: &BlobLocation,
+        reader: &mut BlobReader,
+    ) -> Result<Option<Bytes>, ImportError> {
         let (pack, pack_end) = &self.packs[row.pack as usize];
         let start = row.start() - row.start() % WINDOW_BYTES;
         let key = (row.pack, start);
-        if let std::collections::hash_map::Entry::Vacant(place) = reader.windows.entry(key) {
-            let window = self.files.read_pack(pack, start..(start + WINDOW_BYTES).min(*pack_end))?;
-            place.insert(window.unwrap_or_default());
-            reader.order.push_back(key);
-            if reader.order.len() > WINDOWS_MAX
-                && let Some(oldest) = reader.order.pop_front()
+        if let std::collections::hash_map::Entry::Vacant(slot) = reader.windows.entry(key) {
+            let window = self.restic.read_pack(pack, start..(start + WINDOW_BYTES).min(*pack_end))?;
+            slot.insert(window.unwrap_or_default());
+            reader.eviction_order.push_back(key);
+            if reader.eviction_order.len() > WINDOWS_MAX
+                && let Some(oldest) = reader.eviction_order.pop_front()
             {
                 reader.windows.remove(&oldest);
             }
@@ -230,7 +234,7 @@ impl<'a> BlobIndex<'a> {
     }
 }
 
-pub(crate) fn not_indexed(id: &ResticId) -> String {
+pub(crate) fn not_indexed_message(id: &ResticId) -> String {
     format!("restic's index lacks the blob {}", id.short())
 }
 

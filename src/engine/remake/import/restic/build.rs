@@ -19,7 +19,7 @@ use crate::remake::import::restic::node::FileBlob;
 use crate::remake::import::restic::walk::ImportStep;
 use crate::remake::import::trees::{ImportTotals, TreeBuilder};
 use crate::remake::sink::ChunkSink;
-use crate::repo::tree::{ChunkList, LOST_CONTENTS, LOST_DIRECTORY, TreeEntry};
+use crate::repo::tree::{ChunkList, LOST_CONTENTS_PREFIX, LOST_DIRECTORY_PREFIX, TreeEntry};
 use crate::text::format;
 
 /// Maps restic's trees and blobs to stored chunks. Valid until a garbage collection begins.
@@ -52,12 +52,12 @@ struct OpenResticFile {
     entry: TreeEntry,
     pieces: Vec<FileBlob>,
     /// The next piece.
-    at: usize,
+    next_piece: usize,
     ids: Vec<ChunkId>,
     carry_len: usize,
     /// Ends with the carry if it is at least that long; empty if the last piece was not read.
     carry: Bytes,
-    lost: Vec<(u64, u64)>,
+    lost_ranges: Vec<(u64, u64)>,
     /// The first damage, and whether nothing can be kept.
     damage: Option<String>,
     is_unusable: bool,
@@ -75,35 +75,36 @@ impl TreeConverter<'_, '_> {
             ImportStep::Enter(entry) => state.parents.push((entry, std::mem::take(&mut state.current))),
             ImportStep::Leave(tree) => {
                 let Some((entry, parent)) = state.parents.pop() else { return Ok(()) };
-                let made = std::mem::replace(&mut state.current, parent).finish(self.sink)?;
-                self.cache.trees.insert(tree, made);
-                return self.apply(ImportStep::Known(entry, tree));
+                let converted = std::mem::replace(&mut state.current, parent).finish(self.sink)?;
+                self.cache.trees.insert(tree, converted);
+                return self.apply(ImportStep::KnownDir(entry, tree));
             }
-            ImportStep::Known(entry, tree) => {
+            ImportStep::KnownDir(entry, tree) => {
                 // The walk reports a tree as known only after leaving it, and steps are applied in order.
                 let (chunks, totals) = self.cache.trees.get(&tree).expect("a known tree was made");
                 state.current.totals.add(&entry.name, totals);
                 let entry = TreeEntry { chunks: chunks.clone(), ..entry };
-                self.add(&entry, false)?;
+                self.add_entry(&entry, false)?;
             }
             ImportStep::Unreadable(entry, why) => {
                 let (chunks, _) = TreeBuilder::default().finish(self.sink)?;
-                self.add(
-                    &TreeEntry { chunks, fault: Some(format!("{LOST_DIRECTORY}: {why}")), ..entry },
+                self.add_entry(
+                    &TreeEntry { chunks, fault: Some(format!("{LOST_DIRECTORY_PREFIX}: {why}")), ..entry },
                     true,
                 )?;
             }
-            ImportStep::Leaf(entry, pieces) if pieces.is_empty() => self.add(&entry, false)?,
+            ImportStep::Leaf(entry, pieces) if pieces.is_empty() => self.add_entry(&entry, false)?,
             ImportStep::Leaf(entry, pieces) => {
-                let (at, ids, carry_len, carry, lost, damage, is_unusable) = Default::default();
+                let (next_piece, ids, carry_len, carry, lost_ranges, damage, is_unusable) =
+                    Default::default();
                 state.file = Some(OpenResticFile {
                     entry,
                     pieces,
-                    at,
+                    next_piece,
                     ids,
                     carry_len,
                     carry,
-                    lost,
+                    lost_ranges,
                     damage,
                     is_unusable,
                 });
@@ -111,40 +112,45 @@ impl TreeConverter<'_, '_> {
             ImportStep::Piece(fetched) => {
                 let Some(mut file) = state.file.take() else { return Ok(()) };
                 if !file.is_unusable {
-                    self.piece(&mut file, fetched)?;
+                    self.add_piece(&mut file, fetched)?;
                 }
-                file.at += 1;
-                if file.at == file.pieces.len() { self.end(file)? } else { self.state.file = Some(file) }
+                file.next_piece += 1;
+                if file.next_piece == file.pieces.len() {
+                    self.finish_file(file)?
+                } else {
+                    self.state.file = Some(file)
+                }
             }
             ImportStep::Lost { name, why, is_damage } => self.record_loss(name, why, is_damage),
         }
         Ok(())
     }
 
-    fn add(&mut self, entry: &TreeEntry, is_damaged: bool) -> Result<(), RemakeError> {
+    fn add_entry(&mut self, entry: &TreeEntry, is_damaged: bool) -> Result<(), RemakeError> {
         if let Some(fault) = &entry.fault {
             self.state.current.totals.add_loss(&entry.name, fault.clone(), is_damaged);
         }
         self.state.current.push(entry)
     }
 
-    fn record_loss(&mut self, name: Vec<u8>, why: String, is_damage: bool) {
-        self.state.current.totals.add_loss(&name, why, is_damage);
+    fn record_loss(&mut self, name: Vec<u8>, reason: String, is_damage: bool) {
+        self.state.current.totals.add_loss(&name, reason, is_damage);
         self.state.current.unread.push(name);
     }
 
-    fn piece(
+    fn add_piece(
         &mut self,
         file: &mut OpenResticFile,
         fetched: Option<Result<Bytes, String>>,
     ) -> Result<(), RemakeError> {
-        let (piece, key) = (file.pieces[file.at], cuts::key(&file.pieces, file.at, file.carry_len));
+        let (piece, key) =
+            (file.pieces[file.next_piece], cuts::key(&file.pieces, file.next_piece, file.carry_len));
         if let Some((ids, carry_len)) = self.cache.cuts.get(&key) {
             file.ids.extend_from_slice(ids);
             (file.carry_len, file.carry) = (carry_len, fetched.and_then(Result::ok).unwrap_or_default());
             return Ok(());
         }
-        let carry = match self.carry(file)? {
+        let carry = match self.read_carry(file)? {
             Ok(carry) => carry,
             Err(why) => {
                 (file.damage, file.is_unusable) = (Some(why), true);
@@ -155,16 +161,16 @@ impl TreeConverter<'_, '_> {
         match fetched.map_or_else(|| self.blobs.read_data(&piece.id, &mut self.state.reader), Ok)? {
             Ok(blob) => {
                 self.monitor.event(MonitorEvent::Advance {
-                    files: u64::from(file.at == 0),
+                    files: u64::from(file.next_piece == 0),
                     bytes: blob.len() as u64,
                 });
                 let data = self.join(file, carry, blob);
-                self.cut(file, data, file.at + 1 == file.pieces.len());
+                self.cut(file, data, file.next_piece + 1 == file.pieces.len());
                 self.cache.cuts.insert(key, &file.ids[first..], file.carry_len);
             }
             Err(why) => {
                 self.cut(file, carry, true);
-                file.lost.push((piece.offset, u64::from(piece.len)));
+                file.lost_ranges.push((piece.offset, u64::from(piece.len)));
                 file.damage.get_or_insert(why);
             }
         }
@@ -172,19 +178,19 @@ impl TreeConverter<'_, '_> {
     }
 
     /// The bytes that the pieces so far have left over. They are read now if those pieces were known.
-    fn carry(&mut self, file: &OpenResticFile) -> ReadOutcome<Bytes> {
+    fn read_carry(&mut self, file: &OpenResticFile) -> ReadOutcome<Bytes> {
         if let Some(start) = file.carry.len().checked_sub(file.carry_len) {
             return Ok(Ok(file.carry.slice(start..)));
         }
-        let mut held = Vec::new();
-        for piece in cuts::carry_pieces(&file.pieces[..file.at], file.carry_len) {
+        let mut carry_bytes = Vec::new();
+        for piece in cuts::carry_pieces(&file.pieces[..file.next_piece], file.carry_len) {
             match self.blobs.read_data(&piece.id, &mut self.state.reader)? {
-                Ok(blob) => held.extend_from_slice(&blob),
+                Ok(blob) => carry_bytes.extend_from_slice(&blob),
                 damage => return Ok(damage),
             }
         }
-        let start = held.len().saturating_sub(file.carry_len);
-        Ok(Ok(Bytes::from(held).slice(start..)))
+        let start = carry_bytes.len().saturating_sub(file.carry_len);
+        Ok(Ok(Bytes::from(carry_bytes).slice(start..)))
     }
 
     /// Cuts the chunks that begin in `carry`, and returns what is left. Only the start of `blob` is copied.
@@ -198,34 +204,34 @@ impl TreeConverter<'_, '_> {
             return seam;
         }
         while seam.len() > max
-            && let Some(len) = self.chunker.first_len(&seam, false)
+            && let Some(len) = self.chunker.first_chunk_len(&seam, false)
         {
             file.ids.push(self.sink.put(ChunkKind::Data, seam.split_to(len)));
         }
         blob.slice(max - seam.len()..)
     }
 
-    fn cut(&mut self, file: &mut OpenResticFile, mut data: Bytes, ended: bool) {
-        while let Some(len) = self.chunker.first_len(&data, ended) {
+    fn cut(&mut self, file: &mut OpenResticFile, mut data: Bytes, is_last: bool) {
+        while let Some(len) = self.chunker.first_chunk_len(&data, is_last) {
             file.ids.push(self.sink.put(ChunkKind::Data, data.split_to(len)));
         }
         (file.carry_len, file.carry) = (data.len(), data);
     }
 
-    fn end(&mut self, file: OpenResticFile) -> Result<(), RemakeError> {
-        let OpenResticFile { mut entry, ids, lost, damage, is_unusable, .. } = file;
+    fn finish_file(&mut self, file: OpenResticFile) -> Result<(), RemakeError> {
+        let OpenResticFile { mut entry, ids, lost_ranges: lost, damage, is_unusable, .. } = file;
         let is_damaged = damage.is_some();
-        if let Some(why) = damage {
+        if let Some(reason) = damage {
             if is_unusable || entry.holes.len() + lost.len() > limits::HOLES_MAX {
-                self.record_loss(entry.name, why, true);
+                self.record_loss(entry.name, reason, true);
                 return Ok(());
             }
             let bytes = format::size(lost.iter().map(|(_, len)| len).sum());
-            entry.fault = Some(format!("{LOST_CONTENTS} {bytes} of lost data: {why}"));
+            entry.fault = Some(format!("{LOST_CONTENTS_PREFIX} {bytes} of lost data: {reason}"));
             entry.holes.extend(lost.into_iter().filter(|(_, len)| *len > 0));
             entry.holes.sort_unstable();
         }
         entry.chunks = self.sink.list(ids);
-        self.add(&entry, is_damaged)
+        self.add_entry(&entry, is_damaged)
     }
 }

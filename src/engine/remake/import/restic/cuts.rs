@@ -21,25 +21,25 @@ pub(crate) struct CutCache {
 
 /// The last of `pieces` that together hold a carry of `len` bytes.
 pub(crate) fn carry_pieces(pieces: &[FileBlob], len: usize) -> &[FileBlob] {
-    let (mut from, mut held) = (pieces.len(), 0);
-    while held < len && from > 0 {
+    let (mut from, mut total_len) = (pieces.len(), 0);
+    while total_len < len && from > 0 {
         from -= 1;
-        held += pieces[from].len as usize;
+        total_len += pieces[from].len as usize;
     }
     &pieces[from..]
 }
 
-/// The key of the piece `at` of a file, after a carry of `carry_len` bytes.
-pub(crate) fn key(pieces: &[FileBlob], at: usize, carry_len: usize) -> CutKey {
+/// The key of the piece `index` of a file, after a carry of `carry_len` bytes.
+pub(crate) fn key(pieces: &[FileBlob], index: usize, carry_len: usize) -> CutKey {
     let mut key = [0; 16];
-    if carry_len == 0 && at + 1 == pieces.len() {
+    if carry_len == 0 && index + 1 == pieces.len() {
         // Most files are one blob, whose id is a hash already.
-        key.copy_from_slice(&pieces[at].id.0[..16]);
+        key.copy_from_slice(&pieces[index].id.0[..16]);
         return key;
     }
     let mut hasher = blake3::Hasher::new();
-    hasher.update(&(carry_len as u64).to_le_bytes()).update(&[u8::from(at + 1 == pieces.len())]);
-    for piece in carry_pieces(&pieces[..at], carry_len).iter().chain([&pieces[at]]) {
+    hasher.update(&(carry_len as u64).to_le_bytes()).update(&[u8::from(index + 1 == pieces.len())]);
+    for piece in carry_pieces(&pieces[..index], carry_len).iter().chain([&pieces[index]]) {
         hasher.update(&piece.id.0);
     }
     key.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
@@ -68,8 +68,8 @@ impl CutCache {
             let (key, first) = (key(pieces, at, carry_len), next);
             carry_len += piece.len as usize;
             while next < ids.len() && (carry_len >= max_bytes || at + 1 == pieces.len()) {
-                let Some(left) = carry_len.checked_sub(lens[next] as usize) else { return };
-                (carry_len, next) = (left, next + 1);
+                let Some(remaining) = carry_len.checked_sub(lens[next] as usize) else { return };
+                (carry_len, next) = (remaining, next + 1);
             }
             self.insert(key, &ids[first..next], carry_len);
         }
@@ -83,16 +83,16 @@ pub(crate) struct FetchPredictor(HashSet<u64>);
 
 impl FetchPredictor {
     /// Records the pieces of a file, and returns for each whether it will be needed.
-    pub(crate) fn needs(&mut self, pieces: &[FileBlob]) -> Vec<bool> {
+    pub(crate) fn predict(&mut self, pieces: &[FileBlob]) -> Vec<bool> {
         let mut needs = vec![false; pieces.len()];
-        let mut before = 0u64;
+        let mut previous_hash = 0u64;
         for (at, piece) in pieces.iter().enumerate() {
-            let own = piece.id.0[..8].iter().fold(0, |word, byte| word << 8 | u64::from(*byte));
-            if self.0.insert(own ^ before.rotate_left(1) ^ u64::from(at + 1 == pieces.len())) {
+            let hash = piece.id.0[..8].iter().fold(0, |word, byte| word << 8 | u64::from(*byte));
+            if self.0.insert(hash ^ previous_hash.rotate_left(1) ^ u64::from(at + 1 == pieces.len())) {
                 // The blob before it has the carry.
                 needs[at.saturating_sub(1)..=at].fill(true);
             }
-            before = own;
+            previous_hash = hash;
         }
         needs
     }

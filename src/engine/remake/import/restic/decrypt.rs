@@ -56,9 +56,9 @@ impl ResticKeyFile {
         let plain = Zeroizing::new(derived.open(&BASE64.decode(&self.data).ok()?)?);
         let MasterKeyJson { encrypt, mac } = serde_json::from_slice(&plain).ok()?;
         let mut key = ResticKey(Zeroizing::new([0; 64]));
-        for (text, place) in [(encrypt, 0..32), (mac.k, 32..48), (mac.r, 48..64)] {
-            let part = Zeroizing::new(BASE64.decode(text).ok().filter(|part| part.len() == place.len())?);
-            key.0[place].copy_from_slice(&part);
+        for (text, range) in [(encrypt, 0..32), (mac.k, 32..48), (mac.r, 48..64)] {
+            let part = Zeroizing::new(BASE64.decode(text).ok().filter(|part| part.len() == range.len())?);
+            key.0[range].copy_from_slice(&part);
         }
         Some(key)
     }
@@ -68,20 +68,20 @@ impl ResticKey {
     /// The plaintext of `sealed`; `None` if it does not verify.
     pub(crate) fn open(&self, sealed: &[u8]) -> Option<Vec<u8>> {
         let (iv, rest) = sealed.split_first_chunk::<16>()?;
-        let (cipher, tag) = rest.split_last_chunk::<16>()?;
-        let mut once = Zeroizing::new([0; 32]);
-        once[..16].copy_from_slice(&self.0[48..]);
-        Aes128::new(self.0[32..48].into()).encrypt_block_b2b(iv.into(), (&mut once[16..]).into());
-        let mut mac = Poly1305::new(once[..].into());
+        let (ciphertext, tag) = rest.split_last_chunk::<16>()?;
+        let mut one_time_key = Zeroizing::new([0; 32]);
+        one_time_key[..16].copy_from_slice(&self.0[48..]);
+        Aes128::new(self.0[32..48].into()).encrypt_block_b2b(iv.into(), (&mut one_time_key[16..]).into());
+        let mut mac = Poly1305::new(one_time_key[..].into());
         // Only `update_padded` takes several blocks at a time, and it pads nothing here.
-        let (whole, tail) = cipher.split_at(cipher.len() & !15);
-        mac.update_padded(whole);
+        let (full_blocks, tail) = ciphertext.split_at(ciphertext.len() & !15);
+        mac.update_padded(full_blocks);
         let difference =
             mac.compute_unpadded(tail).iter().zip(tag).fold(0, |sum, (one, other)| sum | (one ^ other));
         if difference != 0 {
             return None;
         }
-        let mut plain = cipher.to_vec();
+        let mut plain = ciphertext.to_vec();
         ctr::Ctr128BE::<Aes256>::new(self.0[..32].into(), iv.into()).apply_keystream(&mut plain);
         Some(plain)
     }

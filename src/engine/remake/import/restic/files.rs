@@ -62,7 +62,7 @@ pub struct LockedRestic(Client);
 
 impl LockedRestic {
     pub fn find(client: Client) -> Result<Self, ImportError> {
-        let instead = match detect_contents(&client, &**client.store())? {
+        let hint = match detect_contents(&client, &**client.store())? {
             StoreContents::Foreign(ForeignTool::Restic) => return Ok(Self(client)),
             StoreContents::Foreign(_) => {
                 ": it belongs to another program; export its snapshots for `lifeboat import tar`"
@@ -75,7 +75,7 @@ impl LockedRestic {
             StoreContents::Occupied => ": there is a `config`, but no key in `keys/`",
             StoreContents::Empty => "",
         };
-        Err(ImportError::NotRestic { location: client.location(), instead })
+        Err(ImportError::NotRestic { location: client.location(), hint })
     }
 
     pub fn open(&self, password: &[u8]) -> Result<ResticRepository, ImportError> {
@@ -84,15 +84,15 @@ impl LockedRestic {
             version: u32,
         }
         let (client, location) = (self.0.clone(), self.0.location());
-        let files = ResticRepository { key: self.key(password)?, client };
-        match files.read::<Config>("config", None)? {
-            Ok(Config { version: 1 | 2 }) => Ok(files),
-            Ok(Config { version }) => Err(ImportError::Format { location, version }),
+        let restic = ResticRepository { key: self.unlock_key(password)?, client };
+        match restic.read::<Config>("config", None)? {
+            Ok(Config { version: 1 | 2 }) => Ok(restic),
+            Ok(Config { version }) => Err(ImportError::UnsupportedFormat { location, version }),
             Err(why) => Err(ImportError::Damaged { location, what: format!("config: {why}") }),
         }
     }
 
-    fn key(&self, password: &[u8]) -> Result<decrypt::ResticKey, ImportError> {
+    fn unlock_key(&self, password: &[u8]) -> Result<decrypt::ResticKey, ImportError> {
         let (location, mut damaged) = (self.0.location(), None);
         for id in list(&self.0, "keys/")? {
             let body =
@@ -106,11 +106,11 @@ impl LockedRestic {
             damaged = damaged.or((ResticId::of(&body) != id).then_some(id));
         }
         Err(match damaged {
-            None => ImportError::Password { location },
+            None => ImportError::WrongPassword { location },
             Some(id) => {
-                let what =
+                let reason =
                     format!("no key accepts the password, and key {} does not match its name", id.short());
-                ImportError::Damaged { location, what }
+                ImportError::Damaged { location, what: reason }
             }
         })
     }
@@ -132,8 +132,8 @@ impl ResticRepository {
         self.client.concurrency(16)
     }
 
-    pub(super) fn list(&self, folder: &str) -> Result<Vec<ResticId>, ImportError> {
-        list(&self.client, folder)
+    pub(super) fn list(&self, prefix: &str) -> Result<Vec<ResticId>, ImportError> {
+        list(&self.client, prefix)
     }
 
     /// The JSON document in the file `name`, whose hash must be `id`.
@@ -163,19 +163,19 @@ impl ResticRepository {
     }
 }
 
-/// The ids in `folder`. Other names are unfinished uploads.
-fn list(client: &Client, folder: &str) -> Result<Vec<ResticId>, ImportError> {
-    let listed = client.list(folder)?;
+/// The ids in `prefix`. Other names are unfinished uploads.
+fn list(client: &Client, prefix: &str) -> Result<Vec<ResticId>, ImportError> {
+    let listed = client.list(prefix)?;
     Ok(listed
         .iter()
-        .filter_map(|meta| hex::decode(meta.key.as_str().strip_prefix(folder)?))
+        .filter_map(|meta| hex::decode(meta.key.as_str().strip_prefix(prefix)?))
         .map(ResticId)
         .collect())
 }
 
 /// Separates damage from an unreachable store or denied access. Those may be temporary, so they abort the import.
-fn classify_read(read: Result<Bytes, StoreError>) -> ReadOutcome<Bytes> {
-    match read {
+fn classify_read(result: Result<Bytes, StoreError>) -> ReadOutcome<Bytes> {
+    match result {
         Ok(bytes) => Ok(Ok(bytes)),
         Err(StoreError::NotFound { .. }) => Ok(Err("it is missing".into())),
         Err(StoreError::ShortRead { .. }) => Ok(Err("it is truncated".into())),

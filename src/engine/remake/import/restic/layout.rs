@@ -16,7 +16,7 @@ use crate::sys::path::absolute;
 
 pub(crate) struct RootLayout {
     /// The path components of the directory that restic's root tree represents.
-    pub top: Vec<Vec<u8>>,
+    pub root_path: Vec<Vec<u8>>,
     /// The sources, as a snapshot's record has them.
     pub sources: Vec<String>,
     /// False if no directory fits all paths, as when some were relative and others were not.
@@ -31,7 +31,7 @@ struct LayoutSearch<'s> {
     trees: &'s mut ResticTreeReader,
     root: ResticId,
     /// `None` for a tree that cannot be read.
-    read: HashMap<ResticId, Option<DirNames>>,
+    names_by_tree: HashMap<ResticId, Option<DirNames>>,
 }
 
 pub(crate) fn find(
@@ -40,20 +40,20 @@ pub(crate) fn find(
     root: ResticId,
     paths: &[String],
 ) -> Result<RootLayout, ImportError> {
-    let paths: Vec<Vec<&str>> = paths.iter().map(|path| names(path)).collect();
-    let mut search = LayoutSearch { blobs, trees, root, read: HashMap::new() };
+    let paths: Vec<Vec<&str>> = paths.iter().map(|path| split_path(path)).collect();
+    let mut search = LayoutSearch { blobs, trees, root, names_by_tree: HashMap::new() };
     let first = paths.first().map_or(&[][..], Vec::as_slice);
     let common =
         (0..first.len()).take_while(|at| paths.iter().all(|path| path.get(*at) == first.get(*at))).count();
     let bytes = |names: &[&str]| names.iter().map(|name| name.as_bytes().to_vec()).collect::<Vec<_>>();
     for depth in 0..=common {
         if search.fits(&paths, depth)? {
-            let (top, mut sources) = (bytes(&first[..depth]), Vec::new());
+            let (root_path, mut sources) = (bytes(&first[..depth]), Vec::new());
             for path in &paths {
-                let below = search.resolve(&path[depth..])?.unwrap_or_else(|| bytes(&path[depth..]));
-                sources.push([top.clone(), below].concat());
+                let relative = search.resolve(&path[depth..])?.unwrap_or_else(|| bytes(&path[depth..]));
+                sources.push([root_path.clone(), relative].concat());
             }
-            return Ok(RootLayout { top, sources: shown(&sources), is_exact: true });
+            return Ok(RootLayout { root_path, sources: format_sources(&sources), is_exact: true });
         }
     }
     let mut sources = Vec::new();
@@ -66,10 +66,10 @@ pub(crate) fn find(
         }
     }
     sources.extend(paths.is_empty().then(Vec::new));
-    Ok(RootLayout { top: Vec::new(), sources: shown(&sources), is_exact: paths.is_empty() })
+    Ok(RootLayout { root_path: Vec::new(), sources: format_sources(&sources), is_exact: paths.is_empty() })
 }
 
-fn shown(sources: &[Vec<Vec<u8>>]) -> Vec<String> {
+fn format_sources(sources: &[Vec<Vec<u8>>]) -> Vec<String> {
     let mut sorted: Vec<&Vec<Vec<u8>>> = sources.iter().collect();
     sorted.sort();
     sorted.dedup();
@@ -77,7 +77,7 @@ fn shown(sources: &[Vec<Vec<u8>>]) -> Vec<String> {
 }
 
 /// The names in a path of Unix or Windows; restic stores `C:\x` as `C/x`.
-fn names(path: &str) -> Vec<&str> {
+fn split_path(path: &str) -> Vec<&str> {
     let is_windows = !path.starts_with('/') && path.get(1..2) == Some(":");
     let names = path.split(move |c| c == '/' || (is_windows && c == '\\'));
     let names = names.map(|name| name.strip_suffix(':').filter(|_| is_windows).unwrap_or(name));
@@ -98,10 +98,10 @@ impl LayoutSearch<'_> {
             return Ok(true);
         }
         let is_named = |name: &String| paths.iter().any(|path| path[depth] == name);
-        let Some(top) = self.names(self.root)?.filter(|top| top.keys().all(is_named)) else {
+        let Some(root_names) = self.dir_names(self.root)?.filter(|top| top.keys().all(is_named)) else {
             return Ok(false);
         };
-        let mut is_found = top.is_empty() && !paths.is_empty();
+        let mut is_found = root_names.is_empty() && !paths.is_empty();
         for path in paths {
             is_found = is_found || self.resolve(&path[depth..])?.is_some();
         }
@@ -110,26 +110,26 @@ impl LayoutSearch<'_> {
 
     /// The real names of `path`, if the tree has it or may have had it.
     fn resolve(&mut self, path: &[&str]) -> Result<Option<Vec<Vec<u8>>>, ImportError> {
-        let (mut tree, mut real) = (Some(self.root), Vec::new());
+        let (mut tree, mut real_names) = (Some(self.root), Vec::new());
         for (at, name) in path.iter().enumerate() {
             let Some(id) = tree else { return Ok(None) };
-            let Some(names) = self.names(id)? else {
-                real.extend(path[at..].iter().map(|name| name.as_bytes().to_vec()));
+            let Some(names) = self.dir_names(id)? else {
+                real_names.extend(path[at..].iter().map(|name| name.as_bytes().to_vec()));
                 break;
             };
-            let Some((name, below)) = names.get(*name) else { return Ok(None) };
-            real.push(name.clone());
-            tree = *below;
+            let Some((name, subtree)) = names.get(*name) else { return Ok(None) };
+            real_names.push(name.clone());
+            tree = *subtree;
         }
-        Ok(Some(real))
+        Ok(Some(real_names))
     }
 
-    fn names(&mut self, tree: ResticId) -> Result<Option<&DirNames>, ImportError> {
+    fn dir_names(&mut self, tree: ResticId) -> Result<Option<&DirNames>, ImportError> {
         let row = |node: &ResticNode| {
-            let below = if let ResticNode::Directory(_, tree) = node { Some(*tree) } else { None };
-            (go_json_name(node.name()), (node.name().to_vec(), below))
+            let subtree = if let ResticNode::Directory(_, tree) = node { Some(*tree) } else { None };
+            (go_json_name(node.name()), (node.name().to_vec(), subtree))
         };
-        Ok(match self.read.entry(tree) {
+        Ok(match self.names_by_tree.entry(tree) {
             Occupied(known) => known.into_mut().as_ref(),
             Vacant(new) => {
                 let nodes = self.trees.read(self.blobs, &tree)?;

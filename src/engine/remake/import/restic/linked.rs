@@ -27,7 +27,7 @@ impl LinkedDirectory {
         StoreError::from_io(&self.blocking_location(), key, action, source)
     }
 
-    fn refuse(&self, key: &ObjectKey) -> Result<(), StoreError> {
+    fn reject_write(&self, key: &ObjectKey) -> Result<(), StoreError> {
         Err(StoreError::ReadOnly { location: self.blocking_location(), key: key.to_string() })
     }
 }
@@ -38,15 +38,15 @@ impl BlockingStore for LinkedDirectory {
     }
 
     fn blocking_create(&self, key: &ObjectKey, _: &Bytes) -> Result<(), StoreError> {
-        self.refuse(key)
+        self.reject_write(key)
     }
 
     fn blocking_put(&self, key: &ObjectKey, _: &Bytes) -> Result<(), StoreError> {
-        self.refuse(key)
+        self.reject_write(key)
     }
 
     fn blocking_delete(&self, key: &ObjectKey) -> Result<(), StoreError> {
-        self.refuse(key)
+        self.reject_write(key)
     }
 
     fn blocking_get(&self, key: &ObjectKey, max: u64) -> Result<Bytes, StoreError> {
@@ -91,22 +91,22 @@ impl BlockingStore for LinkedDirectory {
 
     /// Lists one folder only: those that an import lists have no others below them.
     fn blocking_list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        let folder = self.0.join(prefix.trim_end_matches('/'));
-        let entries = match fs::read_dir(&folder) {
+        let dir = self.0.join(prefix.trim_end_matches('/'));
+        let entries = match fs::read_dir(&dir) {
             Ok(entries) => entries,
-            Err(error) if error.kind() == io::ErrorKind::NotFound && !folder.is_symlink() => {
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !dir.is_symlink() => {
                 return Ok(Vec::new());
             }
             Err(error) => return Err(self.error(prefix, "list", error)),
         };
-        let mut found = Vec::new();
+        let mut objects = Vec::new();
         for entry in entries {
             let name = entry.map_err(|error| self.error(prefix, "list", error))?.file_name();
             let Ok(key) = ObjectKey::new(format!("{prefix}{}", name.to_string_lossy())) else { continue };
             // A dangling link is listed, so that reading it reports the error.
-            found.push(self.blocking_stat(&key).unwrap_or(ObjectMeta { key, size: 0, modified: None }));
+            objects.push(self.blocking_stat(&key).unwrap_or(ObjectMeta { key, size: 0, modified: None }));
         }
-        found.sort_unstable_by(|one, other| one.key.cmp(&other.key));
-        Ok(found)
+        objects.sort_unstable_by(|one, other| one.key.cmp(&other.key));
+        Ok(objects)
     }
 }

@@ -4,9 +4,9 @@ use serde::Deserialize;
 
 use crate::base::time::Timestamp;
 use crate::remake::import::error::ImportError;
-use crate::remake::import::identity;
+use crate::remake::import::hash_identity;
 use crate::remake::import::restic::files::{ResticId, ResticRepository};
-use crate::remake::import::restic::node::time;
+use crate::remake::import::restic::node::parse_time;
 use crate::repo::layout::host_for_key;
 use crate::sys::parallel;
 
@@ -51,18 +51,18 @@ pub struct ResticSnapshots {
 
 impl ResticSnapshots {
     /// Call this before the index is read, so that the index has everything that the snapshots need.
-    pub fn read(files: &ResticRepository) -> Result<Self, ImportError> {
-        let ids = files.list("snapshots/")?;
-        if ids.is_empty() && !files.list("index/")?.is_empty() {
-            let what = "it has data, but snapshots/ is empty or missing".into();
-            return Err(ImportError::Damaged { location: files.location(), what });
+    pub fn read(restic: &ResticRepository) -> Result<Self, ImportError> {
+        let ids = restic.list("snapshots/")?;
+        if ids.is_empty() && !restic.list("index/")?.is_empty() {
+            let reason = "it has data, but snapshots/ is empty or missing".into();
+            return Err(ImportError::Damaged { location: restic.location(), what: reason });
         }
-        let read = parallel::try_map(files.concurrency(), &ids, |id| {
-            files.read::<RawResticSnapshot>(&format!("snapshots/{id}"), Some(id))
+        let raw_snapshots = parallel::try_map(restic.concurrency(), &ids, |id| {
+            restic.read::<RawResticSnapshot>(&format!("snapshots/{id}"), Some(id))
         })?;
         let mut listing = Self::default();
-        for (id, raw) in ids.into_iter().zip(read) {
-            match raw.and_then(|raw| original(id, raw)) {
+        for (id, raw) in ids.into_iter().zip(raw_snapshots) {
+            match raw.and_then(|raw| parse_snapshot(id, raw)) {
                 Ok(snapshot) => listing.snapshots.push(snapshot),
                 Err(why) => listing.unreadable.push((id, why)),
             }
@@ -72,12 +72,12 @@ impl ResticSnapshots {
     }
 }
 
-fn original(id: ResticId, raw: RawResticSnapshot) -> Result<ResticSnapshot, String> {
-    let time = time(&raw.time).ok_or("its timestamp is invalid")?;
+fn parse_snapshot(id: ResticId, raw: RawResticSnapshot) -> Result<ResticSnapshot, String> {
+    let time = parse_time(&raw.time).ok_or("its timestamp is invalid")?;
     let (host, paths) = (raw.hostname.unwrap_or_default(), raw.paths.unwrap_or_default());
     Ok(ResticSnapshot {
         id,
-        identity: identity(&host, time, &[b"restic", &raw.tree.0, paths.join("\0").as_bytes()]),
+        identity: hash_identity(&host, time, &[b"restic", &raw.tree.0, paths.join("\0").as_bytes()]),
         host: host_for_key(&host),
         time,
         paths,

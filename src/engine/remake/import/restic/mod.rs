@@ -36,7 +36,7 @@ use crate::remake::import::restic::listing::ResticSnapshot;
 use crate::remake::import::restic::resume::CutLearner;
 use crate::remake::import::restic::walk::WalkCache;
 use crate::remake::import::trees::{ImportTotals, TreeBuilder};
-use crate::remake::import::{ImportOutcome, ImportStatus, record};
+use crate::remake::import::{ImportOutcome, ImportStatus, new_snapshot_record};
 use crate::remake::rebuild::LostEntry;
 use crate::remake::sink::{ChunkSink, with_sink};
 use crate::remake::target::{RemakeSession, RemakeTarget};
@@ -49,60 +49,70 @@ use crate::sys::error::show_path;
 use crate::sys::path::absolute;
 
 pub struct ResticImporter<'a> {
-    files: &'a ResticRepository,
+    restic: &'a ResticRepository,
     /// All snapshots of the source.
     originals: &'a [ResticSnapshot],
     context: &'a RemakeContext<'a>,
     interrupt: &'a Interrupt,
     target: RemakeTarget<'a>,
-    known: ImportHistory,
+    history: ImportHistory,
     /// Read when the first snapshot needs it.
     blobs: Option<BlobIndex<'a>>,
     cache: ImportCache,
     /// Whether snapshots that were imported before are processed again, because the target has lost data.
-    pub heals: bool,
+    pub repairs_existing: bool,
 }
 
 /// Results cached during this run. They are valid for one epoch: after that, a collection may have deleted chunks.
 #[derive(Default)]
 struct ImportCache {
     epoch: u64,
-    seen: WalkCache,
+    walk_cache: WalkCache,
     converted: ConversionCache,
-    learned: HashSet<ResticId>,
+    learned_trees: HashSet<ResticId>,
     /// The snapshots that were imported since this cache was created.
     imported: HashSet<ResticId>,
 }
 
 impl<'a> ResticImporter<'a> {
     pub fn new(
-        files: &'a ResticRepository,
+        restic: &'a ResticRepository,
         originals: &'a [ResticSnapshot],
         target: Repository,
         context: &'a RemakeContext<'a>,
         interrupt: &'a Interrupt,
     ) -> Result<Self, RemakeError> {
-        let known = ImportHistory::read(&target, context.clock.now())?;
+        let history = ImportHistory::read(&target, context.clock.now())?;
         let (target, cache) = (RemakeTarget::new(target, context), ImportCache::default());
-        Ok(Self { files, originals, context, interrupt, target, known, blobs: None, cache, heals: false })
+        Ok(Self {
+            restic,
+            originals,
+            context,
+            interrupt,
+            target,
+            history,
+            blobs: None,
+            cache,
+            repairs_existing: false,
+        })
     }
 
     /// Decides whether to import `original`; writes nothing.
     pub fn plan(&self, original: &ResticSnapshot) -> ImportOutcome {
-        self.known.plan(&original.identity)
+        self.history.plan(&original.identity)
     }
 
     /// Whether `target` has every import's root tree: the only way to notice packs lost with their index.
     pub fn has_roots(&self, target: &IndexedRepository) -> bool {
-        let imports = self.originals.iter().filter_map(|one| self.known.get(&one.identity));
+        let imports = self.originals.iter().filter_map(|one| self.history.get(&one.identity));
         let mut ids = imports.filter_map(|one| one.root.decode()).flat_map(|root| root.ids);
         ids.all(|id| target.locate(ChunkKind::Meta, &id).is_ok())
     }
 
     /// The tags of `original` that its import lacks: restic can change tags at any time.
     pub fn missing_tags<'o>(&self, original: &'o ResticSnapshot) -> Vec<&'o str> {
-        let ours = self.known.get(&original.identity);
-        let is_missing = |tag: &&String| ours.is_some_and(|ours| !ours.tags.contains(*tag));
+        let imported = self.history.get(&original.identity);
+        let is_missing = |tag: &&String| imported.is_some_and(|imported| !imported.tags.contains(*tag));
         original.tags.iter().filter(is_missing).map(String::as_str).collect()
     }
 
@@ -115,40 +125,43 @@ impl<'a> ResticImporter<'a> {
     pub fn import(&mut self, original: &ResticSnapshot) -> Result<ImportOutcome, RemakeError> {
         let plan = self.plan(original);
         // A rewritten import is not healed, because that would bring back what was removed from it.
-        let before = self.known.get(&original.identity).filter(|one| one.replaces.is_none()).cloned();
-        let healed = before.as_ref().filter(|_| self.heals && plan.result == ImportStatus::Present);
-        if plan.result != ImportStatus::Planned && healed.is_none() {
+        let existing = self.history.get(&original.identity).filter(|one| one.replaces.is_none()).cloned();
+        let to_repair =
+            existing.as_ref().filter(|_| self.repairs_existing && plan.result == ImportStatus::Present);
+        if plan.result != ImportStatus::Planned && to_repair.is_none() {
             return Ok(plan);
         }
-        let Self { files, originals, context, interrupt, target, known, blobs, cache, .. } = self;
+        let Self {
+            restic: files, originals, context, interrupt, target, history: known, blobs, cache, ..
+        } = self;
         let blobs = match blobs {
             Some(blobs) => blobs,
             None => blobs.insert(BlobIndex::load(files, context.monitor, context.threads)?),
         };
-        let earlier = nearest(originals, known, original);
+        let earlier = nearest_import(originals, known, original);
         let mut result = Ok(ImportTotals::default());
-        let made = target.commit(&original.host, |session| {
+        let committed = target.commit(&original.host, |session| {
             if cache.epoch != session.epoch {
                 *cache = ImportCache { epoch: session.epoch, ..ImportCache::default() };
             }
             let mut run = ResticImport { blobs, cache, session, context, interrupt };
-            if let Some((theirs, ours)) = earlier {
-                run.learn(theirs, ours)?;
+            if let Some((earlier_original, earlier_import)) = earlier {
+                run.learn_cuts(earlier_original, earlier_import)?;
             }
             let converted = run.convert(original)?;
             result = converted.as_ref().map(|(_, totals)| totals.clone()).map_err(String::clone);
             let Ok((mut new, _)) = converted else { return Ok(None) };
-            let Some(old) = &before else { return Ok(Some(new)) };
+            let Some(old) = &existing else { return Ok(Some(new)) };
             new.tags.clone_from(&old.tags);
             // With the same root, the old snapshot is complete again. A different root needs a new snapshot.
             let is_better =
-                new.faults < old.faults || (healed.is_some() && new.faults == 0 && new.root != old.root);
+                new.faults < old.faults || (to_repair.is_some() && new.faults == 0 && new.root != old.root);
             Ok(is_better.then_some(new))
         })?;
-        Ok(match (result, made) {
-            (Err(why), _) => unreadable(why),
-            (Ok(totals), None) if totals.lost == 0 => plan,
-            (Ok(totals), None) => totals.outcome(ImportStatus::Incomplete, before.map(|old| old.id), 0),
+        Ok(match (result, committed) {
+            (Err(why), _) => unreadable_outcome(why),
+            (Ok(totals), None) if totals.lost_count == 0 => plan,
+            (Ok(totals), None) => totals.outcome(ImportStatus::Incomplete, existing.map(|old| old.id), 0),
             (Ok(totals), Some(new)) => {
                 let outcome =
                     totals.outcome(ImportStatus::Imported, Some(new.id), new.statistics.stored_bytes);
@@ -161,25 +174,26 @@ impl<'a> ResticImporter<'a> {
 
     /// Forgets incomplete imports that better ones have replaced. Call it even if the run has failed.
     pub fn finish(&mut self) -> Result<(), RemakeError> {
-        self.target.forget(self.known.take_superseded())
+        self.target.forget(self.history.take_superseded())
     }
 }
 
 /// The outcome of a snapshot of which nothing can be read.
-pub fn unreadable(why: String) -> ImportOutcome {
-    let mut outcome = ImportOutcome { is_damaged: true, ..ImportOutcome::of(ImportStatus::Unreadable, None) };
-    outcome.lost.add(LostEntry { path: "/".into(), why });
+pub fn unreadable_outcome(reason: String) -> ImportOutcome {
+    let mut outcome =
+        ImportOutcome { is_damaged: true, ..ImportOutcome::new(ImportStatus::Unreadable, None) };
+    outcome.lost.add(LostEntry { path: "/".into(), why: reason });
     outcome
 }
 
 /// The imported snapshot that has most in common with `original`: of its host and paths, and near in time.
-fn nearest<'k>(
-    all: &'k [ResticSnapshot],
-    known: &'k ImportHistory,
+fn nearest_import<'k>(
+    originals: &'k [ResticSnapshot],
+    history: &'k ImportHistory,
     original: &ResticSnapshot,
 ) -> Option<(&'k ResticSnapshot, &'k Snapshot)> {
-    let imported = all.iter().filter(|one| one.host == original.host);
-    let imported = imported.filter_map(|one| Some((one, known.get(&one.identity)?)));
+    let imported = originals.iter().filter(|one| one.host == original.host);
+    let imported = imported.filter_map(|one| Some((one, history.get(&one.identity)?)));
     imported.min_by_key(|(one, _)| {
         (one.paths != original.paths, one.time.seconds.abs_diff(original.time.seconds))
     })
@@ -196,21 +210,28 @@ struct ResticImport<'r> {
 
 impl ResticImport<'_> {
     fn layout(&mut self, original: &ResticSnapshot) -> Result<RootLayout, RemakeError> {
-        Ok(layout::find(self.blobs, &mut self.cache.seen.reader, original.tree, &original.paths)?)
+        Ok(layout::find(self.blobs, &mut self.cache.walk_cache.reader, original.tree, &original.paths)?)
     }
 
-    fn learn(&mut self, theirs: &ResticSnapshot, ours: &Snapshot) -> Result<(), RemakeError> {
-        let Some(root) = ours.root.decode().filter(|_| !self.cache.imported.contains(&theirs.id)) else {
+    fn learn_cuts(&mut self, original: &ResticSnapshot, imported: &Snapshot) -> Result<(), RemakeError> {
+        let Some(root) = imported.root.decode().filter(|_| !self.cache.imported.contains(&original.id))
+        else {
             return Ok(());
         };
-        let top = absolute(&self.layout(theirs)?.top);
-        let Ok(found) = look_up(&root, &top, |_, list| self.session.indexed.read_tree(list)) else {
+        let root_path = absolute(&self.layout(original)?.root_path);
+        let Ok(found) = look_up(&root, &root_path, |_, list| self.session.indexed.read_tree(list)) else {
             return Ok(());
         };
-        let ImportCache { seen, converted: made, learned, .. } = &mut *self.cache;
-        let mut learner =
-            CutLearner { blobs: self.blobs, session: self.session, seen, cuts: &mut made.cuts, learned };
-        learner.learn(theirs.tree, found.entry.map_or(root, |entry| entry.chunks), self.interrupt)
+        let ImportCache { walk_cache: seen, converted: conversions, learned_trees: learned, .. } =
+            &mut *self.cache;
+        let mut learner = CutLearner {
+            blobs: self.blobs,
+            session: self.session,
+            walk_cache: seen,
+            cuts: &mut conversions.cuts,
+            learned_trees: learned,
+        };
+        learner.learn(original.tree, found.entry.map_or(root, |entry| entry.chunks), self.interrupt)
     }
 
     /// The record of `original` and its totals, or why its top directory cannot be read.
@@ -218,7 +239,7 @@ impl ResticImport<'_> {
         &mut self,
         original: &ResticSnapshot,
     ) -> Result<Result<(Snapshot, ImportTotals), String>, RemakeError> {
-        let nodes = match self.cache.seen.reader.read(self.blobs, &original.tree)? {
+        let nodes = match self.cache.walk_cache.reader.read(self.blobs, &original.tree)? {
             Ok(nodes) => nodes,
             Err(why) => return Ok(Err(why)),
         };
@@ -231,24 +252,27 @@ impl ResticImport<'_> {
                 original.id.short()
             )));
         }
-        let (ImportCache { seen, converted: made, .. }, before) =
+        let (ImportCache { walk_cache: seen, converted: conversions, .. }, before) =
             (&mut **cache, blobs.read_bytes.load(Ordering::Relaxed));
         let (root, totals) = with_sink(session, context.threads, |sink| {
-            let (chunker, monitor, state) = (session.storer.chunker(), context.monitor, Default::default());
-            let mut build = TreeConverter { blobs, cache: made, sink: &mut *sink, chunker, monitor, state };
+            let (chunker, monitor, state) = (session.uploader.chunker(), context.monitor, Default::default());
+            let mut converter =
+                TreeConverter { blobs, cache: conversions, sink: &mut *sink, chunker, monitor, state };
             walk::run(blobs, seen, nodes, context.threads, |step| {
-                if interrupt.is_set() { Err(RemakeError::Interrupted) } else { build.apply(step) }
+                if interrupt.is_set() { Err(RemakeError::Interrupted) } else { converter.apply(step) }
             })?;
-            let top = build.finish()?;
+            let top = converter.finish()?;
             add_ancestors(top, &layout, original, sink)
         })?;
-        let mark = ImportSource {
+        let import_source = ImportSource {
             from: "restic".into(),
             name: original.id.to_string(),
             identity: original.identity.clone(),
         };
-        let mut snapshot =
-            totals.complete(record(&original.host, original.time, &original.tags, mark), &root);
+        let mut snapshot = totals.complete_snapshot(
+            new_snapshot_record(&original.host, original.time, &original.tags, import_source),
+            &root,
+        );
         (snapshot.sources, snapshot.user) = (layout.sources, original.user.clone());
         snapshot.statistics.read_bytes = blobs.read_bytes.load(Ordering::Relaxed) - before;
         Ok(Ok((snapshot, totals)))
@@ -263,13 +287,14 @@ fn add_ancestors(
     original: &ResticSnapshot,
     sink: &mut ChunkSink<'_>,
 ) -> Result<(ChunkList, ImportTotals), RemakeError> {
-    let mut mode = if layout.sources.contains(&show_path(&absolute(&layout.top))) { 0o700 } else { 0o755 };
-    layout.top.iter().rev().try_fold(top, |(chunks, totals), name| {
-        let mut above = TreeBuilder::default();
-        above.totals.add(name, &totals);
-        let bare = TreeEntry::minimal(name, EntryKind::Dir, mode, original.owner, original.time);
-        above.push(&TreeEntry { chunks, ..bare })?;
+    let mut mode =
+        if layout.sources.contains(&show_path(&absolute(&layout.root_path))) { 0o700 } else { 0o755 };
+    layout.root_path.iter().rev().try_fold(top, |(chunks, totals), name| {
+        let mut parent = TreeBuilder::default();
+        parent.totals.add(name, &totals);
+        let minimal_entry = TreeEntry::minimal(name, EntryKind::Dir, mode, original.owner, original.time);
+        parent.push(&TreeEntry { chunks, ..minimal_entry })?;
         mode = 0o755;
-        above.finish(sink)
+        parent.finish(sink)
     })
 }

@@ -10,13 +10,13 @@ use serde::Deserialize;
 
 use crate::base::limits;
 use crate::base::time::Timestamp;
-use crate::remake::import::restic::blobs::{BlobIndex, BlobReader, not_indexed};
+use crate::remake::import::restic::blobs::{BlobIndex, BlobReader, not_indexed_message};
 use crate::remake::import::restic::files::{ReadOutcome, ResticId};
 use crate::repo::tree::{EntryKind, TreeEntry, check_entry};
 
 /// restic records no holes, but cuts long runs of zeros into blobs of this length. They become holes.
 const ZEROS_BYTES: u32 = 512 << 10;
-static ZEROS: LazyLock<ResticId> = LazyLock::new(|| ResticId::of(&vec![0; ZEROS_BYTES as usize]));
+static ZEROS_BLOB_ID: LazyLock<ResticId> = LazyLock::new(|| ResticId::of(&vec![0; ZEROS_BYTES as usize]));
 
 #[derive(Deserialize)]
 struct RawResticTree<'a> {
@@ -73,7 +73,7 @@ pub enum ResticNode {
     /// A node that cannot be converted to an entry.
     Lost {
         name: Vec<u8>,
-        why: String,
+        reason: String,
         is_damage: bool,
     },
 }
@@ -111,36 +111,36 @@ impl ResticTreeReader {
     pub fn parse(&mut self, json: &[u8], len_of: LengthOf<'_>) -> serde_json::Result<Vec<ResticNode>> {
         let tree: RawResticTree<'_> = serde_json::from_slice(json)?;
         let mut nodes: Vec<ResticNode> =
-            tree.nodes.into_iter().flatten().map(|raw| self.node(raw, len_of)).collect();
+            tree.nodes.into_iter().flatten().map(|raw| self.convert_node(raw, len_of)).collect();
         nodes.sort_by(|one, other| one.name().cmp(other.name()));
         for at in (1..nodes.len()).rev() {
             if nodes[at].name() == nodes[at - 1].name() {
-                let why = "duplicate name in its directory; the first entry is kept".into();
-                nodes[at] = ResticNode::Lost { name: nodes[at].name().to_vec(), why, is_damage: false };
+                let reason = "duplicate name in its directory; the first entry is kept".into();
+                nodes[at] = ResticNode::Lost { name: nodes[at].name().to_vec(), reason, is_damage: false };
             }
         }
         Ok(nodes)
     }
 
-    fn node(&mut self, mut raw: RawResticNode<'_>, len_of: LengthOf<'_>) -> ResticNode {
+    fn convert_node(&mut self, mut raw: RawResticNode<'_>, len_of: LengthOf<'_>) -> ResticNode {
         let name = unquote(&raw.name).unwrap_or_else(|| raw.name.as_bytes().to_vec());
-        let mut entry = match entry(&name, &mut raw) {
+        let mut entry = match convert_entry(&name, &mut raw) {
             Ok(entry) => entry,
-            Err(why) => return ResticNode::Lost { name, why: why.into(), is_damage: false },
+            Err(why) => return ResticNode::Lost { name, reason: why.into(), is_damage: false },
         };
         match (entry.kind, raw.subtree) {
             (EntryKind::Dir, Some(tree)) => ResticNode::Directory(entry, tree),
             (EntryKind::Dir, None) => {
-                ResticNode::Lost { name, why: "it has no tree".into(), is_damage: true }
+                ResticNode::Lost { name, reason: "it has no tree".into(), is_damage: true }
             }
             (EntryKind::File, _) => {
                 if raw.links > 1 {
                     let next = self.devices.len() as u64;
                     entry.hardlink = Some((*self.devices.entry(raw.device_id).or_insert(next), raw.inode));
                 }
-                match pieces(&mut entry, &raw, len_of) {
+                match file_blobs(&mut entry, &raw, len_of) {
                     Ok(pieces) => ResticNode::Leaf(entry, pieces),
-                    Err(why) => ResticNode::Lost { name, why, is_damage: true },
+                    Err(why) => ResticNode::Lost { name, reason: why, is_damage: true },
                 }
             }
             _ => ResticNode::Leaf(entry, Vec::new()),
@@ -149,7 +149,7 @@ impl ResticTreeReader {
 }
 
 /// The entry of `raw`, without its contents.
-fn entry(name: &[u8], raw: &mut RawResticNode<'_>) -> Result<TreeEntry, &'static str> {
+fn convert_entry(name: &[u8], raw: &mut RawResticNode<'_>) -> Result<TreeEntry, &'static str> {
     let kind = match raw.kind {
         "file" => EntryKind::File,
         "dir" => EntryKind::Dir,
@@ -160,19 +160,20 @@ fn entry(name: &[u8], raw: &mut RawResticNode<'_>) -> Result<TreeEntry, &'static
         "dev" => EntryKind::BlockDev,
         _ => return Err("its file type does not exist on Linux"),
     };
-    let special = [(23, 0o4000), (22, 0o2000), (20, 0o1000)].map(|(bit, own)| (raw.mode >> bit & 1) * own);
+    let special =
+        [(23, 0o4000), (22, 0o2000), (20, 0o1000)].map(|(bit, unix_bit)| (raw.mode >> bit & 1) * unix_bit);
     let mode = raw.mode & 0o777 | special.iter().sum::<u32>();
-    let mtime = raw.mtime.map_or(Some(Timestamp::default()), time).ok_or("its timestamp is invalid")?;
+    let mtime = raw.mtime.map_or(Some(Timestamp::default()), parse_time).ok_or("its timestamp is invalid")?;
     let mut entry = TreeEntry::minimal(name, kind, mode, (raw.uid, raw.gid), mtime);
     // Without --with-atime, restic repeats the mtime.
-    entry.atime = raw.atime.filter(|_| raw.atime != raw.mtime).and_then(time);
-    let given = |text: &mut Option<String>| text.take().filter(|text| !text.is_empty());
+    entry.atime = raw.atime.filter(|_| raw.atime != raw.mtime).and_then(parse_time);
+    let take_non_empty = |text: &mut Option<String>| text.take().filter(|text| !text.is_empty());
     (entry.user, entry.group, entry.fault) =
-        (given(&mut raw.user), given(&mut raw.group), given(&mut raw.error));
+        (take_non_empty(&mut raw.user), take_non_empty(&mut raw.group), take_non_empty(&mut raw.error));
     let decode = |text: &str| BASE64.decode(text).map_err(|_| "it has a value that is not base64");
     if kind == EntryKind::Symlink {
-        let exact = raw.linktarget_raw.as_deref().map(decode).transpose()?;
-        entry.target = exact.or(raw.linktarget.take().map(String::into_bytes));
+        let raw_target = raw.linktarget_raw.as_deref().map(decode).transpose()?;
+        entry.target = raw_target.or(raw.linktarget.take().map(String::into_bytes));
     }
     if matches!(kind, EntryKind::CharDev | EntryKind::BlockDev) {
         entry.device = Some((rustix::fs::major(raw.device), rustix::fs::minor(raw.device)));
@@ -192,7 +193,7 @@ fn entry(name: &[u8], raw: &mut RawResticNode<'_>) -> Result<TreeEntry, &'static
 }
 
 /// The blobs of a file. Sets the size and holes of its `entry`.
-fn pieces(
+fn file_blobs(
     entry: &mut TreeEntry,
     raw: &RawResticNode<'_>,
     len_of: LengthOf<'_>,
@@ -203,8 +204,9 @@ fn pieces(
     }
     let mut pieces = Vec::with_capacity(content.len());
     for id in content {
-        let (offset, is_hole) = (entry.size, *id == *ZEROS && entry.holes.len() < limits::HOLES_MAX / 2);
-        let len = if is_hole { ZEROS_BYTES } else { len_of(id).ok_or_else(|| not_indexed(id))? };
+        let (offset, is_hole) =
+            (entry.size, *id == *ZEROS_BLOB_ID && entry.holes.len() < limits::HOLES_MAX / 2);
+        let len = if is_hole { ZEROS_BYTES } else { len_of(id).ok_or_else(|| not_indexed_message(id))? };
         entry.size += u64::from(len);
         match entry.holes.last_mut() {
             _ if !is_hole => pieces.push(FileBlob { id: *id, offset, len }),
@@ -216,7 +218,7 @@ fn pieces(
 }
 
 /// A time in the form of RFC 3339.
-pub(crate) fn time(text: &str) -> Option<Timestamp> {
+pub(crate) fn parse_time(text: &str) -> Option<Timestamp> {
     let time = chrono::DateTime::parse_from_rfc3339(text).ok()?;
     Some((time.timestamp(), time.timestamp_subsec_nanos()).into())
 }

@@ -17,8 +17,8 @@ use crate::repo::tree::TreeEntry;
 
 /// Maximum blob bytes and steps in one thread's batch. Small batches keep all threads busy even if a snapshot has few
 /// changes, but a remote store needs few large requests.
-const LOCAL_BATCH: (u64, usize) = (1 << 20, 256);
-const REMOTE_BATCH: (u64, usize) = (4 << 20, 4096);
+const LOCAL_BATCH_LIMITS: (u64, usize) = (1 << 20, 256);
+const REMOTE_BATCH_LIMITS: (u64, usize) = (4 << 20, 4096);
 
 /// One step of a walk, in the order of names.
 pub(crate) enum ImportStep {
@@ -26,7 +26,7 @@ pub(crate) enum ImportStep {
     /// The directory ends; it was this tree.
     Leave(ResticId),
     /// A directory whose tree was walked before.
-    Known(TreeEntry, ResticId),
+    KnownDir(TreeEntry, ResticId),
     Unreadable(TreeEntry, String),
     /// Anything but a directory. A `Piece` follows for each of its pieces.
     Leaf(TreeEntry, Vec<FileBlob>),
@@ -55,16 +55,16 @@ struct StepBatch {
     blobs: Option<Receiver<FetchedBlobs>>,
 }
 
-/// Calls `take` for each step below the directory with the `nodes`.
+/// Calls `on_step` for each step below the directory with the `nodes`.
 pub(crate) fn run(
     blobs: &BlobIndex<'_>,
-    seen: &mut WalkCache,
+    walk_cache: &mut WalkCache,
     nodes: Vec<ResticNode>,
     threads: usize,
-    mut take: impl FnMut(ImportStep) -> Result<(), RemakeError>,
+    mut on_step: impl FnMut(ImportStep) -> Result<(), RemakeError>,
 ) -> Result<(), RemakeError> {
-    let fetchers = blobs.files.concurrency().max(threads.min(8));
-    let (batches, ready) = bounded::<StepBatch>(fetchers + 4);
+    let fetchers = blobs.restic.concurrency().max(threads.min(8));
+    let (batches, batch_receiver) = bounded::<StepBatch>(fetchers + 4);
     let (requests, queue) = unbounded::<(Vec<ResticId>, Sender<FetchedBlobs>)>();
     thread::scope(|scope| {
         for queue in vec![queue; fetchers] {
@@ -74,25 +74,32 @@ pub(crate) fn run(
                 queue.iter().for_each(|(ids, answer)| _ = answer.send(blobs.read_all(&ids, &mut reader)));
             });
         }
-        let walker =
-            ResticWalker { blobs, seen, batches, requests, steps: Vec::new(), ids: Vec::new(), bytes: 0 };
-        let walking = scope.spawn(move || walker.walk(nodes));
-        let taken = ready.into_iter().try_for_each(|batch| {
+        let walker = ResticWalker {
+            blobs,
+            walk_cache,
+            batches,
+            requests,
+            steps: Vec::new(),
+            ids: Vec::new(),
+            bytes: 0,
+        };
+        let walker_thread = scope.spawn(move || walker.walk(nodes));
+        let consume_result = batch_receiver.into_iter().try_for_each(|batch| {
             let fetched = batch.blobs.map_or(Ok(Ok(Vec::new())), |blobs| blobs.recv());
             let mut fetched = fetched.map_err(|_| RemakeError::Interrupted)??.into_iter();
             let mut steps = batch.steps.into_iter();
             steps.try_for_each(|(step, has_blob)| {
-                take(if has_blob { ImportStep::Piece(fetched.next()) } else { step })
+                on_step(if has_blob { ImportStep::Piece(fetched.next()) } else { step })
             })
         });
-        let walked = walking.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        taken.and(walked)
+        let walk_result = walker_thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        consume_result.and(walk_result)
     })
 }
 
 struct ResticWalker<'w> {
     blobs: &'w BlobIndex<'w>,
-    seen: &'w mut WalkCache,
+    walk_cache: &'w mut WalkCache,
     batches: Sender<StepBatch>,
     requests: Sender<(Vec<ResticId>, Sender<FetchedBlobs>)>,
     steps: Vec<(ImportStep, bool)>,
@@ -102,46 +109,50 @@ struct ResticWalker<'w> {
 }
 
 impl ResticWalker<'_> {
-    fn walk(mut self, top: Vec<ResticNode>) -> Result<(), RemakeError> {
-        let mut open = vec![(None, top.into_iter())];
-        while let Some((tree, nodes)) = open.last_mut() {
+    fn walk(mut self, root_nodes: Vec<ResticNode>) -> Result<(), RemakeError> {
+        let mut stack = vec![(None, root_nodes.into_iter())];
+        while let Some((tree, nodes)) = stack.last_mut() {
             let step = match nodes.next() {
                 None => {
                     let Some(tree) = *tree else { break };
-                    open.pop();
-                    self.seen.trees.insert(tree);
+                    stack.pop();
+                    self.walk_cache.trees.insert(tree);
                     ImportStep::Leave(tree)
                 }
-                Some(ResticNode::Directory(entry, tree)) if self.seen.trees.contains(&tree) => {
-                    ImportStep::Known(entry, tree)
+                Some(ResticNode::Directory(entry, tree)) if self.walk_cache.trees.contains(&tree) => {
+                    ImportStep::KnownDir(entry, tree)
                 }
-                Some(ResticNode::Directory(entry, _)) if open.len() >= limits::TREE_DEPTH_MAX => {
+                Some(ResticNode::Directory(entry, _)) if stack.len() >= limits::TREE_DEPTH_MAX => {
                     ImportStep::Lost {
                         name: entry.name,
                         why: "it is nested too deeply".into(),
                         is_damage: false,
                     }
                 }
-                Some(ResticNode::Directory(entry, tree)) => match self.seen.reader.read(self.blobs, &tree)? {
-                    Ok(nodes) => {
-                        open.push((Some(tree), nodes.into_iter()));
-                        ImportStep::Enter(entry)
+                Some(ResticNode::Directory(entry, tree)) => {
+                    match self.walk_cache.reader.read(self.blobs, &tree)? {
+                        Ok(nodes) => {
+                            stack.push((Some(tree), nodes.into_iter()));
+                            ImportStep::Enter(entry)
+                        }
+                        Err(why) => ImportStep::Unreadable(entry, why),
                     }
-                    Err(why) => ImportStep::Unreadable(entry, why),
-                },
+                }
                 Some(ResticNode::Leaf(entry, pieces)) => {
-                    self.leaf(entry, pieces)?;
+                    self.push_leaf(entry, pieces)?;
                     continue;
                 }
-                Some(ResticNode::Lost { name, why, is_damage }) => ImportStep::Lost { name, why, is_damage },
+                Some(ResticNode::Lost { name, reason: why, is_damage }) => {
+                    ImportStep::Lost { name, why, is_damage }
+                }
             };
             self.push(step, false)?;
         }
         self.flush()
     }
 
-    fn leaf(&mut self, entry: TreeEntry, pieces: Vec<FileBlob>) -> Result<(), RemakeError> {
-        let needs = self.seen.predictor.needs(&pieces);
+    fn push_leaf(&mut self, entry: TreeEntry, pieces: Vec<FileBlob>) -> Result<(), RemakeError> {
+        let needs = self.walk_cache.predictor.predict(&pieces);
         self.push(ImportStep::Leaf(entry, pieces.clone()), false)?;
         for (piece, is_needed) in pieces.iter().zip(needs) {
             if is_needed {
@@ -155,7 +166,8 @@ impl ResticWalker<'_> {
 
     fn push(&mut self, step: ImportStep, has_blob: bool) -> Result<(), RemakeError> {
         self.steps.push((step, has_blob));
-        let (bytes, steps) = if self.blobs.files.concurrency() > 1 { REMOTE_BATCH } else { LOCAL_BATCH };
+        let (bytes, steps) =
+            if self.blobs.restic.concurrency() > 1 { REMOTE_BATCH_LIMITS } else { LOCAL_BATCH_LIMITS };
         if self.bytes >= bytes || self.steps.len() >= steps { self.flush() } else { Ok(()) }
     }
 
@@ -163,9 +175,9 @@ impl ResticWalker<'_> {
     fn flush(&mut self) -> Result<(), RemakeError> {
         let mut batch = StepBatch { steps: std::mem::take(&mut self.steps), blobs: None };
         if !self.ids.is_empty() {
-            let (answer, blobs) = bounded(1);
+            let (reply, blobs) = bounded(1);
             self.requests
-                .send((std::mem::take(&mut self.ids), answer))
+                .send((std::mem::take(&mut self.ids), reply))
                 .map_err(|_| RemakeError::Interrupted)?;
             (batch.blobs, self.bytes) = (Some(blobs), 0);
         }

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 
 use crate::base::hex::percent_decode;
 use crate::base::time::Timestamp;
-use crate::remake::import::tar::header::{decimal, time};
+use crate::remake::import::tar::header::{parse_decimal, parse_time};
 use crate::remake::import::tar::members::TarMember;
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::sys::meta::acl::{self, ACCESS_ACL, DEFAULT_ACL};
@@ -46,14 +46,15 @@ pub fn parse_member(member: &TarMember, owners: &OwnerCache) -> Result<ParsedMem
         b'M' => return Err("it continues a file from another volume"),
         _ => return Err("its file type is unknown"),
     };
-    let small = |key: &str, field: Range<usize>| {
-        let number = records.get(key).map_or_else(|| header.number(field)?.try_into().ok(), decimal);
+    let u32_field = |key: &str, field: Range<usize>| {
+        let number = records.get(key).map_or_else(|| header.number(field)?.try_into().ok(), parse_decimal);
         number.and_then(|number| u32::try_from(number).ok()).ok_or("its mode, owner or device is not valid")
     };
-    let whole = || Some(Timestamp { seconds: header.number(136..148)?, nanos: 0 });
-    let mtime = records.get("mtime").map_or_else(whole, time).ok_or("its timestamp is invalid")?;
-    let owner = (small("uid", 108..116)?, small("gid", 116..124)?);
-    let mut entry = TreeEntry::minimal(b"", kind, small("mode", 100..108)? & 0o7777, owner, mtime);
+    let header_mtime = || Some(Timestamp { seconds: header.number(136..148)?, nanos: 0 });
+    let mtime =
+        records.get("mtime").map_or_else(header_mtime, parse_time).ok_or("its timestamp is invalid")?;
+    let owner = (u32_field("uid", 108..116)?, u32_field("gid", 116..124)?);
+    let mut entry = TreeEntry::minimal(b"", kind, u32_field("mode", 100..108)? & 0o7777, owner, mtime);
     let name = |key, field| String::from_utf8(text(key, field).to_vec()).ok().filter(|name| !name.is_empty());
     if header.is_ustar() {
         (entry.user, entry.group) = (name("uname", 265..297), name("gname", 297..329));
@@ -62,7 +63,8 @@ pub fn parse_member(member: &TarMember, owners: &OwnerCache) -> Result<ParsedMem
         EntryKind::File => entry.size = member.size,
         EntryKind::Symlink => entry.target = Some(text("linkpath", 157..257).to_vec()),
         EntryKind::CharDev | EntryKind::BlockDev => {
-            entry.device = Some((small("SCHILY.devmajor", 329..337)?, small("SCHILY.devminor", 337..345)?));
+            entry.device =
+                Some((u32_field("SCHILY.devmajor", 329..337)?, u32_field("SCHILY.devminor", 337..345)?));
         }
         _ => {}
     }
@@ -71,27 +73,27 @@ pub fn parse_member(member: &TarMember, owners: &OwnerCache) -> Result<ParsedMem
 }
 
 fn add_attributes(entry: &mut TreeEntry, member: &TarMember, owners: &OwnerCache) {
-    let mut found: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
+    let mut xattrs: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
     let decoded =
         |name: &[u8]| str::from_utf8(name).ok().and_then(percent_decode).unwrap_or_else(|| name.to_vec());
     for (key, value) in &member.records.0 {
         if let Some(name) = key.strip_prefix(b"SCHILY.xattr.") {
-            found.insert(decoded(name), value.clone());
+            xattrs.insert(decoded(name), value.clone());
         } else if let Some(name) = key.strip_prefix(b"LIBARCHIVE.xattr.") {
             match STANDARD_NO_PAD.decode(String::from_utf8_lossy(value).trim_end_matches('=')) {
-                Ok(value) => _ = found.entry(decoded(name)).or_insert(value),
+                Ok(value) => _ = xattrs.entry(decoded(name)).or_insert(value),
                 Err(_) => entry.fault = Some("an attribute is left out: it is not valid Base64".into()),
             }
         } else if key == b"RHT.security.selinux" {
-            found.entry(b"security.selinux".to_vec()).or_insert_with(|| [value, &b"\0"[..]].concat());
+            xattrs.entry(b"security.selinux".to_vec()).or_insert_with(|| [value, &b"\0"[..]].concat());
         }
     }
     for (key, name) in [("SCHILY.acl.access", ACCESS_ACL), ("SCHILY.acl.default", DEFAULT_ACL)] {
-        let Some(text) = member.records.get(key).filter(|_| !found.contains_key(name)) else { continue };
+        let Some(text) = member.records.get(key).filter(|_| !xattrs.contains_key(name)) else { continue };
         match str::from_utf8(text).ok().and_then(|text| acl::parse(text, owners)) {
             // Without a mask, it says no more than the mode.
             Some(parsed) if name == ACCESS_ACL && acl::mask(&parsed).is_none() => {}
-            Some(parsed) => _ = found.insert(name.to_vec(), parsed),
+            Some(parsed) => _ = xattrs.insert(name.to_vec(), parsed),
             None => {
                 entry.fault =
                     Some("its ACL is left out: it is malformed, or names an account that is not here".into());
@@ -100,8 +102,8 @@ fn add_attributes(entry: &mut TreeEntry, member: &TarMember, owners: &OwnerCache
             }
         }
     }
-    if let Some(mask) = found.get(ACCESS_ACL).and_then(|access| acl::mask(access)) {
+    if let Some(mask) = xattrs.get(ACCESS_ACL).and_then(|access| acl::mask(access)) {
         entry.mode = entry.mode & !0o070 | mask << 3;
     }
-    entry.xattrs = found.into_iter().collect();
+    entry.xattrs = xattrs.into_iter().collect();
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use crate::base::time::Timestamp;
 
 pub(crate) const BLOCK_BYTES: usize = 512;
-const CHECKSUM: Range<usize> = 148..156;
+const CHECKSUM_FIELD: Range<usize> = 148..156;
 
 pub struct TarHeader(pub [u8; BLOCK_BYTES]);
 
@@ -20,10 +20,10 @@ impl TarHeader {
             self.0
                 .iter()
                 .enumerate()
-                .map(|(at, byte)| value(if CHECKSUM.contains(&at) { b' ' } else { *byte }))
+                .map(|(at, byte)| value(if CHECKSUM_FIELD.contains(&at) { b' ' } else { *byte }))
                 .sum()
         };
-        self.number(CHECKSUM)
+        self.number(CHECKSUM_FIELD)
             .is_some_and(|given| given == sum(i64::from) || given == sum(|byte| i64::from(byte as i8)))
     }
 
@@ -38,10 +38,10 @@ impl TarHeader {
     /// A number in octal digits, or in GNU's base 256 if the first bit is set.
     pub(crate) fn number(&self, field: Range<usize>) -> Option<i64> {
         if let [first @ 0x80..=0xff, rest @ ..] = &self.0[field.clone()] {
-            let top = i64::from((first << 1) as i8 >> 1);
+            let high_bits = i64::from((first << 1) as i8 >> 1);
             return rest
                 .iter()
-                .try_fold(top, |sum, byte| sum.checked_mul(256)?.checked_add(i64::from(*byte)));
+                .try_fold(high_bits, |sum, byte| sum.checked_mul(256)?.checked_add(i64::from(*byte)));
         }
         match self.text(field).trim_ascii() {
             [] => Some(0),
@@ -78,10 +78,10 @@ impl PaxRecords {
     pub(crate) fn add(&mut self, mut data: &[u8]) -> Option<()> {
         while data.first().is_some_and(|byte| *byte != 0) {
             let space = data.iter().position(|byte| *byte == b' ')?;
-            let (record, rest) = data.split_at_checked(decimal(&data[..space])?.try_into().ok()?)?;
+            let (record, rest) = data.split_at_checked(parse_decimal(&data[..space])?.try_into().ok()?)?;
             let record = record.strip_suffix(b"\n")?.get(space + 1..)?;
-            let sign = record.iter().position(|byte| *byte == b'=')?;
-            self.0.push((record[..sign].to_vec(), record[sign + 1..].to_vec()));
+            let equals_pos = record.iter().position(|byte| *byte == b'=')?;
+            self.0.push((record[..equals_pos].to_vec(), record[equals_pos + 1..].to_vec()));
             data = rest;
         }
         Some(())
@@ -89,17 +89,17 @@ impl PaxRecords {
 
     /// The last value of `key`; an empty one means that the header's field applies.
     pub(crate) fn get(&self, key: &str) -> Option<&[u8]> {
-        let found = self.0.iter().rfind(|(known, _)| known == key.as_bytes());
+        let found = self.0.iter().rfind(|(record_key, _)| record_key == key.as_bytes());
         found.map(|(_, value)| value.as_slice()).filter(|value| !value.is_empty())
     }
 }
 
-pub(crate) fn decimal(digits: &[u8]) -> Option<u64> {
+pub(crate) fn parse_decimal(digits: &[u8]) -> Option<u64> {
     str::from_utf8(digits).ok()?.parse().ok()
 }
 
 /// Seconds with a fraction, such as `-5.25`.
-pub(crate) fn time(text: &[u8]) -> Option<Timestamp> {
+pub(crate) fn parse_time(text: &[u8]) -> Option<Timestamp> {
     let text = str::from_utf8(text).ok()?;
     // Python writes very small numbers with an exponent.
     let plain =

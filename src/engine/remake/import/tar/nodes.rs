@@ -21,7 +21,7 @@ struct TarNode {
     line: TextRange,
     is_leaf: bool,
     last_child: usize,
-    earlier_sibling: usize,
+    previous_sibling: usize,
 }
 
 /// Each node has a higher number than its directory.
@@ -51,39 +51,39 @@ impl TarNodes {
         self.rows.len()
     }
 
-    pub(crate) fn name(&self, at: usize) -> &[u8] {
-        &self.text[self.rows[at].name.0..self.rows[at].name.1]
+    pub(crate) fn name(&self, node: usize) -> &[u8] {
+        &self.text[self.rows[node].name.0..self.rows[node].name.1]
     }
 
-    pub(crate) fn is_directory(&self, at: usize) -> bool {
-        !self.rows[at].is_leaf
+    pub(crate) fn is_directory(&self, node: usize) -> bool {
+        !self.rows[node].is_leaf
     }
 
-    pub(crate) fn is_member(&self, at: usize) -> bool {
-        self.rows[at].line != TextRange::default()
+    pub(crate) fn is_member(&self, node: usize) -> bool {
+        self.rows[node].line != TextRange::default()
     }
 
-    pub(crate) fn has_children(&self, at: usize) -> bool {
-        self.rows[at].last_child != ROOT
+    pub(crate) fn has_children(&self, node: usize) -> bool {
+        self.rows[node].last_child != ROOT
     }
 
-    pub(crate) fn entry(&self, at: usize) -> Result<Option<TreeEntry>, TreeError> {
-        let line = &self.text[self.rows[at].line.0..self.rows[at].line.1];
-        self.is_member(at).then(|| decode_entry(line, 1)).transpose()
+    pub(crate) fn entry(&self, node: usize) -> Result<Option<TreeEntry>, TreeError> {
+        let line = &self.text[self.rows[node].line.0..self.rows[node].line.1];
+        self.is_member(node).then(|| decode_entry(line, 1)).transpose()
     }
 
-    pub(crate) fn set_entry(&mut self, at: usize, entry: &TreeEntry) -> Result<(), TreeError> {
+    pub(crate) fn set_entry(&mut self, node: usize, entry: &TreeEntry) -> Result<(), TreeError> {
         let mut line = Vec::new();
         encode_entry(entry, &mut line)?;
-        self.rows[at].line = self.keep(&line);
-        self.rows[at].is_leaf = entry.kind != EntryKind::Dir;
+        self.rows[node].line = self.append_text(&line);
+        self.rows[node].is_leaf = entry.kind != EntryKind::Dir;
         Ok(())
     }
 
     /// In the order of their names.
-    pub(crate) fn children(&self, at: usize) -> Vec<usize> {
-        let all = std::iter::successors(Some(self.rows[at].last_child), |child| {
-            Some(self.rows[*child].earlier_sibling)
+    pub(crate) fn children(&self, node: usize) -> Vec<usize> {
+        let all = std::iter::successors(Some(self.rows[node].last_child), |child| {
+            Some(self.rows[*child].previous_sibling)
         });
         let mut children: Vec<usize> = all.take_while(|child| *child != ROOT).collect();
         children.sort_unstable_by_key(|child| self.name(*child));
@@ -100,9 +100,9 @@ impl TarNodes {
             Err(free) => free,
         };
         let new = self.count();
-        let (name, earlier_sibling) =
-            (self.keep(name), std::mem::replace(&mut self.rows[parent].last_child, new));
-        self.rows.push(TarNode { parent, name, earlier_sibling, ..TarNode::default() });
+        let (name, previous_sibling) =
+            (self.append_text(name), std::mem::replace(&mut self.rows[parent].last_child, new));
+        self.rows.push(TarNode { parent, name, previous_sibling, ..TarNode::default() });
         self.slots[slot] = (new as u64) << TAG_BITS | tag;
         if self.count() * 8 > self.slots.len() * 7 {
             self.rehash();
@@ -110,7 +110,7 @@ impl TarNodes {
         new
     }
 
-    fn keep(&mut self, bytes: &[u8]) -> TextRange {
+    fn append_text(&mut self, bytes: &[u8]) -> TextRange {
         self.text.extend_from_slice(bytes);
         (self.text.len() - bytes.len(), self.text.len())
     }
@@ -119,10 +119,13 @@ impl TarNodes {
     fn search(&self, parent: usize, name: &[u8]) -> Result<usize, (usize, u64)> {
         let hash = self.hasher.hash_one((parent, name));
         let (mut slot, tag) = (hash as usize % self.slots.len(), hash >> (64 - TAG_BITS));
-        while let held @ 1.. = self.slots[slot] {
-            let at = (held >> TAG_BITS) as usize;
-            if held % (1 << TAG_BITS) == tag && self.rows[at].parent == parent && self.name(at) == name {
-                return Ok(at);
+        while let slot_value @ 1.. = self.slots[slot] {
+            let node = (slot_value >> TAG_BITS) as usize;
+            if slot_value % (1 << TAG_BITS) == tag
+                && self.rows[node].parent == parent
+                && self.name(node) == name
+            {
+                return Ok(node);
             }
             slot = (slot + 1) % self.slots.len();
         }

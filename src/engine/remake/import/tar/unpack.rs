@@ -10,13 +10,13 @@ use crate::remake::import::tar::header::{BLOCK_BYTES, TarHeader};
 
 const BUFFER_BYTES: usize = 256 << 10;
 /// Compressors that are not built in, by their magic numbers.
-const OTHERS: [(&[u8], &str); 4] =
+const UNSUPPORTED_COMPRESSORS: [(&[u8], &str); 4] =
     [(b"\xfd7zXZ\0", "xz"), (b"BZh", "bzip2"), (b"\x04\x22\x4d\x18", "lz4"), (b"LZIP", "lzip")];
 
 /// The tar stream in `input`, which is called `name`.
 pub(crate) fn open<'i>(input: Box<dyn Read + 'i>, name: &str) -> Result<Box<dyn Read + 'i>, ImportError> {
-    let failed = |source| ImportError::Archive { name: name.to_owned(), source };
-    let (head, input) = peek(input).map_err(failed)?;
+    let archive_error = |source| ImportError::Archive { name: name.to_owned(), source };
+    let (head, input) = peek(input).map_err(archive_error)?;
     if is_tar(&head) {
         return Ok(Box::new(input));
     }
@@ -25,17 +25,17 @@ pub(crate) fn open<'i>(input: Box<dyn Read + 'i>, name: &str) -> Result<Box<dyn 
         [0x1f, 0x8b, ..] => Box::new(PaddedGzipReader(Some(GzDecoder::new(input)))),
         // A zstd frame, or a skippable frame, which pzstd writes first.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
-            Box::new(foreign_decoder(input).map_err(failed)?)
+            Box::new(foreign_decoder(input).map_err(archive_error)?)
         }
         _ => {
             let name = name.to_owned();
-            return Err(match OTHERS.iter().find(|(mark, _)| head.starts_with(mark)) {
+            return Err(match UNSUPPORTED_COMPRESSORS.iter().find(|(mark, _)| head.starts_with(mark)) {
                 Some((_, program)) => ImportError::Compressed { name, program },
                 None => ImportError::NotTar { name },
             });
         }
     };
-    match peek(plain).map_err(failed)? {
+    match peek(plain).map_err(archive_error)? {
         (head, plain) if is_tar(&head) => Ok(Box::new(plain)),
         _ => Err(ImportError::NotTar { name: name.to_owned() }),
     }
@@ -56,9 +56,9 @@ fn is_tar(head: &[u8]) -> bool {
 struct PaddedGzipReader<R>(Option<GzDecoder<R>>);
 
 impl<R: BufRead> Read for PaddedGzipReader<R> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        while let Some(member) = self.0.as_mut().filter(|_| !into.is_empty()) {
-            let len = member.read(into)?;
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while let Some(member) = self.0.as_mut().filter(|_| !buffer.is_empty()) {
+            let len = member.read(buffer)?;
             if len > 0 {
                 return Ok(len);
             }

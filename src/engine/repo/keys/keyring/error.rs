@@ -8,29 +8,29 @@ use crate::repo::keys::certificate::CertificateError;
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
     #[error(
-        "{doing} needs a {need} slot, but {slot} is a {have} slot; specify the identity file or passphrase \
-         of a {need} slot, for example with --identity FILE"
+        "{operation} needs a {required} slot, but {slot} is a {actual} slot; specify the identity file or passphrase \
+         of a {required} slot, for example with --identity FILE"
     )]
-    Role { slot: String, have: Role, need: Role, doing: String },
+    InsufficientRole { slot: String, actual: Role, required: Role, operation: String },
     #[error(
         "key slot {slot} is for host {allowed} and cannot sign as {host}; \
          use that host's own slot, or have a restorer add one"
     )]
-    Host { slot: String, allowed: String, host: String },
+    WrongHost { slot: String, allowed: String, host: String },
     #[error(
-        "key slot {slot} and the config of the repository disagree about the {what}: one of them was \
+        "key slot {slot} and the config of the repository disagree about the {field}: one of them was \
          swapped or rolled back, so nothing is read or written"
     )]
-    Disagrees { slot: String, what: &'static str },
-    #[error("key slot {slot} is damaged or forged: {what}")]
-    Malformed { slot: String, what: &'static str },
+    ConfigMismatch { slot: String, field: &'static str },
+    #[error("key slot {slot} is damaged or forged: {reason}")]
+    Malformed { slot: String, reason: &'static str },
     #[error("key slot {slot} is damaged or forged")]
     Certificate { slot: String, source: CertificateError },
     /// The slot was written by a later release.
     #[error(
         "key slot {slot} was created by a newer version of lifeboat (schema {schema}); install a newer lifeboat"
     )]
-    Newer { slot: String, schema: u32 },
+    NewerSchema { slot: String, schema: u32 },
     #[error("{slot} is older than the newest keys of the repository; use a current key slot or export")]
     Outdated { slot: String },
     #[error(
@@ -48,11 +48,13 @@ pub enum KeyError {
 impl KeyError {
     pub fn kind(&self) -> ErrorKind {
         match self {
-            KeyError::Role { .. } | KeyError::Host { .. } | KeyError::Outdated { .. } => ErrorKind::Key,
-            KeyError::Disagrees { .. } | KeyError::Malformed { .. } | KeyError::Certificate { .. } => {
+            KeyError::InsufficientRole { .. } | KeyError::WrongHost { .. } | KeyError::Outdated { .. } => {
+                ErrorKind::Key
+            }
+            KeyError::ConfigMismatch { .. } | KeyError::Malformed { .. } | KeyError::Certificate { .. } => {
                 ErrorKind::Damage
             }
-            KeyError::Newer { .. } => ErrorKind::Failed,
+            KeyError::NewerSchema { .. } => ErrorKind::Failed,
             KeyError::Label { .. } | KeyError::HostName { .. } => ErrorKind::Usage,
         }
     }

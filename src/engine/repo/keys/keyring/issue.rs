@@ -51,9 +51,9 @@ impl Keyring {
     }
 
     /// The contents of a new slot with this role and a new signing key; only a restorer can create them.
-    pub fn contents_for(&self, new: &NewSlot<'_>) -> Result<SlotContents, KeyError> {
-        let NewSlot { role, label, host, group, created } = *new;
-        let root = self.root("adding a key slot")?;
+    pub fn contents_for(&self, new_slot: &NewSlot<'_>) -> Result<SlotContents, KeyError> {
+        let NewSlot { role, label, host, group, created } = *new_slot;
+        let root = self.root_key("adding a key slot")?;
         if let Some(label) = [Some(label), group].into_iter().flatten().find(|text| !is_label(text)) {
             return Err(KeyError::Label { label: label.into() });
         }
@@ -66,7 +66,7 @@ impl Keyring {
         contents.label = label.into();
         contents.created = created;
         contents.root_seed = contents.root_seed.filter(|_| role == Role::Restorer);
-        contents.keys = contents.keys.iter().map(|keys| keys.of_role(role)).collect();
+        contents.keys = contents.keys.iter().map(|keys| keys.for_role(role)).collect();
         certify(&mut contents, root, host, group);
         Ok(contents)
     }
@@ -79,7 +79,7 @@ impl Keyring {
     /// The slot's contents, with a recipient added if it has none. Only a restorer's slot can certify a new recipient.
     pub(crate) fn completed_contents(&self) -> SlotContents {
         let mut contents = self.contents.clone();
-        if let Some(root) = self.root.as_ref().filter(|_| self.is_legacy()) {
+        if let Some(root) = self.root_key.as_ref().filter(|_| self.is_legacy()) {
             let identity = contents.own_identity();
             let recipient = Some(identity.to_recipient());
             contents.certificate = Certificate { recipient, ..self.verified_certificate.clone() }.sign(root);
@@ -92,8 +92,8 @@ impl Keyring {
 impl GenerationKeys {
     /// Generates a full set of keys, as held by a restorer.
     pub(crate) fn generate(number: u32) -> Self {
-        let new = || IdentityField(Identity::generate());
-        Self { number, index: new(), meta: Some(new()), data: Some(new()) }
+        let new_identity = || IdentityField(Identity::generate());
+        Self { number, index: new_identity(), meta: Some(new_identity()), data: Some(new_identity()) }
     }
 
     /// The public keys, if all three private ones are present.
@@ -138,7 +138,7 @@ pub(crate) fn restorer_contents(
 /// Adds a new key pair for the slot, and the root's certificate for it.
 fn certify(contents: &mut SlotContents, root: &SigningKey, host: &str, group: Option<&str>) {
     let (signing, identity) = (SigningKey::generate(), Identity::generate());
-    let statement = Certificate {
+    let certificate = Certificate {
         repository: contents.public.id,
         host: host.into(),
         public_key: signing.public(),
@@ -149,6 +149,6 @@ fn certify(contents: &mut SlotContents, root: &SigningKey, host: &str, group: Op
         created: contents.created,
     };
     contents.identity = Some(IdentityField(identity));
-    contents.certificate = statement.sign(root);
+    contents.certificate = certificate.sign(root);
     contents.signing_seed = HexSecret(signing.seed().clone());
 }

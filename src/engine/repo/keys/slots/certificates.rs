@@ -30,7 +30,7 @@ pub(crate) fn is_rotated_keys_file(key: &str) -> bool {
 }
 
 /// The key of the certificate of `slot`.
-pub(crate) fn name_of(slot: &str) -> String {
+pub(crate) fn certificate_key(slot: &str) -> String {
     format!("{KEYS_PREFIX}{slot}{SUFFIX}")
 }
 
@@ -61,7 +61,7 @@ pub fn certificate_of(client: &Client, public: &PublicParams, slot: &str) -> Res
 }
 
 pub(in crate::repo) fn missing_certificate(slot: &str) -> SlotError {
-    SlotError::Certificate { slot: slot.into(), what: "it is missing".into() }
+    SlotError::Certificate { slot: slot.into(), reason: "it is missing".into() }
 }
 
 /// Like [`certificate_of`], but `None` if the store has no certificate for `slot`.
@@ -74,7 +74,9 @@ pub(in crate::repo) fn stored_certificate(
     match spare::get_verified(client, &key_of(slot, SUFFIX)?, limits::SLOT_MAX_BYTES, decode) {
         Ok(certificate) => Ok(Some(certificate)),
         Err(VerifiedReadError::Store(StoreError::NotFound { .. })) => Ok(None),
-        Err(VerifiedReadError::Damaged(what)) => Err(SlotError::Certificate { slot: slot.into(), what }),
+        Err(VerifiedReadError::Damaged(what)) => {
+            Err(SlotError::Certificate { slot: slot.into(), reason: what })
+        }
         Err(VerifiedReadError::Store(source)) => Err(SlotError::store(slot, source)),
     }
 }

@@ -18,17 +18,17 @@ use crate::store::key::ObjectKey;
 /// True if `key` names a slot's companion file or a list of key generations.
 pub(crate) fn is_companion(key: &str) -> bool {
     let Some(name) = key.strip_prefix(KEYS_PREFIX) else { return false };
-    let of_slot = |suffix| name.strip_suffix(suffix).is_some_and(|slot| SlotName::parse(slot).is_some());
+    let is_slot_file = |suffix| name.strip_suffix(suffix).is_some_and(|slot| SlotName::parse(slot).is_some());
     name.starts_with("generations/")
-        || of_slot(certificates::SUFFIX)
-        || of_slot(removal::SUFFIX)
+        || is_slot_file(certificates::SUFFIX)
+        || is_slot_file(removal::SUFFIX)
         || is_rotated_keys_file(key)
 }
 
 /// The slot that depends on the object `key`, which is the slot itself, its certificate, or its `newest` keys.
-pub(crate) fn needed_by<'a>(key: &'a str, newest: &KeyGeneration) -> Option<&'a str> {
+pub(crate) fn dependent_slot<'a>(key: &'a str, newest: &KeyGeneration) -> Option<&'a str> {
     let (slot, _) = key.strip_prefix(KEYS_PREFIX)?.rsplit_once('.')?;
-    let is_newest = rotated_keys_key(slot, newest).is_ok_and(|renewal| renewal.as_str() == key);
+    let is_newest = rotated_keys_key(slot, newest).is_ok_and(|rotated_key| rotated_key.as_str() == key);
     let is_needed = key.ends_with(".age") || key.ends_with(certificates::SUFFIX) || is_newest;
     is_needed.then_some(slot)
 }
@@ -63,8 +63,8 @@ const AGE_PAYLOAD_MIN: usize = 16 + 16;
 /// True if `body` has the format of an age file: stanzas, a MAC line, a payload.
 fn is_age_file(body: &[u8]) -> bool {
     let Some(rest) = body.strip_prefix(AGE_INTRO) else { return false };
-    let Some(mac) = rest.windows(5).position(|window| window == b"\n--- ") else { return false };
-    let line = &rest[mac + 5..];
+    let Some(mac_offset) = rest.windows(5).position(|window| window == b"\n--- ") else { return false };
+    let line = &rest[mac_offset + 5..];
     let Some(end) = line.iter().position(|byte| *byte == b'\n') else { return false };
     // The MAC is 32 bytes, or 43 characters of unpadded base64.
     end == 43 && rest.starts_with(b"-> ") && line.len() - end > AGE_PAYLOAD_MIN
@@ -72,18 +72,18 @@ fn is_age_file(body: &[u8]) -> bool {
 
 /// Deletes the companion files of the removed slot `slot`, and any copies that `repair` has quarantined.
 pub(super) fn delete_companions(client: &Client, slot: &str) -> Result<(), StoreError> {
-    let start = format!("{KEYS_PREFIX}{slot}.");
+    let prefix = format!("{KEYS_PREFIX}{slot}.");
     let listed = client.list(KEYS_PREFIX)?;
     for key in spare::logical_keys(listed.iter().map(|meta| meta.key.as_str())) {
-        if key.starts_with(&start) && !key.ends_with(removal::SUFFIX) {
+        if key.starts_with(&prefix) && !key.ends_with(removal::SUFFIX) {
             spare::delete(client, &ObjectKey::new(key)?)?;
         }
     }
     // A slightly damaged slot may still open, so delete quarantined copies too. Credentials that cannot write to the
     // quarantine cannot delete from it either.
-    let start = format!("{QUARANTINE_PREFIX}{start}");
+    let prefix = format!("{QUARANTINE_PREFIX}{prefix}");
     for meta in client.list(&format!("{QUARANTINE_PREFIX}{KEYS_PREFIX}"))? {
-        match meta.key.as_str().starts_with(&start).then(|| delete::one(client, &meta.key)) {
+        match meta.key.as_str().starts_with(&prefix).then(|| delete::one(client, &meta.key)) {
             Some(Err(StoreError::Denied { .. })) | None => {}
             Some(deleted) => deleted?,
         }

@@ -76,7 +76,7 @@ struct SchemaOnly {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SlotDecodeError {
     /// The slot has a newer schema, written by a later release.
-    Newer(u32),
+    NewerSchema(u32),
     Malformed,
 }
 
@@ -99,14 +99,14 @@ impl SlotContents {
         match schema {
             SCHEMA_VERSION => serde_json::from_slice(bytes).map_err(|_| SlotDecodeError::Malformed),
             0 => Err(SlotDecodeError::Malformed),
-            newer => Err(SlotDecodeError::Newer(newer)),
+            newer => Err(SlotDecodeError::NewerSchema(newer)),
         }
     }
 }
 
 impl GenerationKeys {
     /// A copy with only the keys that `role` may hold.
-    pub(crate) fn of_role(&self, role: Role) -> Self {
+    pub(crate) fn for_role(&self, role: Role) -> Self {
         let mut keys = self.clone();
         keys.data = keys.data.filter(|_| role >= Role::Restorer);
         keys.meta = keys.meta.filter(|_| role >= Role::Maintainer);
@@ -124,10 +124,10 @@ impl RotatedKeys {
     }
 }
 
-/// Serialises `value` as one line of JSON; `generations` determines the buffer size.
-fn encode(value: &impl Serialize, generations: usize) -> Zeroizing<Vec<u8>> {
+/// Serialises `value` as one line of JSON; `generation_count` determines the buffer size.
+fn encode(value: &impl Serialize, generation_count: usize) -> Zeroizing<Vec<u8>> {
     // Preallocate, because reallocation would leave unwiped copies. A generation takes less than 1 KiB.
-    let mut bytes = Zeroizing::new(Vec::with_capacity((16 << 10) + generations * 1024));
+    let mut bytes = Zeroizing::new(Vec::with_capacity((16 << 10) + generation_count * 1024));
     // Every field is serialisable, and writing to a `Vec` cannot fail.
     serde_json::to_writer(&mut *bytes, value).expect("serialisable");
     bytes.push(b'\n');

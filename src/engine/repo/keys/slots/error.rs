@@ -14,23 +14,23 @@ pub enum SlotError {
     NoIdentity { location: String },
     #[error("{location} has no key slots: they were deleted; restore them, or use an exported key")]
     NoSlots { location: String },
-    #[error("wrong passphrase: it opens none of the passphrase slots of {location} ({slots} tried)")]
+    #[error("wrong passphrase: it opens none of the passphrase slots of {location} ({slot_count} tried)")]
     WrongPassphrase {
         location: String,
         /// Number of slots with a passphrase.
-        slots: usize,
+        slot_count: usize,
     },
     #[error(
-        "none of the {slots} key slots of {location} uses a passphrase; specify an identity file, for example \
+        "none of the {slot_count} key slots of {location} uses a passphrase; specify an identity file, for example \
          with --identity FILE"
     )]
-    NoPassphraseSlot { location: String, slots: usize },
-    #[error("the identity given opens none of the key slots of {location} ({slots} tried)")]
-    NothingOpens { location: String, slots: usize },
+    NoPassphraseSlot { location: String, slot_count: usize },
+    #[error("the identity given opens none of the key slots of {location} ({slot_count} tried)")]
+    NoMatchingSlot { location: String, slot_count: usize },
     #[error(
-        "neither the identity nor the passphrase opens any of the key slots of {location} ({slots} tried)"
+        "neither the identity nor the passphrase opens any of the key slots of {location} ({slot_count} tried)"
     )]
-    NeitherOpens { location: String, slots: usize },
+    NeitherOpens { location: String, slot_count: usize },
     /// The slots are implausibly large.
     #[error("the key slots of {location} are too large in total to try them all; remove invalid ones")]
     SlotsTooLarge { location: String },
@@ -50,11 +50,11 @@ pub enum SlotError {
     Store { slot: String, source: Box<StoreError> },
     /// The slot's signing key is unknown.
     #[error(
-        "the certificate of key slot {slot} cannot be used ({what}), so its key cannot be identified; add \
+        "the certificate of key slot {slot} cannot be used ({reason}), so its key cannot be identified; add \
          its owner again with `lifeboat key add`, and remove this slot with `lifeboat key remove {slot} \
          --not-stolen`"
     )]
-    Certificate { slot: String, what: String },
+    Certificate { slot: String, reason: String },
     #[error(
         "the keys were not rotated, because these key slots are too old to receive new keys: {}; for each, \
          add a new slot with `lifeboat key add`, and remove the old one with `lifeboat key remove SLOT \
@@ -64,9 +64,7 @@ pub enum SlotError {
     LegacySlots { slots: Vec<String> },
     #[error("the keys were rotated by somebody else at the same time; nothing is left to do")]
     ConcurrentRotation,
-    #[error(
-        "the last key rotation was deleted from the bucket; restore it with `lifeboat recover`"
-    )]
+    #[error("the last key rotation was deleted from the bucket; restore it with `lifeboat recover`")]
     HiddenRotation,
     #[error("the key slots cannot be listed")]
     List { source: Box<StoreError> },
@@ -82,11 +80,11 @@ pub enum SlotError {
     #[error(
         "the new key slot {new} was created, but the old one, {old}, could not be deleted; delete it by hand"
     )]
-    OldRemains { old: String, new: String, source: Box<StoreError> },
-    #[error("the exported key cannot be used: {what}")]
+    OldSlotNotDeleted { old: String, new: String, source: Box<StoreError> },
+    #[error("the exported key cannot be used: {reason}")]
     Export {
         /// A description of the problem that never quotes the secret input.
-        what: String,
+        reason: String,
     },
 }
 
@@ -100,7 +98,7 @@ impl SlotError {
             SlotError::NoIdentity { .. }
             | SlotError::WrongPassphrase { .. }
             | SlotError::NoPassphraseSlot { .. }
-            | SlotError::NothingOpens { .. }
+            | SlotError::NoMatchingSlot { .. }
             | SlotError::NeitherOpens { .. }
             | SlotError::Export { .. } => ErrorKind::Key,
             SlotError::NoSlots { .. } | SlotError::SlotsTooLarge { .. } | SlotError::Certificate { .. } => {
@@ -112,7 +110,7 @@ impl SlotError {
             SlotError::Open { source, .. } | SlotError::Seal { source, .. } => source.kind(),
             SlotError::Store { source, .. }
             | SlotError::List { source }
-            | SlotError::OldRemains { source, .. } => source.kind(),
+            | SlotError::OldSlotNotDeleted { source, .. } => source.kind(),
             SlotError::NoSuchSlot { .. } | SlotError::Ambiguous { .. } => ErrorKind::Usage,
             SlotError::LastRestorer { .. } | SlotError::LegacySlots { .. } => ErrorKind::Failed,
         }

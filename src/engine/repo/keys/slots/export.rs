@@ -29,50 +29,51 @@ const EXPORT_MAX_BYTES: usize = 1 << 20;
 
 /// Exports all secrets of a restorer's keyring as text.
 pub fn export_text(keyring: &Keyring, config: &Config) -> Result<SecretText, SlotError> {
-    let root = keyring.root("exporting the keys")?;
+    let root = keyring.root_key("exporting the keys")?;
     keyring.require_newest_keys()?;
     let contents = keyring.contents();
     // Preallocate, because reallocation would leave unwiped copies. A generation takes less than 1 KiB.
     let mut text = String::with_capacity((8 << 10) + contents.keys.len() * 1024);
     let public = &contents.public;
-    let spec =
-        serde_json::to_string(&public.chunker).map_err(|_| unusable("the chunker parameters cannot be serialised"))?;
+    let spec = serde_json::to_string(&public.chunker)
+        .map_err(|_| export_error("the chunker parameters cannot be serialised"))?;
     text.push_str(concat!(
         "# Lifeboat key export, version 1. KEEP IT SECRET: it opens everything in the repository.\n",
         "# It is an age identity file: age -d -i THIS-FILE OBJECT\n",
     ));
-    let mut check = ExportChecksum::default();
-    let mut line = |name: &str, value: &str| {
+    let mut checksum = ExportChecksum::default();
+    let mut write_comment = |name: &str, value: &str| {
         // Writing to a String never fails.
         let _ = writeln!(text, "# {name}: {value}");
-        check.comment(name, value);
+        checksum.add_comment(name, value);
     };
-    line("repository", &public.id.to_string());
-    line("fingerprint", &public.fingerprint().to_string());
-    line("created", &format!("{}.{:09}", config.created.seconds, config.created.nanos));
-    line("chunker", &spec);
-    line("dedup-secret", &Zeroizing::new(hex::encode(keyring.dedup_secret().expose())));
-    line("root-seed", &Zeroizing::new(hex::encode(root.seed().expose())));
+    write_comment("repository", &public.id.to_string());
+    write_comment("fingerprint", &public.fingerprint().to_string());
+    write_comment("created", &format!("{}.{:09}", config.created.seconds, config.created.nanos));
+    write_comment("chunker", &spec);
+    write_comment("dedup-secret", &Zeroizing::new(hex::encode(keyring.dedup_secret().expose())));
+    write_comment("root-seed", &Zeroizing::new(hex::encode(root.seed().expose())));
     for keys in &contents.keys {
-        let held = [("data", keys.data.as_ref()), ("meta", keys.meta.as_ref()), ("index", Some(&keys.index))];
-        for (name, field) in held {
+        let identities =
+            [("data", keys.data.as_ref()), ("meta", keys.meta.as_ref()), ("index", Some(&keys.index))];
+        for (name, field) in identities {
             let Some(IdentityField(identity)) = field else { continue };
             let (name, recipient) = (format!("generation-{}-{name}", keys.number), identity.to_recipient());
             let _ = writeln!(text, "# {name}: {recipient}");
-            check.comment(&name, &recipient.to_string());
+            checksum.add_comment(&name, &recipient.to_string());
             let _ = writeln!(text, "{}", identity.to_secret_text().expose());
         }
     }
-    let _ = writeln!(text, "# check: {}", check.digits());
+    let _ = writeln!(text, "# check: {}", checksum.digits());
     Ok(SecretText::new(text))
 }
 
 /// True if `text` is an export of any version, according to its comments.
 pub fn is_export(text: &str) -> bool {
-    marked_version(text).is_some()
+    export_version(text).is_some()
 }
 
-fn marked_version(text: &str) -> Option<&str> {
+fn export_version(text: &str) -> Option<&str> {
     let comments = text.lines().filter_map(|line| line.trim().strip_prefix('#'));
     let version = comments.filter_map(|comment| comment.trim().strip_prefix(MARKER)).next()?;
     Some(version.split('.').next().unwrap_or_default())
@@ -83,7 +84,7 @@ fn marked_version(text: &str) -> Option<&str> {
 struct ExportChecksum(blake3::Hasher);
 
 impl ExportChecksum {
-    fn comment(&mut self, name: &str, value: &str) {
+    fn add_comment(&mut self, name: &str, value: &str) {
         self.0.update(format!("{name}: {value}\n").as_bytes());
     }
 
@@ -106,27 +107,28 @@ impl KeyExport {
     pub fn parse(text: &SecretText) -> Result<Self, SlotError> {
         let text = text.expose();
         if text.len() > EXPORT_MAX_BYTES {
-            return Err(unusable("it is too large"));
+            return Err(export_error("it is too large"));
         }
-        if marked_version(text).is_some_and(|version| version != "1") {
-            return Err(unusable("a newer version of lifeboat wrote it; install a newer lifeboat"));
+        if export_version(text).is_some_and(|version| version != "1") {
+            return Err(export_error("a newer version of lifeboat wrote it; install a newer lifeboat"));
         }
         let mut parser = ExportParser::default();
-        let mut announced = None;
+        let mut pending_header = None;
         for (number, line) in text.lines().enumerate() {
             let line = line.trim();
-            let fault = |what: &str| unusable(&format!("line {}: {what}", number + 1));
+            let line_error = |what: &str| export_error(&format!("line {}: {what}", number + 1));
             if let Some(comment) = line.strip_prefix('#') {
                 if let Some((name, value)) = comment.trim().split_once(": ") {
-                    announced = parser.parse_comment(name, value.trim()).map_err(fault)?.or(announced);
+                    pending_header =
+                        parser.parse_comment(name, value.trim()).map_err(line_error)?.or(pending_header);
                 }
             } else if !line.is_empty() {
                 let identity = Identity::parse(&SecretText::new(line.to_owned()))
-                    .map_err(|_| fault("not an age identity; look for a typing error"))?;
-                let slot = announced
+                    .map_err(|_| line_error("not an age identity; look for a typing error"))?;
+                let header = pending_header
                     .take()
-                    .ok_or_else(|| fault("the comment that gives this identity's purpose is missing"))?;
-                parser.add(slot, identity).map_err(fault)?;
+                    .ok_or_else(|| line_error("the comment that gives this identity's purpose is missing"))?;
+                parser.add(header, identity).map_err(line_error)?;
             }
         }
         parser.finish()
@@ -139,9 +141,9 @@ impl KeyExport {
 
     /// Adds to `config` any later key generations that the store has lost.
     pub fn add_missing_generations(&self, config: &mut Config) {
-        let known = &mut config.public.generations;
-        if self.public.generations.starts_with(known) {
-            known.clone_from(&self.public.generations);
+        let config_generations = &mut config.public.generations;
+        if self.public.generations.starts_with(config_generations) {
+            config_generations.clone_from(&self.public.generations);
         }
     }
 
@@ -202,9 +204,9 @@ impl ExportParser {
             self.expected_checksum = Some(value.into());
             return Ok(None);
         }
-        let known = ["repository", "fingerprint", "chunker", "dedup-secret", "root-seed", "created"];
-        if known.contains(&name) || name.starts_with("generation-") {
-            self.checksum.comment(name, value);
+        let known_fields = ["repository", "fingerprint", "chunker", "dedup-secret", "root-seed", "created"];
+        if known_fields.contains(&name) || name.starts_with("generation-") {
+            self.checksum.add_comment(name, value);
         }
         match name {
             "repository" => self.id = Some(RepositoryId(hex::decode(value).ok_or("invalid repository id")?)),
@@ -228,31 +230,36 @@ impl ExportParser {
         Ok(None)
     }
 
-    fn add(&mut self, slot: IdentityHeader, identity: Identity) -> Result<(), &'static str> {
-        if identity.to_recipient().to_string() != slot.recipient {
+    fn add(&mut self, header: IdentityHeader, identity: Identity) -> Result<(), &'static str> {
+        if identity.to_recipient().to_string() != header.recipient {
             return Err("the identity does not belong to the public key above it");
         }
         if self.identities.len() >= GENERATIONS_MAX * 3 {
             return Err("too many identities");
         }
-        self.identities.push((slot.generation, slot.name, identity));
+        self.identities.push((header.generation, header.name, identity));
         Ok(())
     }
 
     fn finish(self) -> Result<KeyExport, SlotError> {
-        let missing = |what: &str| unusable(&format!("its {what} is missing"));
+        let missing = |what: &str| export_error(&format!("its {what} is missing"));
         if self.expected_checksum.as_deref().ok_or_else(|| missing("check"))? != self.checksum.digits() {
-            return Err(unusable("one of its comments is mistyped or missing"));
+            return Err(export_error("one of its comments is mistyped or missing"));
         }
-        let one = |generation: u32, name: &'static str| {
-            let parser = self.identities.iter().find(|held| (held.0, held.1) == (generation, name));
-            parser.map(|held| held.2.clone()).ok_or_else(|| missing(&format!("{name} identity {generation}")))
+        let find_identity = |generation: u32, name: &'static str| {
+            let entry = self.identities.iter().find(|held| (held.0, held.1) == (generation, name));
+            entry.map(|held| held.2.clone()).ok_or_else(|| missing(&format!("{name} identity {generation}")))
         };
         let mut keys = Vec::new();
-        let last = self.identities.iter().map(|held| held.0).max().ok_or_else(|| missing("identity"))?;
-        // The loop fails at the first missing generation, so a huge bogus `last` is harmless.
-        for number in 1..=last {
-            let (data, meta, index) = (one(number, "data")?, one(number, "meta")?, one(number, "index")?);
+        let last_generation =
+            self.identities.iter().map(|held| held.0).max().ok_or_else(|| missing("identity"))?;
+        // The loop fails at the first missing generation, so a huge bogus `last_generation` is harmless.
+        for number in 1..=last_generation {
+            let (data, meta, index) = (
+                find_identity(number, "data")?,
+                find_identity(number, "meta")?,
+                find_identity(number, "index")?,
+            );
             let (data, meta) = (Some(IdentityField(data)), Some(IdentityField(meta)));
             keys.push(GenerationKeys { number, index: IdentityField(index), meta, data });
         }
@@ -268,7 +275,7 @@ impl ExportParser {
         // The fingerprint covers the dedup secret and the root key, which have no checksums of their own.
         let fingerprint = self.fingerprint.ok_or_else(|| missing("fingerprint"))?;
         if public.fingerprint().check_pinned(&fingerprint, "the export").is_err() {
-            return Err(unusable("repository, dedup-secret or root-seed does not match its fingerprint"));
+            return Err(export_error("repository, dedup-secret or root-seed does not match its fingerprint"));
         }
         let created = self.created.unwrap_or_default();
         Ok(KeyExport { public, dedup, root, keys, created })
@@ -280,8 +287,8 @@ fn parse_time(text: &str) -> Option<Timestamp> {
     Some(Timestamp::from((seconds.parse().ok()?, nanos.parse().ok()?)))
 }
 
-fn unusable(what: &str) -> SlotError {
-    SlotError::Export { what: what.into() }
+fn export_error(reason: &str) -> SlotError {
+    SlotError::Export { reason: reason.into() }
 }
 
 #[cfg(test)]
@@ -316,7 +323,7 @@ mod tests {
         let pack = sealed::seal(keyring.data_recipient(), b"x").unwrap();
         let identities = again.data_identities("the test").unwrap();
         assert_eq!(sealed::open(identities, &pack).unwrap(), b"x");
-        let root = again.root("the test").unwrap();
+        let root = again.root_key("the test").unwrap();
         assert_eq!(Config::decode(&rebuilt.encode(root), "here").unwrap(), config);
         let indented = SecretText::new(text.expose().replace('\n', "  \r\n  "));
         assert!(KeyExport::parse(&indented).is_ok());

@@ -30,13 +30,13 @@ pub enum SlotLookup {
 pub fn find(
     repository: &Repository,
     recipient: &SlotRecipient,
-    new: &NewSlot<'_>,
+    new_slot: &NewSlot<'_>,
 ) -> Result<SlotLookup, SlotError> {
     match recipient {
         SlotRecipient::Passphrase { passphrase, .. } => {
-            by_opening(repository, &IdentitySet::passphrase(passphrase.clone()), new)
+            find_by_passphrase(repository, &IdentitySet::passphrase(passphrase.clone()), new_slot)
         }
-        _ => by_name(repository, &recipient.describe(), new),
+        _ => find_by_name(repository, &recipient.describe(), new_slot),
     }
 }
 
@@ -44,11 +44,11 @@ pub fn find(
 pub fn ensure(
     repository: &Repository,
     recipient: &SlotRecipient,
-    new: &NewSlot<'_>,
+    new_slot: &NewSlot<'_>,
     prompts: &Arc<dyn KeyPrompts>,
 ) -> Result<(SlotName, bool), SlotError> {
-    let contents = repository.keyring().contents_for(new)?;
-    match find(repository, recipient, new)? {
+    let contents = repository.keyring().contents_for(new_slot)?;
+    match find(repository, recipient, new_slot)? {
         SlotLookup::Exists(name) => Ok((name, false)),
         SlotLookup::Absent(next) => {
             Ok((write_named(repository.client(), next, &contents, recipient, prompts)?, true))
@@ -56,7 +56,11 @@ pub fn ensure(
     }
 }
 
-fn by_name(repository: &Repository, recipient: &str, new: &NewSlot<'_>) -> Result<SlotLookup, SlotError> {
+fn find_by_name(
+    repository: &Repository,
+    recipient: &str,
+    new_slot: &NewSlot<'_>,
+) -> Result<SlotLookup, SlotError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let listed = client.list(KEYS_PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
     let names: HashSet<&str> =
@@ -64,18 +68,19 @@ fn by_name(repository: &Repository, recipient: &str, new: &NewSlot<'_>) -> Resul
     let secret = blake3::derive_key("lifeboat v1 slot name", keyring.dedup_secret().expose());
     let mut attempt = 0_u64;
     loop {
-        let permissions = format!("{attempt}\n{}\n{}\n{recipient}", new.host, new.group.unwrap_or_default());
-        let mut name = SlotName { role: new.role, label: new.label.into(), id: [0; 4] };
-        name.id.copy_from_slice(&blake3::keyed_hash(&secret, permissions.as_bytes()).as_bytes()[..4]);
-        let (slot, start) = (name.to_string(), format!("{name}."));
-        if !names.iter().any(|one| one.starts_with(&start)) {
+        let hash_input =
+            format!("{attempt}\n{}\n{}\n{recipient}", new_slot.host, new_slot.group.unwrap_or_default());
+        let mut name = SlotName { role: new_slot.role, label: new_slot.label.into(), id: [0; 4] };
+        name.id.copy_from_slice(&blake3::keyed_hash(&secret, hash_input.as_bytes()).as_bytes()[..4]);
+        let (slot, prefix) = (name.to_string(), format!("{name}."));
+        if !names.iter().any(|one| one.starts_with(&prefix)) {
             return Ok(SlotLookup::Absent(name));
         }
         // A slot that was removed, left unfinished or damaged keeps its name, and the next one is tried.
         let is_removed = names.contains(&*format!("{slot}{}", removal::SUFFIX));
         if !is_removed
             && names.contains(&*format!("{slot}.age"))
-            && is_intact_and_matching(repository, &slot, new)?
+            && is_intact_and_matching(repository, &slot, new_slot)?
         {
             return Ok(SlotLookup::Exists(name));
         }
@@ -83,25 +88,29 @@ fn by_name(repository: &Repository, recipient: &str, new: &NewSlot<'_>) -> Resul
     }
 }
 
-fn by_opening(
+fn find_by_passphrase(
     repository: &Repository,
     passphrase: &IdentitySet,
-    new: &NewSlot<'_>,
+    new_slot: &NewSlot<'_>,
 ) -> Result<SlotLookup, SlotError> {
     let names = list_slots(repository.client())?.into_iter().filter_map(|slot| slot.parts);
-    for name in names.filter(|name| name.role == new.role && name.label == new.label) {
+    for name in names.filter(|name| name.role == new_slot.role && name.label == new_slot.label) {
         let slot = name.to_string();
         let sealed = repository.client().get_bounded(&slot_key(&slot)?, limits::SLOT_MAX_BYTES);
         let opens = sealed.is_ok_and(|sealed| matches!(passphrase.open_slot(&sealed), Ok(Some(_))));
-        if opens && is_intact_and_matching(repository, &slot, new)? {
+        if opens && is_intact_and_matching(repository, &slot, new_slot)? {
             return Ok(SlotLookup::Exists(name));
         }
     }
-    Ok(SlotLookup::Absent(SlotName::fresh(new.role, new.label)))
+    Ok(SlotLookup::Absent(SlotName::generate(new_slot.role, new_slot.label)))
 }
 
-/// Whether `slot` is intact, and certified for the host and group of `new`.
-fn is_intact_and_matching(repository: &Repository, slot: &str, new: &NewSlot<'_>) -> Result<bool, SlotError> {
+/// Whether `slot` is intact, and certified for the host and group of `new_slot`.
+fn is_intact_and_matching(
+    repository: &Repository,
+    slot: &str,
+    new_slot: &NewSlot<'_>,
+) -> Result<bool, SlotError> {
     let client = repository.client();
     let certificate = match certificate_of(client, &repository.config().public, slot) {
         Err(SlotError::Certificate { .. }) => return Ok(false),
@@ -109,6 +118,6 @@ fn is_intact_and_matching(repository: &Repository, slot: &str, new: &NewSlot<'_>
     };
     let pair = compare_spare(client, repository.keyring(), &slot_key(slot)?);
     let pair = pair.map_err(|source| SlotError::store(slot, source))?;
-    let is_same = certificate.host == new.host && certificate.group.as_deref() == new.group;
+    let is_same = certificate.host == new_slot.host && certificate.group.as_deref() == new_slot.group;
     Ok(is_same && matches!(pair, SparePairState::Intact | SparePairState::NoSpare(_)))
 }

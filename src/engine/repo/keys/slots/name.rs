@@ -21,7 +21,7 @@ pub struct SlotName {
 
 impl SlotName {
     /// Creates a new unique name; `label` must be valid.
-    pub(crate) fn fresh(role: Role, label: &str) -> Self {
+    pub(crate) fn generate(role: Role, label: &str) -> Self {
         Self { role, label: label.into(), id: random_bytes() }
     }
 
@@ -54,7 +54,7 @@ mod tests {
     #[test]
     fn names_survive_their_spelling() {
         for label in ["web1", "web-1.example.org", "a", "alice@home+spare"] {
-            let name = SlotName::fresh(Role::Maintainer, label);
+            let name = SlotName::generate(Role::Maintainer, label);
             assert_eq!(SlotName::parse(&name.to_string()), Some(name));
         }
         let wrong = ["", "writer", "writer-web1", "writer--01234567", "owner-a-01234567", "writer-a-0123456"];

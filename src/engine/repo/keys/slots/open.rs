@@ -24,7 +24,7 @@ use crate::store::refetch::{REFETCHES_MAX, VerifiedReadError};
 use crate::sys::process;
 
 /// Maximum bytes of slots held in memory during the search; a slot is about 3 KiB.
-const TRIED_MAX_BYTES: usize = 64 << 20;
+const FETCHED_MAX_BYTES: usize = 64 << 20;
 /// Maximum total work for trying passphrases, in units of scrypt's N, because a malicious store could inflate
 /// the cost. Enough for two thousand slots from this release, or 32 at the highest work factor.
 const PASSPHRASE_WORK_MAX: u64 = 32 << WORK_FACTOR_MAX;
@@ -61,11 +61,11 @@ pub fn open_any(
         return Err(SlotError::NoIdentity { location });
     }
     let mut search =
-        SlotSearch { client, config, identities, read: BTreeMap::new(), best: None, failure: None };
+        SlotSearch { client, config, identities, fetched: BTreeMap::new(), best: None, failure: None };
     if let Some(slot) = preference.slot {
         // The hint may be out of date; the search below then tries all others.
-        for effort in UnlockCost::ALL {
-            if search.try_slot(slot, effort) && search.is_satisfied(preference.role) {
+        for cost in UnlockCost::ALL {
+            if search.try_slot(slot, cost) && search.is_satisfied(preference.role) {
                 break;
             }
         }
@@ -87,14 +87,14 @@ pub fn open_any(
     if let Some(failure) = search.failure {
         return Err(failure);
     }
-    let slots = search.read.len();
-    let takes_passphrase = search.read.values().filter(|sealed| passphrase_work_factor(sealed).is_some());
-    Err(match (slots, identities.count(), takes_passphrase.count()) {
+    let slot_count = search.fetched.len();
+    let passphrase_slots = search.fetched.values().filter(|sealed| passphrase_work_factor(sealed).is_some());
+    Err(match (slot_count, identities.passphrase_and_key_counts(), passphrase_slots.count()) {
         (0, ..) => SlotError::NoSlots { location },
-        (_, (_, 0), 0) => SlotError::NoPassphraseSlot { location, slots },
-        (_, (_, 0), tried) => SlotError::WrongPassphrase { location, slots: tried },
-        (_, (0, _), _) => SlotError::NothingOpens { location, slots },
-        _ => SlotError::NeitherOpens { location, slots },
+        (_, (_, 0), 0) => SlotError::NoPassphraseSlot { location, slot_count },
+        (_, (_, 0), tried) => SlotError::WrongPassphrase { location, slot_count: tried },
+        (_, (0, _), _) => SlotError::NoMatchingSlot { location, slot_count },
+        _ => SlotError::NeitherOpens { location, slot_count },
     })
 }
 
@@ -103,7 +103,7 @@ struct SlotSearch<'a> {
     config: &'a Config,
     identities: &'a IdentitySet,
     /// Slots read so far; each is only read once.
-    read: BTreeMap<String, Bytes>,
+    fetched: BTreeMap<String, Bytes>,
     best: Option<Keyring>,
     /// The first error; only reported if no slot opens.
     failure: Option<SlotError>,
@@ -128,53 +128,53 @@ impl SlotSearch<'_> {
         });
         slots.truncate(limits::SLOTS_MAX);
         let names: Vec<String> = slots.into_iter().map(|slot| slot.name).collect();
-        self.try_these(preference.role, &names);
+        self.try_slots(preference.role, &names);
         Ok(())
     }
 
     /// Refetches the slots in case of corruption in transit, and retries any that differ. False if none does.
     fn retry_changed_slots(&mut self, role: Role) -> Result<bool, SlotError> {
         let mut changed = Vec::new();
-        for (name, before) in std::mem::take(&mut self.read) {
-            if self.sealed(&name)?.is_some_and(|now| now != before) {
+        for (name, old_bytes) in std::mem::take(&mut self.fetched) {
+            if self.fetch_sealed(&name)?.is_some_and(|now| now != old_bytes) {
                 changed.push(name);
             }
         }
-        self.try_these(role, &changed);
+        self.try_slots(role, &changed);
         Ok(!changed.is_empty())
     }
 
     /// Tries the redundant copies of slots that are damaged or missing in the store.
     fn try_spares(&mut self, role: Role) -> Result<(), SlotError> {
-        let list = |source| SlotError::List { source: Box::new(source) };
-        let mut found = Vec::new();
-        let listed = self.client.list(KEYS_PREFIX).map_err(list)?;
+        let list_error = |source| SlotError::List { source: Box::new(source) };
+        let mut spares = Vec::new();
+        let listed = self.client.list(KEYS_PREFIX).map_err(list_error)?;
         let names: HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();
         for meta in &listed {
             let key = spare::original_of(meta.key.as_str());
             let name = key.filter(|key| !is_removed(key, &names)).and_then(slot_name);
-            let Some(name) = name.filter(|_| found.len() < limits::SLOTS_MAX) else { continue };
+            let Some(name) = name.filter(|_| spares.len() < limits::SLOTS_MAX) else { continue };
             let Some(sealed) = spare::read(self.client, &slot_key(name)?, limits::SLOT_MAX_BYTES) else {
                 continue;
             };
-            if self.read.get(name) != Some(&sealed) {
-                self.read.insert(name.to_owned(), sealed);
-                found.push(name.to_owned());
+            if self.fetched.get(name) != Some(&sealed) {
+                self.fetched.insert(name.to_owned(), sealed);
+                spares.push(name.to_owned());
             }
         }
-        self.try_these(role, &found);
+        self.try_slots(role, &spares);
         if let Some(opened) =
-            found.iter().find(|name| self.best.as_ref().is_some_and(|best| best.origin() == *name))
+            spares.iter().find(|name| self.best.as_ref().is_some_and(|best| best.origin() == *name))
         {
             self.client.repair_tracker().record_repaired(&slot_key(opened)?);
         }
         Ok(())
     }
 
-    fn try_these(&mut self, role: Role, names: &[String]) {
-        for effort in UnlockCost::ALL {
-            for name in self.in_order(effort, names) {
-                if self.try_slot(&name, effort) && self.is_satisfied(role) {
+    fn try_slots(&mut self, role: Role, names: &[String]) {
+        for cost in UnlockCost::ALL {
+            for name in self.slots_to_try(cost, names) {
+                if self.try_slot(&name, cost) && self.is_satisfied(role) {
                     return;
                 }
             }
@@ -182,28 +182,29 @@ impl SlotSearch<'_> {
     }
 
     /// The slots to try at this effort. The passphrase round gets only passphrase slots, cheapest first.
-    fn in_order(&self, effort: UnlockCost, names: &[String]) -> Vec<String> {
+    fn slots_to_try(&self, cost: UnlockCost, names: &[String]) -> Vec<String> {
         let names = names.iter().cloned();
-        if effort != UnlockCost::Expensive {
+        if cost != UnlockCost::Expensive {
             return names.collect();
         }
-        if self.identities.count().0 == 0 {
+        if self.identities.passphrase_and_key_counts().0 == 0 {
             return Vec::new();
         }
-        let mut costed: Vec<(u8, String)> =
-            names.filter_map(|name| Some((passphrase_work_factor(self.read.get(&name)?)?, name))).collect();
-        costed.sort_by_key(|(work_factor, _)| *work_factor);
+        let mut by_work_factor: Vec<(u8, String)> = names
+            .filter_map(|name| Some((passphrase_work_factor(self.fetched.get(&name)?)?, name)))
+            .collect();
+        by_work_factor.sort_by_key(|(work_factor, _)| *work_factor);
         let mut work = 0u64;
         let is_affordable = |(work_factor, _): &(u8, String)| {
             work = work.saturating_add(1u64.checked_shl((*work_factor).into()).unwrap_or(u64::MAX));
             work <= PASSPHRASE_WORK_MAX
         };
-        costed.into_iter().take_while(is_affordable).map(|(_, name)| name).collect()
+        by_work_factor.into_iter().take_while(is_affordable).map(|(_, name)| name).collect()
     }
 
     /// Tries one slot; returns true if it opened.
-    fn try_slot(&mut self, name: &str, effort: UnlockCost) -> bool {
-        match self.open(name, effort) {
+    fn try_slot(&mut self, name: &str, cost: UnlockCost) -> bool {
+        match self.open(name, cost) {
             Ok(None) => false,
             Ok(Some(keyring)) => {
                 if self.best.as_ref().is_none_or(|best| best.role() < keyring.role()) {
@@ -218,17 +219,17 @@ impl SlotSearch<'_> {
         }
     }
 
-    fn open(&mut self, name: &str, effort: UnlockCost) -> Result<Option<Keyring>, SlotError> {
-        let Some(sealed) = self.sealed(name)? else { return Ok(None) };
+    fn open(&mut self, name: &str, cost: UnlockCost) -> Result<Option<Keyring>, SlotError> {
+        let Some(sealed) = self.fetch_sealed(name)? else { return Ok(None) };
         let opened = self
             .identities
-            .open_slot_at(effort, &sealed)
+            .open_slot_with_cost(cost, &sealed)
             .map_err(|source| SlotError::Open { slot: name.into(), source })?;
         let Some(plaintext) = opened else { return Ok(None) };
         let mut contents = SlotContents::decode(&plaintext).map_err(|why| match why {
-            SlotDecodeError::Newer(schema) => KeyError::Newer { slot: name.into(), schema },
+            SlotDecodeError::NewerSchema(schema) => KeyError::NewerSchema { slot: name.into(), schema },
             SlotDecodeError::Malformed => {
-                KeyError::Malformed { slot: name.into(), what: "it does not contain a valid key slot" }
+                KeyError::Malformed { slot: name.into(), reason: "it does not contain a valid key slot" }
             }
         })?;
         if contents.keys.len() < self.config.public.generations.len() {
@@ -238,17 +239,17 @@ impl SlotSearch<'_> {
     }
 
     /// The bytes of a slot; `None` if it was deleted in the meantime.
-    fn sealed(&mut self, name: &str) -> Result<Option<Bytes>, SlotError> {
-        if let Some(sealed) = self.read.get(name) {
+    fn fetch_sealed(&mut self, name: &str) -> Result<Option<Bytes>, SlotError> {
+        if let Some(sealed) = self.fetched.get(name) {
             return Ok(Some(sealed.clone()));
         }
-        let held: usize = self.read.values().map(Bytes::len).sum();
-        if held > TRIED_MAX_BYTES {
+        let fetched_bytes: usize = self.fetched.values().map(Bytes::len).sum();
+        if fetched_bytes > FETCHED_MAX_BYTES {
             return Err(SlotError::SlotsTooLarge { location: self.client.location() });
         }
         match self.client.get_bounded(&slot_key(name)?, limits::SLOT_MAX_BYTES) {
             Ok(sealed) => {
-                self.read.insert(name.into(), sealed.clone());
+                self.fetched.insert(name.into(), sealed.clone());
                 Ok(Some(sealed))
             }
             Err(error) if error.is_not_found() => Ok(None),
@@ -264,7 +265,7 @@ fn add_rotated_keys(
     contents: &mut SlotContents,
     name: &str,
 ) -> Result<(), SlotError> {
-    let key = rotated_keys_key(name, config.current())?;
+    let key = rotated_keys_key(name, config.current_generation())?;
     let identities = [contents.own_identity()];
     let open = |sealed: &Bytes| sealed::open(&identities, sealed);
     let plain = match spare::get_verified(client, &key, limits::SLOT_MAX_BYTES, open) {
@@ -275,9 +276,9 @@ fn add_rotated_keys(
         }
         Err(VerifiedReadError::Damaged(source)) => return Err(SlotError::Open { slot: name.into(), source }),
     };
-    let renewal = RotatedKeys::decode(&plain)
-        .map_err(|_| KeyError::Malformed { slot: name.into(), what: "its rotated keys are invalid" })?;
-    contents.keys = renewal.keys;
+    let rotated = RotatedKeys::decode(&plain)
+        .map_err(|_| KeyError::Malformed { slot: name.into(), reason: "its rotated keys are invalid" })?;
+    contents.keys = rotated.keys;
     // `Keyring::from_contents` checks that the private keys match these public keys.
     contents.public.generations.clone_from(&config.public.generations);
     Ok(())
@@ -291,7 +292,7 @@ pub(crate) fn with_rotated_keys(
 ) -> Result<Keyring, SlotError> {
     let mut contents = keyring.contents().clone();
     // An exported key has no slot.
-    if rotated_keys_key(keyring.origin(), config.current()).is_ok() {
+    if rotated_keys_key(keyring.origin(), config.current_generation()).is_ok() {
         add_rotated_keys(client, config, &mut contents, keyring.origin())?;
     }
     Ok(Keyring::from_contents(contents, config, keyring.origin())?)

@@ -36,7 +36,7 @@ struct SlotRemovalRecord {
 }
 
 /// The key of the record that `slot` was removed.
-pub(crate) fn name_of(slot: &str) -> String {
+pub(crate) fn record_key(slot: &str) -> String {
     format!("{KEYS_PREFIX}{slot}{SUFFIX}")
 }
 
@@ -45,7 +45,7 @@ pub(super) fn write_record(client: &Client, keyring: &Keyring, slot: &str) -> Re
     let body = SlotRemovalRecord { schema: SCHEMA.into(), slot: slot.into() };
     // Serialising two strings cannot fail.
     let body = record::encode(keyring, SIGN_CONTEXT, &body).expect("serialisable");
-    let key = ObjectKey::new(name_of(slot)).map_err(|source| SlotError::store(slot, source))?;
+    let key = ObjectKey::new(record_key(slot)).map_err(|source| SlotError::store(slot, source))?;
     match spare::create(client, &key, Bytes::from(body)) {
         Ok(()) | Err(StoreError::AlreadyExists { .. }) => Ok(()),
         Err(source) => Err(SlotError::store(slot, source)),
@@ -54,8 +54,8 @@ pub(super) fn write_record(client: &Client, keyring: &Keyring, slot: &str) -> Re
 
 /// Verifies that `body` is a removal record for `slot` in this repository, and returns its signer.
 pub(super) fn decode(root: &PublicKey, id: RepositoryId, slot: &str, body: &[u8]) -> Option<Certificate> {
-    let (removal, by) = record::decode_for::<SlotRemovalRecord>(root, id, SIGN_CONTEXT, body).ok()?;
-    (removal.slot == slot).then_some(by)
+    let (removal, signer) = record::decode_for::<SlotRemovalRecord>(root, id, SIGN_CONTEXT, body).ok()?;
+    (removal.slot == slot).then_some(signer)
 }
 
 /// Maps each removed slot that still has objects in `listed` to the names of those objects.
@@ -66,33 +66,33 @@ pub(crate) fn leftover_objects<'a>(
     let slot_of = |key: &'a str| key.strip_prefix(KEYS_PREFIX)?.rsplit_once('.').map(|(slot, _)| slot);
     let objects = spare::logical_keys(listed);
     let removed = objects.iter().filter_map(|key| key.strip_prefix(KEYS_PREFIX)?.strip_suffix(SUFFIX));
-    let mut remains: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    let mut leftovers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for slot in removed {
-        let left = objects.iter().filter(|key| slot_of(key) == Some(slot) && !key.ends_with(SUFFIX));
-        let left: BTreeSet<String> = left.map(|key| (*key).to_owned()).collect();
-        if !left.is_empty() {
-            remains.insert(slot.to_owned(), left);
+        let slot_objects = objects.iter().filter(|key| slot_of(key) == Some(slot) && !key.ends_with(SUFFIX));
+        let slot_objects: BTreeSet<String> = slot_objects.map(|key| (*key).to_owned()).collect();
+        if !slot_objects.is_empty() {
+            leftovers.insert(slot.to_owned(), slot_objects);
         }
     }
-    if remains.is_empty() {
-        return remains;
+    if leftovers.is_empty() {
+        return leftovers;
     }
     // Verify the removal records: anyone with write access could have forged them.
     match Config::load(client) {
-        Ok(config) => remains.retain(|slot, _| is_removed(client, &config.public, slot)),
-        Err(_) => remains.clear(),
+        Ok(config) => leftovers.retain(|slot, _| is_removed(client, &config.public, slot)),
+        Err(_) => leftovers.clear(),
     }
-    remains
+    leftovers
 }
 
 /// Whether a valid record says that `slot` was removed.
 pub(in crate::repo) fn is_removed(client: &Client, public: &PublicParams, slot: &str) -> bool {
-    let own = certificate_of(client, public, slot).ok().map(|own| own.public_key);
+    let slot_public_key = certificate_of(client, public, slot).ok().map(|own| own.public_key);
     let decode = |body: &Bytes| {
-        let by = decode(&public.signer, public.id, slot, body).ok_or(())?;
-        (by.role == Role::Restorer || own == Some(by.public_key)).then_some(()).ok_or(())
+        let signer = decode(&public.signer, public.id, slot, body).ok_or(())?;
+        (signer.role == Role::Restorer || slot_public_key == Some(signer.public_key)).then_some(()).ok_or(())
     };
-    let key = ObjectKey::new(name_of(slot));
+    let key = ObjectKey::new(record_key(slot));
     key.is_ok_and(|key| spare::get_verified(client, &key, limits::SLOT_MAX_BYTES, decode).is_ok())
 }
 
@@ -104,12 +104,12 @@ pub(crate) fn delete_leftover(client: &Client, key: &ObjectKey) -> Result<(), St
 /// Deletes the leftovers of removed slots from all replicas. Returns the names of those slots.
 pub fn delete_all_leftovers(client: &Client) -> Result<Vec<String>, SlotError> {
     let listed = client.list(KEYS_PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
-    let remains = leftover_objects(client, listed.iter().map(|meta| meta.key.as_str()));
-    for (slot, keys) in &remains {
+    let leftovers = leftover_objects(client, listed.iter().map(|meta| meta.key.as_str()));
+    for (slot, keys) in &leftovers {
         for key in keys {
             let deleted = ObjectKey::new(key.clone()).and_then(|key| spare::delete(client, &key));
             deleted.map_err(|source| SlotError::store(slot, source))?;
         }
     }
-    Ok(remains.into_keys().collect())
+    Ok(leftovers.into_keys().collect())
 }

@@ -19,17 +19,18 @@ impl SnapshotList {
     /// read.
     pub(super) fn confirm_missing(mut self, client: &Client, keyring: &Keyring) -> Self {
         if !self.missing.is_empty() {
-            let known = damage::published(client, keyring).unwrap_or_default();
-            self.missing.retain(|id| !LossEvidence::Expected { id: *id }.is_accepted(&known));
-            if let Ok(now) = Visibility::read(client, keyring) {
-                self.missing.retain(|id| now.ledger.contains(id) && !now.decisions.is_forgotten(id));
+            let known_damage = damage::load_published(client, keyring).unwrap_or_default();
+            self.missing.retain(|id| !LossEvidence::Expected { id: *id }.is_accepted(&known_damage));
+            if let Ok(visibility) = Visibility::read(client, keyring) {
+                self.missing
+                    .retain(|id| visibility.ledger.contains(id) && !visibility.decisions.is_forgotten(id));
             }
         }
         self
     }
 
     /// With `only_newest`, omits the snapshots that a later snapshot has superseded.
-    fn missed(&self, only_newest: bool) -> impl Iterator<Item = &SnapshotId> {
+    fn missing_ids(&self, only_newest: bool) -> impl Iterator<Item = &SnapshotId> {
         let parents: HashSet<SnapshotId> = if only_newest && !self.missing.is_empty() {
             self.snapshots.iter().filter_map(|one| one.parent).collect()
         } else {
@@ -40,7 +41,8 @@ impl SnapshotList {
 
     /// Names a missing snapshot of `host`, or of any.
     pub(super) fn missing_warning(&self, host: Option<&String>, only_newest: bool) -> Option<SkipWarning> {
-        let id = self.missed(only_newest).find(|id| host.is_none_or(|host| id_belongs_to(host, id)))?.short();
+        let id =
+            self.missing_ids(only_newest).find(|id| host.is_none_or(|host| id_belongs_to(host, id)))?.short();
         Some(SkipWarning::damage(format!(
             "snapshot {id} is missing from the store, and may be newer; run `lifeboat check`"
         )))
@@ -55,9 +57,9 @@ impl SnapshotList {
         let unreadable = |id: &SnapshotId| {
             let host = host_for_key(hosts.iter().find(|host| id_belongs_to(host, id)).or(unknown)?);
             let why = "it is missing from the store".to_owned();
-            Some(UnreadableRecord { id: *id, host, why, is_withheld: false, lacks_key: false })
+            Some(UnreadableRecord { id: *id, host, reason: why, is_withheld: false, is_key_too_old: false })
         };
-        let missed: Vec<UnreadableRecord> = self.missed(true).filter_map(unreadable).collect();
-        self.unreadable.extend(missed);
+        let records: Vec<UnreadableRecord> = self.missing_ids(true).filter_map(unreadable).collect();
+        self.unreadable.extend(records);
     }
 }

@@ -36,11 +36,11 @@ pub struct SnapshotName {
     /// Any job if `None`.
     pub job: Option<String>,
     /// How many snapshots of the same host and job to go back.
-    pub back: usize,
+    pub steps_back: usize,
 }
 
 impl SnapshotName {
-    pub const LATEST: Self = Self { base: SnapshotSelector::Latest, host: None, job: None, back: 0 };
+    pub const LATEST: Self = Self { base: SnapshotSelector::Latest, host: None, job: None, steps_back: 0 };
 }
 
 impl fmt::Display for SnapshotName {
@@ -55,7 +55,7 @@ impl fmt::Display for SnapshotName {
         if let Some(job) = &self.job {
             write!(f, "/{job}")?;
         }
-        if self.back > 0 { write!(f, "~{}", self.back) } else { Ok(()) }
+        if self.steps_back > 0 { write!(f, "~{}", self.steps_back) } else { Ok(()) }
     }
 }
 
@@ -67,23 +67,23 @@ impl FromStr for SnapshotName {
             format!(
                 "a snapshot is `latest`, `latest@HOST`, `latest@HOST/JOB`, `latest~1`, at least \
                  {ID_DIGITS_MIN} digits of its id, or a time: {}",
-                period::FORMS
+                period::ACCEPTED_FORMATS
             )
         };
-        let (rest, back) = match text.rsplit_once('~') {
+        let (rest, steps_back) = match text.rsplit_once('~') {
             Some((rest, back)) => (rest, back.parse().map_err(|_| expected())?),
             None => (text, 0),
         };
-        let (base, place) = rest.split_once('@').unwrap_or((rest, ""));
-        let (host, job) = place.split_once('/').unwrap_or((place, ""));
+        let (base, host_and_job) = rest.split_once('@').unwrap_or((rest, ""));
+        let (host, job) = host_and_job.split_once('/').unwrap_or((host_and_job, ""));
         let is_host =
             host.is_empty() || host_for_key(strip_machine_suffix(host)) == strip_machine_suffix(host);
         // A job name cannot contain a colon, which would introduce a path.
-        if !is_host || job.contains(':') || (base.len() < rest.len() && place.is_empty()) {
+        if !is_host || job.contains(':') || (base.len() < rest.len() && host_and_job.is_empty()) {
             return Err(expected());
         }
-        let given = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        let (host, job) = (given(host), given(job));
+        let non_empty = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+        let (host, job) = (non_empty(host), non_empty(job));
         let is_id = base.bytes().all(|byte| byte.is_ascii_hexdigit());
         let base = match base {
             "latest" => SnapshotSelector::Latest,
@@ -93,7 +93,7 @@ impl FromStr for SnapshotName {
             _ if period::has_day(base) => SnapshotSelector::Time(base.to_owned()),
             _ => return Err(expected()),
         };
-        Ok(Self { base, host, job, back })
+        Ok(Self { base, host, job, steps_back })
     }
 }
 
@@ -118,35 +118,36 @@ impl SnapshotFilter {
     pub fn matches(&self, snapshot: &Snapshot) -> bool {
         let has_job = || snapshot.job.as_ref().is_some_and(|job| self.jobs.contains(job));
         let has_path = |path: &PathBuf| snapshot.source_paths().iter().any(|source| path.starts_with(source));
-        (self.hosts.is_empty() || self.hosts.iter().any(|wanted| is_machine(wanted, snapshot)))
+        (self.hosts.is_empty() || self.hosts.iter().any(|wanted| machine_matches(wanted, snapshot)))
             && (self.jobs.is_empty() || has_job())
             && self.tags.iter().all(|tag| snapshot.tags.contains(tag))
             && (self.paths.is_empty() || self.paths.iter().any(has_path))
-            && self.dump.as_ref().is_none_or(|name| holds_dump(snapshot, name))
+            && self.dump.as_ref().is_none_or(|name| has_dump(snapshot, name))
     }
 
     pub fn matches_host(&self, host: &str) -> bool {
-        self.hosts.is_empty() || self.hosts.iter().any(|wanted| is_host(wanted, host))
+        self.hosts.is_empty() || self.hosts.iter().any(|wanted| host_matches(wanted, host))
     }
 }
 
-/// True if `wanted`, a host or a machine as in `web[d0a5]`, has the host name `host`.
-pub fn is_host(wanted: &str, host: &str) -> bool {
-    host_for_key(strip_machine_suffix(wanted)) == host_for_key(host)
+/// True if `host_spec`, a host or a machine as in `web[d0a5]`, has the host name `host`.
+pub fn host_matches(host_spec: &str, host: &str) -> bool {
+    host_for_key(strip_machine_suffix(host_spec)) == host_for_key(host)
 }
 
-/// True if `wanted` matches the host of `snapshot`, including any machine suffix in `wanted`.
-pub fn is_machine(wanted: &str, snapshot: &Snapshot) -> bool {
-    is_host(wanted, &snapshot.host) && (strip_machine_suffix(wanted) == wanted || host_of(snapshot) == wanted)
+/// True if `host_spec` matches the host of `snapshot`, including any machine suffix in `host_spec`.
+pub fn machine_matches(host_spec: &str, snapshot: &Snapshot) -> bool {
+    host_matches(host_spec, &snapshot.host)
+        && (strip_machine_suffix(host_spec) == host_spec || host_of(snapshot) == host_spec)
 }
 
 /// Strips the machine suffix: `web[d0a5]` becomes `web`.
-pub fn strip_machine_suffix(wanted: &str) -> &str {
-    wanted.strip_suffix(']').and_then(|rest| rest.rsplit_once('[')).map_or(wanted, |(host, _)| host)
+pub fn strip_machine_suffix(host_spec: &str) -> &str {
+    host_spec.strip_suffix(']').and_then(|rest| rest.rsplit_once('[')).map_or(host_spec, |(host, _)| host)
 }
 
 /// True if `snapshot` holds a complete database dump called `name`; an empty name matches any dump.
-fn holds_dump(snapshot: &Snapshot, name: &str) -> bool {
+fn has_dump(snapshot: &Snapshot, name: &str) -> bool {
     let is_selected = |one: &Attachment| name.is_empty() || one.name == name;
     snapshot
         .attachments

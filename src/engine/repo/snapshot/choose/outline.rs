@@ -6,7 +6,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use super::SnapshotList;
-use super::partial::{RecordReader, list_folders};
+use super::partial::{RecordReader, list_host_records};
 use crate::base::time::Timestamp;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::layout::host_for_key;
@@ -61,7 +61,8 @@ impl SnapshotList {
 
     /// True if the list may lack other snapshots of the same host.
     pub fn is_abridged(&self, snapshot: &Snapshot) -> bool {
-        !self.abridged.is_empty() && self.abridged.contains(&host_for_key(&snapshot.host))
+        !self.partially_read_hosts.is_empty()
+            && self.partially_read_hosts.contains(&host_for_key(&snapshot.host))
     }
 }
 
@@ -78,27 +79,30 @@ impl RecordReader<'_> {
         else {
             return Ok(false);
         };
-        let Some(NewestNote { hosts: noted, .. }) = visibility.newest_note(client, keyring) else {
+        let Some(NewestNote { hosts: noted_hosts, .. }) = visibility.newest_note(client, keyring) else {
             return Ok(false);
         };
-        let keys =
-            noted.iter().flat_map(|(host, ids)| ids.iter().flat_map(|id| snapshot::object_key(host, id)));
+        let keys = noted_hosts
+            .iter()
+            .flat_map(|(host, ids)| ids.iter().flat_map(|id| snapshot::object_key(host, id)));
         let metas = keys.map(|key| ObjectMeta { key, size: 0, modified: None }).collect();
         self.listed = snapshot::read_listed(client, keyring, metas, Vec::new())?;
 
-        let is_usual = |host: &&String| {
-            let own: Vec<&StoredSnapshot> = self.listed.iter().filter(|entry| entry.host == **host).collect();
-            let intact: Vec<&Snapshot> = own.iter().flat_map(|entry| &entry.snapshot).collect();
+        let can_outline = |host: &&String| {
+            let host_records: Vec<&StoredSnapshot> =
+                self.listed.iter().filter(|entry| entry.host == **host).collect();
+            let intact: Vec<&Snapshot> = host_records.iter().flat_map(|entry| &entry.snapshot).collect();
             let machines: HashSet<String> =
                 intact.iter().flat_map(|one| &one.machine).map(SnapshotMachine::identity).collect();
-            intact.len() == noted[*host].len()
+            intact.len() == noted_hosts[*host].len()
                 && machines.len() <= 1
                 && intact.iter().any(|one| visibility.is_visible(one) && one.time <= now)
         };
-        let outlined: BTreeSet<String> = noted.keys().filter(is_usual).cloned().collect();
-        let mut whole: BTreeSet<String> = stored.into_iter().chain(noted.into_keys()).collect();
-        whole.retain(|host| !outlined.contains(host));
-        if !self.read_hosts(&whole)? {
+        let outlined: BTreeSet<String> = noted_hosts.keys().filter(can_outline).cloned().collect();
+        let mut complete_hosts: BTreeSet<String> =
+            stored.into_iter().chain(noted_hosts.into_keys()).collect();
+        complete_hosts.retain(|host| !outlined.contains(host));
+        if !self.read_hosts(&complete_hosts)? {
             return Ok(false);
         }
         let HostSelection { hosts, needs_newest } = select(self.snapshots());
@@ -109,16 +113,16 @@ impl RecordReader<'_> {
         if needs_newest || !self.read_hosts(&selected)? {
             return Ok(false);
         }
-        whole.extend(selected);
-        (self.outlined, self.listed_hosts) = (outlined, Some(whole));
+        complete_hosts.extend(selected);
+        (self.outlined, self.listed_hosts) = (outlined, Some(complete_hosts));
         Ok(true)
     }
 
     /// Lists and reads all records of `hosts`. Returns false if that takes the whole listing.
     fn read_hosts(&mut self, hosts: &BTreeSet<String>) -> Result<bool, SnapshotError> {
-        let Some(metas) = list_folders(self.client, self.keyring, hosts) else { return Ok(false) };
-        let known = self.listed.extract_if(.., |entry| hosts.contains(&entry.host)).collect();
-        self.listed.extend(snapshot::read_listed(self.client, self.keyring, metas, known)?);
+        let Some(metas) = list_host_records(self.client, self.keyring, hosts) else { return Ok(false) };
+        let already_read = self.listed.extract_if(.., |entry| hosts.contains(&entry.host)).collect();
+        self.listed.extend(snapshot::read_listed(self.client, self.keyring, metas, already_read)?);
         Ok(true)
     }
 }

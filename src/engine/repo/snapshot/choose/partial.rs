@@ -23,22 +23,26 @@ use crate::store::kind::ObjectKind;
 use crate::sys::parallel;
 
 /// The snapshots that `latest` can select under some [`SnapshotFilter`]. `snapshots` are one host's, oldest first.
-pub(crate) fn may_be_latest(snapshots: &[&Snapshot]) -> BTreeSet<SnapshotId> {
+pub(crate) fn latest_candidates(snapshots: &[&Snapshot]) -> BTreeSet<SnapshotId> {
     let mut newest = HashMap::new();
-    for one in snapshots {
+    for snapshot in snapshots {
         let dumps: Vec<_> =
-            one.attachments.iter().map(|dump| (&dump.kind, &dump.name, dump.fault.is_none())).collect();
-        let maker =
-            (&one.host, one.machine.as_ref().map(SnapshotMachine::identity), one.trusted_import().is_some());
-        newest.insert((maker, &one.job, &one.sources, &one.tags, dumps), *one);
+            snapshot.attachments.iter().map(|dump| (&dump.kind, &dump.name, dump.fault.is_none())).collect();
+        let creator = (
+            &snapshot.host,
+            snapshot.machine.as_ref().map(SnapshotMachine::identity),
+            snapshot.trusted_import().is_some(),
+        );
+        newest.insert((creator, &snapshot.job, &snapshot.sources, &snapshot.tags, dumps), *snapshot);
     }
     let ids: HashSet<SnapshotId> = newest.values().map(|one| one.id).collect();
     let is_later = |one: &Snapshot, last: &Snapshot| {
         is_backdated(one, last)
             || one.origin.is_none() && one.sequence > last.sequence && one.finished < last.time
     };
-    let counts = |one: &&&Snapshot| ids.contains(&one.id) || newest.values().any(|last| is_later(one, last));
-    snapshots.iter().filter(counts).map(|one| one.id).collect()
+    let is_candidate =
+        |one: &&&Snapshot| ids.contains(&one.id) || newest.values().any(|last| is_later(one, last));
+    snapshots.iter().filter(is_candidate).map(|one| one.id).collect()
 }
 
 impl SnapshotList {
@@ -53,18 +57,18 @@ impl SnapshotList {
     ) -> Result<Self, SnapshotError> {
         let hosts = name.host.as_ref().map_or(&filter.hosts[..], std::slice::from_ref);
         let mut reader = RecordReader::open(client, keyring, hosts)?;
-        if name.base == SnapshotSelector::Latest && name.back == 0 {
+        if name.base == SnapshotSelector::Latest && name.steps_back == 0 {
             reader.read_newest(now)
         } else {
             reader.read(|_, _| true)
         }?;
-        let folders: BTreeSet<String> = match reader.listed_hosts {
+        let prefixes: BTreeSet<String> = match reader.listed_hosts {
             Some(_) => reader.listed.iter().map(|entry| folder_of(&entry.host)).collect(),
             None => [ObjectKind::Snapshot.prefix().to_owned()].into(),
         };
         let mut list = reader.finish();
         if matches!(name.base, SnapshotSelector::Time(_)) {
-            list.dates = DateEvidence::read_in(client, keyring, &list.snapshots, &folders)
+            list.dates = DateEvidence::read_in(client, keyring, &list.snapshots, &prefixes)
                 .map_err(SnapshotError::Store)?;
         }
         Ok(list)
@@ -108,8 +112,8 @@ impl<'a> RecordReader<'a> {
     pub(crate) fn begin(client: &'a Client, keyring: &'a Keyring) -> Result<Self, SnapshotError> {
         keyring.meta_identities("listing snapshots")?;
         let (visibility, epoch_damage) = Visibility::read_despite_damage(client, keyring)?;
-        let (unread, listed, only, outlined) = Default::default();
-        Ok(Self { client, keyring, visibility, epoch_damage, unread, listed, listed_hosts: only, outlined })
+        let (unread, listed, listed_hosts, outlined) = Default::default();
+        Ok(Self { client, keyring, visibility, epoch_damage, unread, listed, listed_hosts, outlined })
     }
 
     fn open(client: &'a Client, keyring: &'a Keyring, hosts: &[String]) -> Result<Self, SnapshotError> {
@@ -123,9 +127,9 @@ impl<'a> RecordReader<'a> {
         let (client, keyring) = (self.client, self.keyring);
         let hosts: BTreeSet<String> =
             hosts.iter().map(|host| host_for_key(name::strip_machine_suffix(host))).collect();
-        let own = (!hosts.is_empty() && self.visibility.ledger.len() >= MANY_SNAPSHOTS)
-            .then(|| list_folders(client, keyring, &hosts));
-        let (unread, lacks_hosts) = match own.flatten() {
+        let host_listing = (!hosts.is_empty() && self.visibility.ledger.len() >= MANY_SNAPSHOTS)
+            .then(|| list_host_records(client, keyring, &hosts));
+        let (unread, omits_hosts) = match host_listing.flatten() {
             Some(own) => (own, true),
             None => {
                 let mut all = listing::stored(client, keyring)?;
@@ -138,7 +142,7 @@ impl<'a> RecordReader<'a> {
                 (all, is_narrowed)
             }
         };
-        (self.unread, self.listed_hosts) = (unread, lacks_hosts.then_some(hosts));
+        (self.unread, self.listed_hosts) = (unread, omits_hosts.then_some(hosts));
         Ok(())
     }
 
@@ -181,24 +185,25 @@ impl<'a> RecordReader<'a> {
 
         let mut machines: HashMap<String, HashSet<String>> = HashMap::new();
         for entry in &self.listed {
-            let Ok(one) = &entry.snapshot else { continue };
+            let Ok(snapshot) = &entry.snapshot else { continue };
             machines
                 .entry(entry.host.clone())
                 .or_default()
-                .extend(one.machine.as_ref().map(SnapshotMachine::identity));
-            if let Some(awaited) =
-                hosts.get_mut(&entry.host).filter(|_| self.visibility.is_visible(one) && one.time <= now)
+                .extend(snapshot.machine.as_ref().map(SnapshotMachine::identity));
+            if let Some(awaited) = hosts
+                .get_mut(&entry.host)
+                .filter(|_| self.visibility.is_visible(snapshot) && snapshot.time <= now)
             {
                 awaited.remove(&entry.id);
             }
         }
         let unread = self.unread.iter().filter_map(|meta| Some(parse_key(meta.key.as_str())?.1));
         let stored: HashSet<SnapshotId> = self.listed.iter().map(|entry| entry.id).chain(unread).collect();
-        let lacking: HashSet<&[u8]> = ledger.difference(&stored).map(|id| &id.0[12..]).collect();
+        let missing_host_hashes: HashSet<&[u8]> = ledger.difference(&stored).map(|id| &id.0[12..]).collect();
         // Machines that share a name are told apart by their whole histories. These also show whether a missing
         // record has a successor.
         self.read(|host, id| {
-            lacking.contains(&id.0[12..])
+            missing_host_hashes.contains(&id.0[12..])
                 || hosts.get(host).is_some_and(|awaited| !awaited.is_empty())
                 || machines.get(host).is_some_and(|all| all.len() > 1)
         })
@@ -206,26 +211,26 @@ impl<'a> RecordReader<'a> {
 
     pub(crate) fn finish(mut self) -> SnapshotList {
         snapshot::sort(&mut self.listed);
-        let named = || self.unread.iter().filter_map(|meta| parse_key(meta.key.as_str()));
-        let unread: HashSet<SnapshotId> = named().map(|(_, id)| id).collect();
-        let unread_hosts: BTreeSet<&str> = named().map(|(host, _)| host).collect();
+        let unread_keys = || self.unread.iter().filter_map(|meta| parse_key(meta.key.as_str()));
+        let unread: HashSet<SnapshotId> = unread_keys().map(|(_, id)| id).collect();
+        let unread_hosts: BTreeSet<&str> = unread_keys().map(|(host, _)| host).collect();
         // All ids of one host have the same last four bytes.
         let listed =
             self.listed.iter().filter(|entry| !self.outlined.contains(&entry.host)).map(|entry| entry.id);
         let hosts = self.listed_hosts.iter().flatten().map(|host| snapshot::id_of(host, [0; 12]));
-        let endings: HashSet<_> = listed.chain(hosts).map(|id| id.0[12..].to_vec()).collect();
-        let is_sought = |id: &SnapshotId| {
-            (self.listed_hosts.is_none() || endings.contains(&id.0[12..])) && !unread.contains(id)
+        let host_hashes: HashSet<_> = listed.chain(hosts).map(|id| id.0[12..].to_vec()).collect();
+        let is_expected = |id: &SnapshotId| {
+            (self.listed_hosts.is_none() || host_hashes.contains(&id.0[12..])) && !unread.contains(id)
         };
         SnapshotList {
             is_partial: self.listed_hosts.is_some() || !unread.is_empty(),
             is_outline: !self.outlined.is_empty(),
-            abridged: unread_hosts
+            partially_read_hosts: unread_hosts
                 .into_iter()
                 .map(str::to_owned)
                 .chain(self.outlined.iter().cloned())
                 .collect(),
-            ..SnapshotList::of(&self.visibility, self.epoch_damage, self.listed, is_sought)
+            ..SnapshotList::of(&self.visibility, self.epoch_damage, self.listed, is_expected)
                 .confirm_missing(self.client, self.keyring)
         }
     }
@@ -233,14 +238,14 @@ impl<'a> RecordReader<'a> {
 
 /// The records of `hosts`. `None` if an id lacks its host's hash, because only a full listing shows which host it
 /// belongs to.
-pub(super) fn list_folders(
+pub(super) fn list_host_records(
     client: &Client,
     keyring: &Keyring,
     hosts: &BTreeSet<String>,
 ) -> Option<Vec<ObjectMeta>> {
-    let folders: Vec<String> = hosts.iter().map(|host| folder_of(host)).collect();
-    let list = |folder: &String| spares::list(client, keyring, folder);
-    let all = parallel::try_map(client.concurrency(folders.len()), &folders, list).ok()?.concat();
+    let prefixes: Vec<String> = hosts.iter().map(|host| folder_of(host)).collect();
+    let list = |prefix: &String| spares::list(client, keyring, prefix);
+    let all = parallel::try_map(client.concurrency(prefixes.len()), &prefixes, list).ok()?.concat();
     all.iter()
         .filter_map(|meta| parse_key(meta.key.as_str()))
         .all(|(host, id)| id_belongs_to(host, &id))

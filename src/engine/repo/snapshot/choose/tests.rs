@@ -90,9 +90,9 @@ fn an_unreadable_record_is_told_and_hides_no_other() {
     let unreadable = UnreadableRecord {
         id: SnapshotId([9; 16]),
         host: "web1".into(),
-        why: "cut off".into(),
+        reason: "cut off".into(),
         is_withheld: false,
-        lacks_key: false,
+        is_key_too_old: false,
     };
     snapshot_list.unreadable.push(unreadable);
     let choose = |name: &str| {

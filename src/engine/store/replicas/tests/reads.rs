@@ -33,7 +33,7 @@ fn what_does_not_verify_is_read_elsewhere_next_and_who_returns_damage_is_left() 
     let mut replicas = opened(stores);
     replicas[0].spec.weight = 1000;
     let client = Client::new(Arc::new(ReplicatedStore::new(replicas, quick(), None).unwrap())).unwrap();
-    let members = client.store().replicas().unwrap().set().members();
+    let members = client.store().replicas().unwrap().replica_set().members();
     let mut damaged = 0;
     let is_good = |copy: &Bytes| *copy == good;
     for name in names.iter().take_while(|_| members[0].state() == BreakerState::Closed) {
@@ -62,7 +62,7 @@ fn slow_reads_are_hedged_within_the_budget() {
     let client = Client::new(Arc::new(ReplicatedStore::new(replicas, quick(), None).unwrap())).unwrap();
     client.create(&key("packs/00/a"), body("0123456789")).unwrap();
     let read = || client.get_range(&key("packs/00/a"), 0..10).unwrap();
-    let hedged = || client.with_replicas(|set| std::future::ready(set.hedged())).unwrap();
+    let hedged = || client.with_replicas(|set| std::future::ready(set.hedged_read_count())).unwrap();
     for _ in 0..200 {
         read();
     }
@@ -93,7 +93,7 @@ fn reads_leave_a_replica_that_stalls_and_come_back_to_it() {
     assert!(began.elapsed() < Duration::from_secs(50), "{:?}", began.elapsed());
     slow.set_round_trip(0);
     // The breaker lets a trial through after a while, and then everything.
-    let member = &client.store().replicas().unwrap().set().members()[0];
+    let member = &client.store().replicas().unwrap().replica_set().members()[0];
     let deadline = Instant::now() + Duration::from_secs(30);
     while member.state() != BreakerState::Closed && Instant::now() < deadline {
         client.get_range(&key("packs/00/1"), 0..4).unwrap();
@@ -173,7 +173,7 @@ fn an_object_that_a_large_read_finds_missing_is_missed_once_whatever_its_pieces(
     for _ in 0..2 {
         assert!(client.get_range(&name, 0..8 * PIECE_BYTES).unwrap() == whole);
     }
-    assert_eq!(set.set().members()[0].missed.load(Ordering::SeqCst), 1);
+    assert_eq!(set.replica_set().members()[0].missed_count.load(Ordering::SeqCst), 1);
     let journal = std::fs::read_to_string(directory.path().join("r0.queue")).unwrap();
     assert_eq!(journal.matches("put ").count(), 1, "{journal}");
 }
@@ -181,8 +181,8 @@ fn an_object_that_a_large_read_finds_missing_is_missed_once_whatever_its_pieces(
 #[test]
 fn only_large_reads_come_in_pieces() {
     let set = set_of(memories(3).1);
-    assert!(set.set().should_split(&(0..4 * PIECE_BYTES)));
-    assert!(!set.set().should_split(&(0..PIECE_BYTES)));
+    assert!(set.replica_set().should_split(&(0..4 * PIECE_BYTES)));
+    assert!(!set.replica_set().should_split(&(0..PIECE_BYTES)));
 }
 
 #[test]

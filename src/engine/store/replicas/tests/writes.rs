@@ -19,7 +19,7 @@ fn a_replica_that_stalls_holds_nobody_up_and_gets_what_it_missed_later() {
     drop(client);
     slow.set_round_trip(0);
     let set = ReplicatedStore::new(opened(stores), quick(), Some(dir.path())).unwrap();
-    assert_eq!(set.set().members()[2].queue.len(), 21);
+    assert_eq!(set.replica_set().members()[2].queue.len(), 21);
     let client = Client::new(Arc::new(set)).unwrap();
     assert_eq!(drain(&client), 0);
     assert_eq!(memories[2].len(), 21);
@@ -31,7 +31,7 @@ fn a_put_that_arrives_late_takes_itself_out_of_the_queue() {
     slow_down(&mut stores[1], 500);
     let client = client_of(stores);
     client.create(&key("packs/00/a"), body("x")).unwrap();
-    let queued = || client.store().replicas().unwrap().set().members()[1].queue.len();
+    let queued = || client.store().replicas().unwrap().replica_set().members()[1].queue.len();
     assert_eq!(queued(), 1);
     client.with_replicas(|set| set.await_background_writes(Duration::from_secs(5))).unwrap();
     assert_eq!((queued(), memories[1].len()), (0, 1));
@@ -74,7 +74,7 @@ fn a_bucket_that_is_behind_and_silent_is_left_out_unless_the_quorum_needs_it() {
         let mut replicas = opened(stores);
         replicas[1].spec.url = url.into();
         let client = Client::new(Arc::new(ReplicatedStore::new(replicas, quick(), None).unwrap())).unwrap();
-        let set = client.store().replicas().unwrap().set();
+        let set = client.store().replicas().unwrap().replica_set();
         let member = &set.members()[1];
         if is_behind {
             set.record_missed(member, &key("packs/00/a"), MissedOperation::Put);

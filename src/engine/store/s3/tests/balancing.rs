@@ -30,8 +30,8 @@ impl Buckets {
             OpenedReplica { spec, store: Ok(Arc::new(patient(fake)) as Arc<dyn Store>) }
         };
         // No read is late enough to be sent to a second bucket.
-        let timing = ReplicaTimeouts { read_limit: Duration::from_secs(600), ..ReplicaTimeouts::default() };
-        let options = ReplicaSetOptions { read_policy, write_quorum: Some(weights.len()), timing };
+        let timing = ReplicaTimeouts { read_timeout: Duration::from_secs(600), ..ReplicaTimeouts::default() };
+        let options = ReplicaSetOptions { read_policy, write_quorum: Some(weights.len()), timeouts: timing };
         let set = ReplicatedStore::new(fakes.iter().enumerate().map(open).collect(), options, None).unwrap();
         let client = Client::new(Arc::new(set)).unwrap();
         let keys: Vec<ObjectKey> = (0..12).map(|n| key(&format!("packs/ff/{n}"))).collect();

@@ -39,7 +39,7 @@ fn whether_the_server_looks_at_checksums_is_found_out() {
         let store = Arc::new(patient(&fake));
         let client = Client::new(store.clone()).unwrap();
         let spare = unused_key(&client).unwrap();
-        let features = client.block_on(store.features(&spare)).unwrap();
+        let features = client.block_on(store.probe_features(&spare)).unwrap();
         assert_eq!(features.checksums, if ignores { FeatureSupport::No } else { FeatureSupport::Yes });
     }
 }
@@ -58,7 +58,7 @@ fn use_fully(store: S3Store) {
     client.delete(&keys[0]).unwrap();
     client.delete_all(&keys[1..]).unwrap();
     assert!(client.deleted_at(&keys[0]).is_some());
-    client.block_on(store.features(&unused_key(&client).unwrap())).unwrap();
+    client.block_on(store.probe_features(&unused_key(&client).unwrap())).unwrap();
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn former_options_do_what_they_did() {
          &connect-timeout=500ms&first-byte-timeout=2m&stall-timeout=7s&conditional=time-based&settle=60s",
     )
     .unwrap();
-    let classes = ["packs/ff/a", "packs/0f/a", "config"].map(|name| options.class_of(&key(name)));
+    let classes = ["packs/ff/a", "packs/0f/a", "config"].map(|name| options.storage_class_for(&key(name)));
     assert_eq!(classes, [Some("GLACIER"), Some("STANDARD_IA"), Some("STANDARD_IA")]);
     assert_eq!(options.lock.unwrap().renew_below, Duration::from_secs(10 * 86_400));
     let limits = [options.connect_timeout.unwrap(), options.response_timeout(), options.transfer_timeout()];

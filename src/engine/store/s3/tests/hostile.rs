@@ -160,8 +160,11 @@ fn a_wrapped_store_gives_up_what_never_ends_within_its_time() {
     fake.put_behind("pre/fix/packs/00/a", b"x");
     fake.list_in_circles(Circle::Nothing);
     // A listing gets ten times as long.
-    let tuning =
-        StoreOptions { attempt_limit: Duration::from_millis(5), attempts: 2, ..StoreOptions::default() };
+    let tuning = StoreOptions {
+        attempt_timeout: Duration::from_millis(5),
+        attempts_max: 2,
+        ..StoreOptions::default()
+    };
     let client = Client::new(wrap(Arc::new(patient(&fake)), &tuning)).unwrap();
     let begun = Instant::now();
     for error in [

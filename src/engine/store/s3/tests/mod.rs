@@ -123,7 +123,7 @@ fn a_sound_server_is_found_sound_and_nothing_stays_behind() {
     let findings = probe(&client).unwrap();
     assert!(findings.iter().all(|finding| finding.failure.is_none()), "{findings:?}");
     let spare = unused_key(&client).unwrap();
-    let features = client.block_on(store.features(&spare)).unwrap();
+    let features = client.block_on(store.probe_features(&spare)).unwrap();
     assert_eq!((features.checksums, features.object_lock), (FeatureSupport::Yes, FeatureSupport::No));
     assert!(client.list("").unwrap().is_empty());
 }
@@ -181,15 +181,15 @@ fn answers_are_told_apart_by_what_to_do_next() {
             503,
             "SlowDown",
             "retry-after: 7",
-            |error| matches!(error, StoreError::Throttled { with_partial_body: Some(after), .. } if after.as_secs() == 7),
+            |error| matches!(error, StoreError::Throttled { retry_after: Some(after), .. } if after.as_secs() == 7),
         ),
         (
             503,
             "SlowDown",
             "retry-after: 99999999999",
-            |error| matches!(error, StoreError::Throttled { with_partial_body: Some(t), .. } if t.as_secs() == 600),
+            |error| matches!(error, StoreError::Throttled { retry_after: Some(t), .. } if t.as_secs() == 600),
         ),
-        (429, "", "", |error| matches!(error, StoreError::Throttled { with_partial_body: None, .. })),
+        (429, "", "", |error| matches!(error, StoreError::Throttled { retry_after: None, .. })),
         (500, "InternalError", "", |error| error.is_transient()),
         (502, "", "", |error| error.is_transient()),
         (503, "", "", |error| error.is_transient()),

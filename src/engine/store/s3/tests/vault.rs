@@ -106,7 +106,7 @@ fn a_delete_hides_and_the_version_goes_only_when_its_lock_has_ended() {
     assert!(client.get(&key("packs/00/a")).unwrap_err().is_not_found());
     assert!(client.list("").unwrap().is_empty());
     let versions = client.block_on(vault(&client).versions("packs/")).unwrap();
-    assert_eq!(versions.iter().map(|one| one.is_marker).collect::<Vec<_>>(), [true, false]);
+    assert_eq!(versions.iter().map(|one| one.is_delete_marker).collect::<Vec<_>>(), [true, false]);
     let id = versions[1].id.clone();
     let refused = client.block_on(vault(&client).delete_version(&key("packs/00/a"), &id)).unwrap_err();
     assert!(matches!(&refused, StoreError::Locked { .. }), "{refused:?}");
@@ -126,14 +126,14 @@ fn a_retention_grows_and_never_shrinks() {
     let client = client(fake.store(LOCK));
     put(&client, "packs/00/a", "body");
     let until = |days| ObjectRetention { mode: LockMode::Governance, until: after(&fake, days * DAY) };
-    client.block_on(vault(&client).retain(&key("packs/00/a"), until(20))).unwrap();
+    client.block_on(vault(&client).set_retention(&key("packs/00/a"), until(20))).unwrap();
     assert_eq!(retention(&client, "packs/00/a"), Some(until(20)));
-    let shorter = client.block_on(vault(&client).retain(&key("packs/00/a"), until(5))).unwrap_err();
+    let shorter = client.block_on(vault(&client).set_retention(&key("packs/00/a"), until(5))).unwrap_err();
     assert!(
         matches!(&shorter, StoreError::Locked { until, .. } if until.starts_with("2026-12-14")),
         "{shorter}"
     );
-    let missing = client.block_on(vault(&client).retain(&key("packs/00/b"), until(5))).unwrap_err();
+    let missing = client.block_on(vault(&client).set_retention(&key("packs/00/b"), until(5))).unwrap_err();
     assert!(missing.is_not_found(), "{missing}");
     assert!(client.block_on(vault(&client).retention(&key("packs/00/b"), None)).unwrap_err().is_not_found());
 }
@@ -230,7 +230,7 @@ fn a_listing_of_versions_goes_over_all_its_pages_and_keeps_to_its_prefix() {
     let count = |prefix: &str| client.block_on(vault(&client).versions(prefix)).unwrap().len();
     assert_eq!((count("packs/"), count(""), count("packs/00/p"), count("packs/00/p1")), (13, 14, 1, 3));
     let of_one = client.block_on(vault(&client).versions("packs/00/p1")).unwrap();
-    assert!(of_one[0].is_latest && !of_one[0].is_marker, "{of_one:?}");
+    assert!(of_one[0].is_latest && !of_one[0].is_delete_marker, "{of_one:?}");
     fake.list_without_end();
     assert!(client.block_on(vault(&client).versions("")).is_err(), "an endless listing ends");
 }
@@ -242,7 +242,7 @@ fn whether_a_lock_holds_is_tried_and_not_believed() {
         let store = Arc::new(patient(store));
         let client = Client::new(store.clone()).unwrap();
         let spare = unused_key(&client).unwrap();
-        let features = client.block_on(store.features(&spare)).unwrap();
+        let features = client.block_on(store.probe_features(&spare)).unwrap();
         assert!(client.list("").unwrap().is_empty(), "nothing stays in sight");
         (features.versioning, features.object_lock, features.retention.unwrap())
     };
@@ -284,7 +284,8 @@ fn a_server_error_is_no_proof_that_a_lock_holds() {
         // `WholeObject` affects only ranged reads, so the earlier requests succeed.
         fake.fail(vec![Fault::WholeObject; *earlier]);
         fake.fail([Fault::Error(503, "ServiceUnavailable", "")]);
-        let trial = client.block_on(store.features(&key("probe/a"))).ok().and_then(|found| found.retention);
+        let trial =
+            client.block_on(store.probe_features(&key("probe/a"))).ok().and_then(|found| found.retention);
         trial.is_some_and(|trial| {
             trial.honoured == FeatureSupport::Unknown && trial.failure.unwrap().contains("tested")
         })

@@ -129,7 +129,7 @@ fn a_crash_after_any_record_repeats_nothing_that_was_done() {
             let (reached, state) = world.again();
             if reached == StopReason::AwaitingAnswer {
                 // Whether the crash came before the act or after it, the effects tell.
-                let (path, _) = state.waiting().next().unwrap();
+                let (path, _) = state.waiting_steps().next().unwrap();
                 let was_done = world.effects().iter().any(|effect| effect == path.split('@').next().unwrap());
                 world.say(
                     path,

@@ -16,7 +16,7 @@ fn an_approval_takes_its_quorum_of_different_people_who_are_asked() {
     }
     let (reached, state) = world.again();
     assert_eq!((reached, world.effects().len()), (StopReason::AwaitingAnswer, 0));
-    assert_eq!(state.steps["leave"].asked.as_ref().unwrap().answers.len(), 1);
+    assert_eq!(state.steps["leave"].question_state.as_ref().unwrap().answers.len(), 1);
     world.say("leave", OperatorAction::Approve, "bob", |_| {});
     assert_eq!(world.again().0, StopReason::End(RunEnd::Done));
     assert_eq!(world.effects(), ["next"]);
@@ -32,7 +32,7 @@ fn one_refusal_refuses() {
     world.say("leave", OperatorAction::Refuse, "bob", |answer| answer.note = Some("not now".into()));
     let (reached, state) = world.again();
     assert_eq!((reached, world.effects().len()), (StopReason::Halt, 0));
-    assert!(state.halted.unwrap().1.contains("bob refused: not now"));
+    assert!(state.halted_at_step.unwrap().1.contains("bob refused: not now"));
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn a_refused_approval_is_not_taken_for_done_and_is_asked_for_again() {
     world.say("leave", OperatorAction::Done, "mallory", |_| {});
     let (reached, state) = world.again();
     assert_eq!((reached, world.effects().len()), (StopReason::AwaitingAnswer, 0));
-    assert!(state.steps["leave"].asked.as_ref().unwrap().answers.is_empty());
+    assert!(state.steps["leave"].question_state.as_ref().unwrap().answers.is_empty());
     for by in ["ann", "bob"] {
         world.say("leave", OperatorAction::Approve, by, |_| {});
     }
@@ -110,7 +110,7 @@ fn where_nobody_acknowledges_somebody_else_is_told_and_then_it_goes_on_as_it_say
     let told: Vec<String> =
         world.services.told.lock().unwrap().iter().flat_map(|message| message.to.clone()).collect();
     assert_eq!(told, ["oncall", "boss"]);
-    assert!(state.steps["alarm"].asked.as_ref().unwrap().escalated);
+    assert!(state.steps["alarm"].question_state.as_ref().unwrap().escalated);
     assert!(state.steps["alarm"].answer_wait.as_secs_f64() >= 2.0);
 }
 
@@ -130,7 +130,7 @@ fn an_acknowledgement_is_not_awaited_from_people_whom_no_message_has_reached() {
     let world = World::new();
     for (reached, state) in [world.run(&body("boss")), world.again()] {
         assert_eq!(reached, StopReason::AwaitingAnswer, "the boss was reached, and may come");
-        assert!(state.steps["alarm"].asked.as_ref().unwrap().escalated);
+        assert!(state.steps["alarm"].question_state.as_ref().unwrap().escalated);
     }
 }
 
