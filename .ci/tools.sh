@@ -10,7 +10,7 @@ if [ ! -x "$seaweed/bin/weed" ]; then
   micromamba create --yes --quiet --prefix "$seaweed" --channel conda-forge seaweedfs=4.18
 fi
 export LIFEBOAT_TEST_WEED="$seaweed/bin/weed"
-# Database servers of other versions than Debian's, for the zoo. They run as accounts that cannot enter a home.
+# Database servers of other versions than Debian's, for the corpus tests. They run as accounts that cannot enter a home.
 conda() {
   local variable=$1 prefix="/opt/lifeboat-ci/$2" program=$3
   shift 3
@@ -62,10 +62,10 @@ export LIFEBOAT_TEST_VERSITYGW="$versity/versitygw"
 restic="$cache/restic-0.19.1"
 export LIFEBOAT_TEST_RESTIC="$restic/restic"
 [ -x "$LIFEBOAT_TEST_RESTIC" ] || GOBIN="$restic" "$go" install github.com/restic/restic/cmd/restic@v0.19.1
-# The machines of tests/suite/nights.rs and stock.rs.
+# The machines of tests/suite/systemd_lifecycle.rs and stock.rs.
 LIFEBOAT_TEST_DEBIAN=$(.ci/debian stock systemd-sysv,dbus,postgresql,mariadb-server,sqlite3,faketime,iproute2)
-# The system and the apt mirror of tests/journeys.
-LIFEBOAT_TEST_JOURNEYS=$(.ci/journeys)
-# The last release without parity, for tests/suite/healing/upkeep.rs.
+# The system and the apt mirror of tests/e2e.
+LIFEBOAT_TEST_E2E=$(.ci/e2e)
+# The last release without parity, for tests/suite/parity_repair/maintenance.rs.
 LIFEBOAT_TEST_OLDER=$(.ci/older abab3079)
-export LIFEBOAT_TEST_DEBIAN LIFEBOAT_TEST_JOURNEYS LIFEBOAT_TEST_OLDER
+export LIFEBOAT_TEST_DEBIAN LIFEBOAT_TEST_E2E LIFEBOAT_TEST_OLDER

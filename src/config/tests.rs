@@ -388,7 +388,7 @@ fn keys_given_twice_are_mistakes() {
 #[test]
 fn arbitrary_bytes_never_panic() {
     let full = full();
-    for cut in testutils::campaign::sample(0..full.len(), 17).filter(|at| full.is_char_boundary(*at)) {
+    for cut in testutils::soak::sample(0..full.len(), 17).filter(|at| full.is_char_boundary(*at)) {
         let _ = check(&full[..cut]);
         let _ = check(&format!("{}é\u{0}[{}", &full[..cut], &full[cut..]));
     }

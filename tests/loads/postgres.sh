@@ -2,7 +2,7 @@
 # PostgreSQL for `run`. The managed server is imitated: a database that is closed, and an administrator who is no superuser.
 
 cells=({superuser,admin,owner}:{contrib,postgis,pg_cron})
-owned=$(cat "$(dirname "$0")/../suite/postgres_zoo/owned.sql")
+owned=$(cat "$(dirname "$0")/../suite/corpus_postgres/owned.sql")
 socket=/mnt/server
 
 sql() { PGOPTIONS='-c client_min_messages=error' psql -XqAt -v ON_ERROR_STOP=1 -h $socket -U postgres -d "$1" <<< "$2"; }

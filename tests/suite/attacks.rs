@@ -16,10 +16,10 @@ use engine::store::client::Client;
 use engine::store::key::ObjectKey;
 use serde_json::Value;
 
-use crate::dice::Dice;
+use crate::object_lock::{make_locked_bucket, now, store};
 use crate::program::{Run, Sandbox, finish};
+use crate::rng::Dice;
 use crate::seaweed::{OWNER, Weed, weed};
-use crate::vault::{make_locked_bucket, now, store};
 use crate::world::noise;
 
 const FOLDERS: [&str; 10] =

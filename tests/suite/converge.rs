@@ -320,7 +320,7 @@ fn converging_removes_nothing_from_the_target() {
 }
 
 #[test]
-#[ignore = "a campaign: it needs a mirror of packages"]
+#[ignore = "a soak test: it needs a mirror of packages"]
 fn a_minimal_debian_becomes_what_another_was_data_and_all() {
     let Some(systems) = Systems::installed() else { return };
     let source = systems.world.path("source");

@@ -205,7 +205,7 @@ fn a_killed_copy_is_resumed() {
         fs::write(world.path(format!("source/{number}")), noise(1 << 20, number)).unwrap();
         assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     }
-    let (other, killer) = (Other::new(&world, "apart", false), crate::killing::Killer::new());
+    let (other, killer) = (Other::new(&world, "apart", false), crate::kill_points::Killer::new());
     // These are the sidecar writes. A pack appears only after its parity is written, and two packs race.
     let has_packs = || !files_below(&other.place.join("packs")).is_empty();
     for at in (2..).take_while(|at| *at <= 4 || !has_packs()) {

@@ -5,8 +5,8 @@ use std::fs;
 use std::thread;
 use std::time::Duration;
 
-use crate::campaign;
-use crate::killing::Killer;
+use crate::kill_points::Killer;
+use crate::soak;
 use crate::world::{World, assert_same, files_below, make_sample, noise};
 
 #[test]
@@ -41,7 +41,7 @@ fn a_restore_killed_at_any_time_is_completed_by_the_next() {
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     let words = ["restore", &format!("latest:{}", source.display()), "--target", "out"];
     // The sample has more than fifty files.
-    for at in campaign::sample(1..=50, 5) {
+    for at in soak::sample(1..=50, 5) {
         assert!(killer.kills(world.command(&words), "*/out/*", at), "at write {at}");
         assert!(killer.kills(world.command(&words), "*/out/*", 1), "nothing was left to do after write {at}");
         let run = world.run(&words);

@@ -8,7 +8,7 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use crate::cold::fake::Fake;
+use crate::cold_storage::fake::Fake;
 use crate::program::{Run, Sandbox, finish};
 
 const SECRET: &str = "hush-hush-secret";

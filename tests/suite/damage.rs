@@ -5,8 +5,8 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::campaign;
 use crate::program::{NoSidecars, Run, finish};
+use crate::soak;
 use crate::world::{World, assert_same, make_sample, noise, tree};
 
 /// A way to damage an object.
@@ -132,7 +132,7 @@ fn every_damage_to_every_kind_of_object_is_found_and_nothing_wrong_is_restored()
     copy(&state, &pristine_state);
     let cells =
         kinds.iter().flat_map(|kind| DAMAGES.map(|damage| [(kind, damage, true), (kind, damage, false)]));
-    for ((kind, object, other), damage, is_cold) in campaign::sample(cells.flatten(), 7) {
+    for ((kind, object, other), damage, is_cold) in soak::sample(cells.flatten(), 7) {
         let is_alone = matches!(*kind, "key slot");
         if is_alone && matches!(damage, Damage::Swapped) {
             continue;
@@ -214,7 +214,7 @@ fn critical_objects_are_stored_twice_and_recreated() {
         Damage::Replaced,
     ];
     for (number, object) in objects.iter().enumerate() {
-        for round in campaign::sample(number..number + 3, 3).map(|round| round % 3) {
+        for round in soak::sample(number..number + 3, 3).map(|round| round % 3) {
             // Each object gets half of the kinds of damage, and each kind of damage is tried with every check.
             let damage = damages[(number + 2 * round) % damages.len()];
             let (is_cold, is_exported) = (round == 1, (number + round) % 2 == 0);

@@ -10,10 +10,10 @@ use crate::databases::{
     MARIADB_PROGRAMS, PG_PROGRAMS, back_up, configure, json, mariadb_new, mariadb_query, pg_new, pg_query,
     run, text,
 };
-use crate::killing::Killer;
+use crate::empty_results::expect;
+use crate::kill_points::Killer;
 use crate::program::Run;
 use crate::servers::are_there;
-use crate::verdicts::expect;
 use crate::world::{World, this_machine};
 
 fn restore_shop(world: &World, more: &[&str]) -> Run {

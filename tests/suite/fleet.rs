@@ -1,10 +1,10 @@
 //! Many hosts in one repository, watched from one machine. Each machine is a directory, and `faketime` sets
 //! its clock.
 
+mod host_list;
 mod joining;
-mod roster;
 pub mod scale;
-mod thirty;
+mod thirty_hosts;
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use engine::remake::import::restic::address::{home_relative_url, translate};
 use serde_json::Value;
 
-use crate::every_kind::{self, assert_identical};
+use crate::file_types::{self, assert_identical};
 use crate::program::{NoSidecars, Run, finish};
 use crate::sshd::Sshd;
 use crate::world::{World, files_below, noise, tree};
@@ -100,7 +100,7 @@ fn results(report: &Value) -> Vec<&str> {
 fn a_history_with_every_kind_of_entry_is_restored_as_restic_restores_it() {
     let Some(both) = Repositories::new("2") else { return };
     let (world, source) = (&both.world, both.world.path("source"));
-    every_kind::make(&source);
+    file_types::make(&source);
     both.back_up(1);
     fs::rename(source.join("dir"), source.join("moved")).unwrap();
     fs::write(source.join("small-7"), "changed").unwrap();
@@ -300,7 +300,7 @@ fn a_repository_on_an_sftp_server_is_imported_and_left_as_it_is() {
     let Some((both, sshd)) = Repositories::new("2").zip(Sshd::start("ForceCommand internal-sftp")) else {
         return;
     };
-    every_kind::make(&both.world.path("source"));
+    file_types::make(&both.world.path("source"));
     both.back_up(1);
     let (old, untouched) = (both.world.path("old"), tree(&both.world.path("old")));
     let mut command = both.world.command(&["import", "restic", &sshd.url("sftp", &old, "admin"), "--json"]);

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 use tar::{EntryType, Header};
 
-use crate::every_kind::{self, assert_identical};
+use crate::file_types::{self, assert_identical};
 use crate::program::finish;
 use crate::world::{World, tree};
 
@@ -38,7 +38,7 @@ fn every_kind_of_entry_in_every_format_is_restored_as_tar_unpacks_it() {
         return;
     }
     let world = World::new();
-    every_kind::make(&world.path("source"));
+    file_types::make(&world.path("source"));
     let forms = [
         "--format=gnu --sparse",
         "--format=oldgnu --gzip --label=volume",
@@ -71,7 +71,7 @@ fn every_kind_of_entry_in_every_format_is_restored_as_tar_unpacks_it() {
 #[test]
 fn a_piped_dump_is_imported_once_with_any_compression() {
     let world = World::new();
-    every_kind::make(&world.path("source"));
+    file_types::make(&world.path("source"));
     let place = format!("latest:{}", world.path("source").display());
     world.json(&["backup", "source", "--json"]);
     world.json(&["dump", &place, "--output", "plain", "--json"]);

@@ -7,11 +7,11 @@ use std::process::Command;
 use engine::base::secret::SecretText;
 use engine::crypto::x25519::Identity;
 
+use crate::empty_results::expect;
 use crate::kit::{Site, document};
 use crate::plan_runs::{has_script, on_a_terminal};
 use crate::program::{Sandbox, finish};
 use crate::seaweed::{OWNER, weed};
-use crate::verdicts::expect;
 use crate::world::{World, assert_same};
 
 const PASSPHRASE: &str = "a passphrase for the safe";

@@ -3,9 +3,9 @@
 use std::fs;
 use std::ops::Range;
 
+use crate::browse::client::Portal;
 use crate::kit::{Site, document};
 use crate::notify::Hook;
-use crate::portal::client::Portal;
 use crate::program::finish;
 use crate::skip::{are_there, tool};
 use crate::world::noise;

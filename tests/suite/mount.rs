@@ -1,6 +1,6 @@
 //! A mount shows what was backed up, or fails with EIO, whatever happens to the repository beneath it.
 
-mod shelves;
+mod top_directories;
 
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};

@@ -291,7 +291,7 @@ fn a_process_killed_while_notifying_loses_nothing_and_the_receiver_can_deduplica
     let hook = Hook::start();
     let config = format!("[channel.hook]\ntype = 'webhook'\nurl = '{}'\n", hook.url());
     let world = world(&config);
-    let (killer, mut sent) = (crate::killing::Killer::new(), 0);
+    let (killer, mut sent) = (crate::kill_points::Killer::new(), 0);
     loop {
         sent += 1;
         let mut command =

@@ -5,7 +5,7 @@
 
 mod cluster;
 mod faults;
-mod places;
+mod locations;
 mod stock;
 
 use std::fs;

@@ -12,7 +12,7 @@ use engine::store::key::ObjectKey;
 use engine::store::s3::{S3Store, options::S3Options};
 use recovery::runbook::runs::RunStore;
 
-use crate::cold::fake::Fake;
+use crate::cold_storage::fake::Fake;
 use crate::program::{Run, Sandbox, finish};
 use crate::world::{assert_same, make_sample};
 

@@ -3,12 +3,12 @@
 use std::fs;
 use std::process::Command;
 
-use crate::cold::fake::Fake;
-use crate::dice::Dice;
+use crate::cold_storage::fake::Fake;
 use crate::format::{has_tools, recover};
-use crate::large::{ok, reads, remotely, upload};
+use crate::large_repository::{ok, reads, remotely, upload};
 use crate::plan::kill_at;
 use crate::restoring::in_namespace;
+use crate::rng::Dice;
 use crate::world::{World, noise};
 
 /// Nightly dumps of a table in which rows change and appear everywhere.

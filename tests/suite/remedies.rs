@@ -212,7 +212,7 @@ fn assert_remedies_work(kinds: &[(&str, &[u64])]) {
         RemedyFault::SpareRotten,
     ];
     for ((kind, may_lose), harm) in
-        crate::campaign::sample(kinds.iter().flat_map(|kind| harms.map(|harm| (kind, harm))), 4)
+        crate::soak::sample(kinds.iter().flat_map(|kind| harms.map(|harm| (kind, harm))), 4)
     {
         let cell = format!("{kind} {harm:?}");
         copy(".good", "");

@@ -528,7 +528,7 @@ fn check_compares_the_replicas_on_request() {
 fn replicas_catch_up_after_a_killed_backup() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
-    let killer = crate::killing::Killer::new();
+    let killer = crate::kill_points::Killer::new();
     for round in 1..=6 {
         world.lose("c");
         fs::write(world.path("source/more"), noise(300_000, round as u64)).unwrap();
@@ -652,7 +652,7 @@ fn adding_a_replica_resumes_after_a_kill() {
 
 #[test]
 fn what_a_replica_missed_is_known_after_a_kill_at_any_moment() {
-    for round in crate::campaign::sample(0..4u64, 3) {
+    for round in crate::soak::sample(0..4u64, 3) {
         let world = Replicated::new();
         world.expect(0, &["backup", "sample"]);
         world.lose("c");

@@ -11,7 +11,7 @@ use crate::databases::{
     self, MARIADB_PROGRAMS, PG_PROGRAMS, PG_SHOP, mariadb_new, mariadb_query, mariadb_start, pg_new,
     pg_query, text,
 };
-use crate::killing::Killer;
+use crate::kill_points::Killer;
 use crate::program::{NoSidecars, Run, Sandbox, finish};
 use crate::runbook::Site;
 use crate::servers::{Server, Writer, are_there, find, succeed};

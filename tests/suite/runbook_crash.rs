@@ -14,11 +14,11 @@ use std::time::Duration;
 
 use recovery::runbook::state::StepStatus;
 
-use crate::campaign;
-use crate::killing::Killer;
+use crate::kill_points::Killer;
 use crate::plan::can_confine;
 use crate::runbook::Site;
 use crate::runbook_plan::write_plan;
+use crate::soak;
 use crate::world::wait_for;
 
 /// A server that logs its requests with the other effects.
@@ -241,13 +241,13 @@ fn kill_at_each_write(has_plan: bool) {
     // The first writes surround the messages, where a kill could lose or duplicate one.
     let cells = |writes: std::ops::Range<usize>| writes.flat_map(|at| [(at, false), (at, true)]);
     let (mut last, dense) = (0, if has_plan { 1..1 } else { 7..9 });
-    for (at, after) in cells(dense).chain(campaign::sample(cells(1..1000), EVERY)) {
+    for (at, after) in cells(dense).chain(soak::sample(cells(1..1000), EVERY)) {
         let Some((effects, _, told)) = run(&killer, Some((at, after)), has_plan) else { break };
         assert_eq!(effects, expected, "killed at write {at}, after it: {after}");
         assert_eq!(messages(&told), 3, "killed at write {at}, after it: {after}: {told}");
         last = at;
     }
-    assert!(last + campaign::stride(EVERY) / 2 >= 50, "the last kill was at write {last}");
+    assert!(last + soak::stride(EVERY) / 2 >= 50, "the last kill was at write {last}");
 }
 
 #[test]

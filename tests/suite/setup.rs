@@ -225,7 +225,7 @@ fn the_kit_is_recreated_if_its_key_is_missing_or_another_is_requested() {
 
 #[test]
 fn a_recovered_machine_gets_a_key_of_its_own() {
-    for key in crate::campaign::sample(["--passphrase-file", "--new-passphrase-file"], 2) {
+    for key in crate::soak::sample(["--passphrase-file", "--new-passphrase-file"], 2) {
         let machine = machine();
         fs::copy(machine.path("kit.pass"), machine.path("own")).unwrap();
         output_of(

@@ -16,7 +16,7 @@ extern "C" fn prepare() {
     // Many tests wait for another process or for a timeout.
     let threads = std::thread::available_parallelism().map_or(1, usize::from) + 2;
     set("RUST_TEST_THREADS", &threads.to_string());
-    set("PROPTEST_RNG_SEED", &crate::campaign::seed().to_string());
+    set("PROPTEST_RNG_SEED", &crate::soak::seed().to_string());
     set("AWS_EC2_METADATA_DISABLED", "true");
     // The sandboxes and containers of system tests have another /dev.
     if !env::args_os().any(|word| word == "--ignored" || word == "--include-ignored") && is_shm_usable() {

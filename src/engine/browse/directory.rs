@@ -306,7 +306,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(60 / testutils::campaign::stride(3) as u32))]
+        #![proptest_config(ProptestConfig::with_cases(60 / testutils::soak::stride(3) as u32))]
         #[test]
         fn reading_by_parts_gives_what_reading_the_whole_tree_gives(
             lengths in prop::collection::vec(prop_oneof![6 => 1..2000usize, 1 => 7000..40_000usize], 0..60),

@@ -437,7 +437,7 @@ mod tests {
             assert!(!matches!(set.open_slot(&sealed[..at]), Ok(Some(_))), "{at} bytes");
         }
         assert!(set.open_slot(b"").is_err());
-        let stanzas = if testutils::campaign::is_whole() { 100_000 } else { 200 };
+        let stanzas = if testutils::soak::is_whole() { 100_000 } else { 200 };
         let endless = [b"age-encryption.org/v1\n".as_slice(), &b"-> a\n\n".repeat(stanzas)].concat();
         assert!(set.open_slot(&endless).is_err());
     }

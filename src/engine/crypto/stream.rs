@@ -130,7 +130,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(100 / testutils::campaign::stride(5) as u32))]
+        #![proptest_config(ProptestConfig::with_cases(100 / testutils::soak::stride(5) as u32))]
 
         #[test]
         fn the_age_library_reads_portions_that_were_written_backwards(

@@ -96,7 +96,7 @@ fn every_change_of_every_field_is_found_unless_it_is_said_not_to_count() {
     let mut found = Vec::new();
     leaves(&value, "", "", &mut found);
     assert!(found.len() > 300, "{}", found.len());
-    for (pointer, plain) in testutils::campaign::sample(found, 3) {
+    for (pointer, plain) in testutils::soak::sample(found, 3) {
         let mut changed = value.clone();
         let place = changed.pointer_mut(&pointer).unwrap();
         *place = other(place);

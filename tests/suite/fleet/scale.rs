@@ -24,7 +24,7 @@ use engine::store::options::StoreOptions;
 use engine::sys::parallel;
 use serde_json::Value;
 
-use crate::cold::fake::Fake;
+use crate::cold_storage::fake::Fake;
 use crate::program::finish;
 use crate::world::{World, files_below};
 

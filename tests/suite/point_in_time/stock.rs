@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use crate::nights::Machine;
 use crate::servers::are_there;
+use crate::systemd_lifecycle::Machine;
 use crate::world::World;
 
 #[test]

@@ -25,16 +25,16 @@ fn its_parity_repairs_a_sector_of_every_pack_and_record() {
 #[test]
 #[ignore = "system"]
 fn its_lookup_table_lets_a_reader_skip_the_index() {
-    let (world, fake) = (crate::world::World::new(), crate::cold::fake::Fake::locking());
+    let (world, fake) = (crate::world::World::new(), crate::cold_storage::fake::Fake::locking());
     let archive = zstd::Decoder::new(File::open(releases()[3].join("large.tar.zst")).unwrap()).unwrap();
     tar::Archive::new(archive).unpack(world.path("")).unwrap();
     fs::remove_dir_all(world.path("repo")).unwrap();
     fs::rename(world.path("large"), world.path("repo")).unwrap();
     fs::copy(releases()[3].join("keys/restorer.txt"), world.path("identity")).unwrap();
-    crate::large::upload(&world, &fake);
-    let (run, requests) = crate::large::remotely(&world, &fake, "cat latest@h77:/srv/name");
+    crate::large_repository::upload(&world, &fake);
+    let (run, requests) = crate::large_repository::remotely(&world, &fake, "cat latest@h77:/srv/name");
     assert_eq!(run.stdout, "h77\n");
-    let reads = ["lookup", "index"].map(|folder| crate::large::reads(&requests, folder));
+    let reads = ["lookup", "index"].map(|folder| crate::large_repository::reads(&requests, folder));
     assert!(reads[0] > 0 && reads[1] < 20, "of 130 segments: {reads:?}");
 }
 

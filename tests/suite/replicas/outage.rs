@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Stdio;
 
 use super::Replicated;
-use crate::cold::fake::{Fake, Fault};
+use crate::cold_storage::fake::{Fake, Fault};
 
 #[test]
 fn a_backup_does_not_wait_for_the_listing_of_a_bucket_that_has_failed() {

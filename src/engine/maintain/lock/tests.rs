@@ -287,7 +287,7 @@ fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when
     put(&place, drill);
     put(&place, runbook);
     let mut ledger = LockCache::default();
-    let step = testutils::campaign::stride(3);
+    let step = testutils::soak::stride(3);
     for day in (0..120).step_by(step) {
         let mut keys = scope::record_keys(&place, QUESTION.keep_evidence, fake.time()).unwrap();
         keys.extend(fixture.keys(""));

@@ -325,7 +325,7 @@ mod tests {
         let world = world();
         let text = |n: u32| format!("passphrase {n}");
         (0..40).for_each(|n| drop(world.add(Role::Writer, "host", &to_passphrase(&text(n)))));
-        for n in testutils::campaign::sample(0..40, 5) {
+        for n in testutils::soak::sample(0..40, 5) {
             world.open(&IdentitySet::passphrase(passphrase(&text(n)))).unwrap();
         }
     }

@@ -33,7 +33,7 @@ fn lengths() -> impl Strategy<Value = usize> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(41), ..ProptestConfig::with_cases(200 / testutils::campaign::stride(4) as u32) })]
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(41), ..ProptestConfig::with_cases(200 / testutils::soak::stride(4) as u32) })]
 
     #[test]
     fn any_stretch_of_16_kib_comes_back(len in lengths(), percent in 1..=25u8, at: Index, cut in 1..=16_384usize) {

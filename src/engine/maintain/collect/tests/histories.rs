@@ -1,6 +1,6 @@
 //! Histories of one step after the other, in which records are lost, damaged and put back. `check` and
 //! `prune` must agree on each, and a model says which losses leave a trace and which part of a log is needed.
-//! Machines are cloned, and replicas miss what happens. `tests/suite/histories.rs` adds copies and policies.
+//! Machines are cloned, and replicas miss what happens. `tests/suite/random_histories.rs` adds copies and policies.
 
 use std::time::Duration;
 

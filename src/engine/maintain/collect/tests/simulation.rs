@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use testutils::campaign::number;
+use testutils::soak::number;
 
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::time::Clock as _;
@@ -491,7 +491,7 @@ fn every_rule_that_is_left_out_is_missed() {
         Without::Trace,
     ];
     // The first two are missed within a few runs. Others take many hundreds, for they need a rare order of events.
-    for without in rules.into_iter().take(if testutils::campaign::is_whole() { rules.len() } else { 2 }) {
+    for without in rules.into_iter().take(if testutils::soak::is_whole() { rules.len() } else { 2 }) {
         let found = first_failure(0..3000, 1, without);
         println!("without {without:?}: found by seed {found:?}");
         assert!(found.is_some(), "without {without:?} nothing goes wrong");

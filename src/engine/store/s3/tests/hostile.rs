@@ -52,7 +52,7 @@ fn a_server_that_knows_no_listings_is_told_from_a_store_without_objects() {
 #[test]
 fn listings_that_lead_nowhere_end_with_an_error_that_says_so() {
     // These take thousands of pages to reach their limits, which the test below reaches without a server.
-    let long = [Circle::NewTokens, Circle::Nothing].into_iter().filter(|_| testutils::campaign::is_whole());
+    let long = [Circle::NewTokens, Circle::Nothing].into_iter().filter(|_| testutils::soak::is_whole());
     for circle in [Circle::OneToken, Circle::LongTokens].into_iter().chain(long) {
         let fake = Fake::locking();
         let client = client(patient(&fake));

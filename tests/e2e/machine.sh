@@ -1,0 +1,134 @@
+# shellcheck shell=bash disable=SC2154 # `run` sets $here, $inputs and $work.
+# The machines of a scenario: containers with a real systemd, one at a time, that share nothing but the backup disk.
+
+port=8099
+# A scenario may set these.
+nspawn_options=()
+root_is_overlay=true
+
+cgroup='' nspawn='' init='' server='' root=''
+
+# wait_for WHAT COMMAND…
+wait_for() {
+  local deadline=$((SECONDS + 120))
+  until "${@:2}" >"$work/waited" 2>&1; do
+    [ "$SECONDS" -lt "$deadline" ] || { cat "$work/waited"; fail "waited in vain for $1"; }
+    sleep 0.1
+  done
+}
+
+# on SCRIPT: runs it in the machine, as root.
+on() { "$work/enter" bash -euo pipefail -c "$1"; }
+
+# get PATH [OPTION…]: asks a web server of the machine, which has no curl itself.
+get() {
+  nsenter --target "$init" --net curl --silent --show-error --fail --noproxy '*' --max-time 20 "${@:2}" "http://127.0.0.1$1"
+}
+
+create_site() {
+  # nspawn shows a container the kind of cgroups that it sees itself. With version 2 alone, one directory holds all of a machine,
+  # apart from the containers of other tests, and Docker can run in it.
+  local unified
+  unified=$(findmnt --types cgroup2 --noheadings --first-only --output TARGET) || fail "no cgroup2 file system is mounted"
+  mount --bind "$unified" /sys/fs/cgroup
+  cgroup=/sys/fs/cgroup/lifeboat-${work##*/}
+  mkdir "$cgroup"
+
+  # A file system of its own, so that Lifeboat does not find the repository on the disk that it saves.
+  mkdir "$work"/{backup,timers}
+  truncate --size 8G "$work/backup.img"
+  mkfs.ext4 -q -E lazy_journal_init "$work/backup.img"
+  mount -o loop,noinit_itable,nobarrier "$work/backup.img" "$work/backup"
+
+  # The timers stay enabled and active, but only the scenario starts their services.
+  printf '[Timer]\nOnCalendar=\nOnCalendar=2099-01-01\n' >"$work/timers/never.conf"
+  : >"$work/received"
+}
+
+remove_site() {
+  power_cut
+  [ -z "$cgroup" ] || rmdir "$cgroup"
+  umount --quiet "$work/backup" "$work"/*/root
+  rm -rf --one-file-system "$work"
+}
+
+# new_machine NAME: installs the system as an installer would leave it, and boots it.
+new_machine() {
+  local disk=$work/$1
+  root=$disk/root
+  mkdir -p "$disk"/{upper,work,root}
+  if "$root_is_overlay"; then
+    mount -t overlay -o "lowerdir=$inputs/debian/,upperdir=$disk/upper,workdir=$disk/work,volatile" overlay "$root"
+  else
+    tar -C "$inputs/debian/" --exclude='./var/cache/apt/*' --exclude='./var/lib/apt/lists/*' -c . | tar -C "$root" -x
+  fi
+  # Root's backups save all of this, so what nobody reads would only cost time.
+  rm -rf "$root"/{done,var/cache/apt/*,var/lib/apt/lists/*,usr/share/{doc,locale}/*}
+  printf 'path-exclude=/usr/share/%s\n' 'doc/*' 'locale/*/*' >"$root/etc/dpkg/dpkg.cfg.d/small"
+  echo 'APT::Keep-Downloaded-Packages "false";' >"$root/etc/apt/apt.conf.d/small"
+  chroot "$root" userdel --remove tester 2>/dev/null
+  echo "$1" >"$root/etc/hostname"
+  printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$1" >"$root/etc/hosts"
+  tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
+  echo "deb [trusted=yes] http://127.0.0.1:$port/ ./" >"$root/etc/apt/sources.list"
+  boot
+  prepare_machine
+}
+
+boot() {
+  local options=(--quiet --keep-unit --register=no --private-network --hostname=localhost --machine="scenario-$RANDOM$RANDOM"
+    --resolv-conf=off --timezone=off --link-journal=no --console=read-only --bind="$work/backup:/mnt/backup"
+    --bind-ro="$work/timers:/run/systemd/system/lifeboat-.timer.d" --bind-ro="$work/timers:/run/systemd/user/lifeboat-.timer.d")
+  mkdir "$cgroup/machine"
+  (
+    echo 0 >"$cgroup/machine/cgroup.procs"
+    exec setpriv --pdeathsig KILL systemd-nspawn "${options[@]}" "${nspawn_options[@]}" --directory "$root" --boot
+  ) </dev/null >"$work/console" 2>&1 &
+  nspawn=$!
+  wait_for "the machine's first process" find_init
+  [ -n "$init" ] || { cat "$work/console"; fail "the machine does not boot"; }
+
+  # logind gives a session only to a process in the machine's own cgroups.
+  # The path through /proc lets a shell outside the scenario's mounts use the script, too.
+  mkdir "$cgroup/machine/payload/console"
+  cat >"$work/enter" <<END
+#!/bin/sh
+echo 0 >'/proc/$$/root$cgroup/machine/payload/console/cgroup.procs' || exit
+exec nsenter --target $init --all env -i -C /root HOME=/root USER=root LANG=C.UTF-8 TERM=dumb AWS_EC2_METADATA_DISABLED=true \\
+  PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin "\$@"
+END
+  chmod +x "$work/enter"
+  nsenter --target "$init" --net setpriv --pdeathsig KILL python3 "$here/server.py" "$port" "$inputs/mirror" "$work/received" &
+  server=$!
+  wait_for "the end of the boot" has_booted
+  # The disks of the real machine are not this machine's. nspawn would mount its /sys over anything that is hidden earlier.
+  on 'printf "%s\n" /sys/{block,class/block,dev/block} | xargs -n1 mount -t tmpfs -o ro none'
+  wait_for "the mirror" get ":$port/Packages" --head
+}
+
+# Also succeeds, with $init empty, if nspawn has given up.
+find_init() {
+  kill -0 "$nspawn" || return 0
+  read -r init <"$cgroup/machine/payload/init.scope/cgroup.procs"
+}
+
+has_booted() { [[ $(on 'systemctl is-system-running || true') =~ ^(running|degraded)$ ]]; }
+
+power_cut() {
+  [ -n "$nspawn" ] || return 0
+  {
+    echo 1 >"$cgroup/machine/cgroup.kill"
+    [ -z "$server" ] || kill "$server" || true
+    wait "$nspawn" ${server:+"$server"} || true
+  } 2>/dev/null
+  nspawn='' init='' server=''
+  wait_for "the machine's processes to end" find "$cgroup/machine" -depth -type d -delete
+}
+
+restart() {
+  # This signal asks systemd to shut down.
+  kill -s RTMIN+4 "$init"
+  wait_for "the shutdown" test ! -e "/proc/$nspawn"
+  power_cut
+  boot
+}

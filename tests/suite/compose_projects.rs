@@ -1,0 +1,85 @@
+//! Compose projects: a backup has the compose file, the exact images, and the files at one instant. The scripts are in
+//! `compose_projects/`.
+
+use crate::compose::play;
+
+macro_rules! case {
+    ($name:literal) => {
+        concat!(
+            include_str!("compose_projects/common.sh"),
+            include_str!(concat!("compose_projects/", $name, ".sh"))
+        )
+    };
+}
+
+#[test]
+#[ignore = "system"]
+fn setup_finds_a_busy_project_which_is_drilled_and_rescued_on_its_own_release() {
+    play("docker", case!("instant"));
+}
+
+#[test]
+#[ignore = "system"]
+fn setup_finds_a_busy_project_on_podman_too() {
+    play("podman", case!("instant"));
+}
+
+#[test]
+#[ignore = "system"]
+fn after_a_bad_upgrade_a_project_is_rolled_back_completely_or_not_at_all() {
+    play("docker", case!("back"));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_project_may_be_edited_share_folders_be_stopped_and_be_given_up() {
+    play("docker", case!("edited"));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_backup_never_leaves_a_project_paused_or_unhealthy_however_it_ends() {
+    play("docker", case!("killed"));
+}
+
+#[test]
+#[ignore = "system"]
+fn anything_that_appears_after_setup_is_reported_once_and_gets_a_job() {
+    play("docker", case!("later"));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_rollback_preserves_a_home_directory_and_the_data_of_other_projects() {
+    play("docker", case!("neighbours"));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_project_that_has_drifted_from_its_backup_is_reported_and_not_damaged() {
+    play("docker", case!("drift"));
+}
+
+#[test]
+#[ignore = "system"]
+fn each_database_has_its_own_result_although_another_service_cannot_start() {
+    play("docker", case!("results"));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_service_that_was_down_at_backup_time_is_reported_and_is_not_a_success_if_it_had_crashed() {
+    play("docker", case!("stopped"));
+}
+
+#[test]
+#[ignore = "system"]
+fn the_last_healthy_snapshot_is_offered_if_a_backup_ran_after_a_bad_upgrade() {
+    play("docker", case!("unhealthy"));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_sqlite_dump_is_drilled_and_rescued_on_a_machine_without_sqlite3() {
+    play("docker", case!("without_sqlite3"));
+}
