@@ -136,7 +136,7 @@ pub(crate) fn is_unfinished(name: &str) -> bool {
     is_temporary(name) || name.ends_with("_lifeboat_loading") || name.ends_with("_lifeboat_old")
 }
 
-/// True for the name of a loaded database or table that is not in place yet.
+/// True for a staging database or table, which has not been renamed to its final name yet.
 pub(crate) fn is_temporary(name: &str) -> bool {
     let suffix = name.rsplit_once("_lifeboat_").map(|(_, end)| end.strip_prefix('x').unwrap_or(end));
     suffix.is_some_and(|end| end.len() == 8 && end.bytes().all(|byte| byte.is_ascii_hexdigit()))

@@ -61,7 +61,7 @@ pub enum LockCommand {
         "lifeboat lock audit --within 7d":
             "Which snapshots lose their lock within a week, or have none? Exit status 5 if any.",
         "lifeboat lock audit --within 30d --window 1000d --json":
-            "The same for nearly all snapshots, for a script.",
+            "As JSON: the snapshots of the last 1000 days whose locks expire within 30 days.",
     })]
     Audit(AuditArgs),
 

@@ -245,7 +245,7 @@ fn replace_epoch(args: &Args, context: &Context, repository: &Repository) -> Res
         if !context.output.json {
             show::print_result(context, &report, &replica_copies::ReplicaRepairs::default(), args.dry_run)?;
         }
-        let text = format!("{key} is damaged and has no intact copy, so the rest cannot be repaired");
+        let text = format!("{key} is damaged and has no intact copy, so the repair cannot continue");
         return Err(Failure::new(ErrorKind::Damage, text).with_remedy(Remedy::RestartEpochs));
     }
     replicas::require_all(repository.client())?;

@@ -134,7 +134,7 @@ impl<R: Read> PartReader<R> {
         self.text.consume(len);
     }
 
-    /// Whole statements, up to the next entry at most; none at the end of the text.
+    /// Reads whole statements, and stops before the next TOC entry. Returns an empty buffer at the end of the dump.
     fn read(&mut self) -> io::Result<Vec<u8>> {
         let mut part = self.free_buffers.try_recv().unwrap_or_default();
         part.extend(self.copy.iter().flatten());

@@ -121,7 +121,7 @@ impl<'r> StagedCopies<'r> {
         Ok(Some(FileRead { xattrs, fault, flags, is_mapped, ..FileRead::complete(stat, 0) }))
     }
 
-    /// Resumes the writers, and returns the deferred reads.
+    /// Resumes the paused applications, and returns the reads that were deferred until then.
     pub(crate) fn resume(&mut self) -> Vec<(FileJob, u64)> {
         if let Some(resume) = self.resume.take() {
             resume();

@@ -237,7 +237,7 @@ impl Index {
         state.runs.extend(new.map(Arc::new));
         drop(state);
         for path in old.iter().filter_map(|run| run.path()) {
-            // Other processes may still use the open file. Leftovers are removed when the index is opened.
+            // Safe to unlink: other processes keep their handles. If this fails, the next open of the index removes it.
             let _ = std::fs::remove_file(path);
         }
     }

@@ -38,7 +38,7 @@ impl LoadScope {
 pub struct DumpOrigin {
     /// The server id that the backup recorded.
     pub id: Option<String>,
-    /// Whether to assume that the target is the same server if the ids cannot be compared.
+    /// If the server ids cannot be compared: whether to treat the target as the server that was backed up.
     pub is_assumed: bool,
 }
 

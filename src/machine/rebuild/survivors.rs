@@ -49,7 +49,7 @@ pub fn find<'a>(
         let disk = match &device.kind {
             DeviceKind::Disk(_) | DeviceKind::Partition(_) => {
                 let is_free = !storage.disks_below(&device.key).iter().any(|disk| is_replaced(disk));
-                // The members of an array have one UUID, so each signature counts once.
+                // RAID members share a UUID. Remove each match, so that two devices cannot claim the same disk.
                 unclaimed
                     .iter()
                     .position(|one| is_free && one.matches(device))

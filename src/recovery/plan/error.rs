@@ -65,7 +65,7 @@ pub enum PlanError {
     #[error("the plan has no step, component or group {name:?}")]
     NoStep { name: String },
     #[error(
-        "{} that the plan reads {} in cold storage and cannot be read yet, {} of them already requested; \
+        "{} that the plan needs {} in cold storage and must be warmed up first ({} already requested); \
          nothing was done",
         pluralize(counts.packs, "pack", "packs"), if counts.packs == 1 { "is" } else { "are" }, counts.warming
     )]

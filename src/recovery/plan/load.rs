@@ -92,7 +92,7 @@ impl<'a> DumpLoader<'a> {
         let id = self.snapshot.id.short();
         let trust = self.safeguards.trust(self.browse_context.repository, self.snapshot);
         // The snapshot chooses the program, account and paths, and database clients obey commands in a dump.
-        if !*self.is_trusted.get_or_init(|| !trust.withheld().is_due_to_key()) {
+        if !*self.is_trusted.get_or_init(|| !trust.withheld().is_due_to_removed_key()) {
             return Err(LoadError::usage(format!(
                 "the repository no longer has the key that signed snapshot {id}, and loading a dump executes \
                  commands from the snapshot's author; pass --trusted to load it anyway"

@@ -40,7 +40,7 @@ impl Safeguards {
         snapshot: &Snapshot,
         privilege: &str,
     ) -> Result<(), String> {
-        if !self.trust(indexed, snapshot).withheld().is_due_to_key() {
+        if !self.trust(indexed, snapshot).withheld().is_due_to_removed_key() {
             return Ok(());
         }
         let removed =

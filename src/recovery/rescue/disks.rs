@@ -174,7 +174,9 @@ impl<'a> OriginalHost<'a> {
         };
         let why = match self.name_collisions(disks).as_slice() {
             _ if !process::is_root() => "a rebuild requires root".to_owned(),
-            _ if is_foreign => format!("its programs need a rescue system for {original_arch}"),
+            _ if is_foreign => format!(
+                "the backup is of a {original_arch} machine; boot a rescue system for that architecture"
+            ),
             [] => return Ok(()),
             collisions => format!(
                 "{} would conflict with an active device on this machine; use another machine, or deactivate the device \

@@ -2,7 +2,7 @@
 
 use database::restore::LoadTarget;
 
-/// Reads `[USER@]HOST[:PORT]`, `[USER@][ADDRESS][:PORT]` and `[USER@]SOCKET[:PORT]`.
+/// Parses `[USER@]SERVER[:PORT]`, where SERVER is a host name, an IPv6 address in brackets, or a socket path.
 pub(super) fn parse_destination(destination: &str, target: &mut LoadTarget) -> Option<()> {
     let (user, server) = match destination.rsplit_once('@') {
         Some((user, server)) => (Some(user), server),

@@ -21,7 +21,7 @@ fn is_same_block(one: &ChunkLocation, other: &ChunkLocation) -> bool {
 }
 
 impl IndexedRepository {
-    /// Groups `items` into spans for [`Self::read_span`]. The span with the earliest item comes first.
+    /// Groups `items` into pack ranges that [`Self::read_span`] fetches with one request each, in the order of `items`.
     pub(crate) fn spans<T>(&self, items: Vec<(ChunkLocation, T)>) -> Vec<Vec<(ChunkLocation, T)>> {
         let gap_bytes = if self.is_remote() { REMOTE_GAP_BYTES } else { 0 };
         let mut items: Vec<_> = items.into_iter().enumerate().collect();

@@ -45,7 +45,7 @@ impl<'a> RestoreRun<'a> {
             let xattrs = extra.and_then(|extra| extra.xattrs.as_deref());
             mode = mode_without_acl(mode, xattrs.unwrap_or_default());
         }
-        let keeps_mode = is_new && item.kind == EntryKind::File && mode == 0o600;
+        let has_final_mode = is_new && item.kind == EntryKind::File && mode == 0o600;
         // Leave these flags to `set_immutable_flags`: an immutable file could not be renamed to its final name.
         let deferred_flags = if item.kind == EntryKind::File { LOCKING } else { 0 };
         let flags = extra.map_or(0, |extra| extra.flags & !deferred_flags);
@@ -53,7 +53,7 @@ impl<'a> RestoreRun<'a> {
         let base_attributes = FileAttributes {
             uid: if has_default_owner { None } else { uid },
             gid: if has_default_owner { None } else { gid },
-            mode12: (!keeps_mode && item.kind != EntryKind::Symlink).then_some(mode),
+            mode12: (!has_final_mode && item.kind != EntryKind::Symlink).then_some(mode),
             keep_setid: self.keeps_privileges(item_number),
             mtime: Some(item.mtime),
             atime: extra.and_then(|extra| extra.atime),

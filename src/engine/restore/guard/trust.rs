@@ -110,7 +110,7 @@ impl WithheldFeatures {
         Self { privileges: WithholdReason::NotWithheld, devices: WithholdReason::NotWithheld };
 
     /// True if anything is withheld that the user did not ask to leave out.
-    pub fn is_due_to_key(self) -> bool {
+    pub fn is_due_to_removed_key(self) -> bool {
         self.privileges == WithholdReason::RemovedKey || self.devices == WithholdReason::RemovedKey
     }
 }

@@ -139,7 +139,7 @@ pub(crate) struct PlanItems {
     items: SpillVec<PlanItem>,
     extras: Vec<ItemExtra>,
     owners: Vec<EntryOwner>,
-    owner_numbers: HashMap<EntryOwner, u32>,
+    owner_indices: HashMap<EntryOwner, u32>,
     shared_xattrs: HashMap<XattrList, ()>,
     placements: SpillVec<Placement>,
 }
@@ -261,12 +261,12 @@ impl PlanItems {
         }
         let number = self.items.len() as u32;
         let owner = EntryOwner::of(entry);
-        let owner = match self.owner_numbers.get(&owner) {
+        let owner = match self.owner_indices.get(&owner) {
             Some(owner) => *owner,
             None => {
                 let number = self.owners.len() as u32;
                 self.owners.push(owner.clone());
-                self.owner_numbers.insert(owner, number);
+                self.owner_indices.insert(owner, number);
                 number
             }
         };

@@ -269,7 +269,9 @@ impl<'a> RestorePlanner<'a> {
     }
 
     fn add_warnings(&mut self) {
-        self.draft.warnings.extend(self.withheld.is_due_to_key().then(|| REMOVED_KEY_WARNING.to_owned()));
+        self.draft
+            .warnings
+            .extend(self.withheld.is_due_to_removed_key().then(|| REMOVED_KEY_WARNING.to_owned()));
         if self.draft.stripped_count > 0 {
             let reason = if self.withheld.privileges.is_withheld() {
                 "the snapshot is not trusted"

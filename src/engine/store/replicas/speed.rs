@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-/// Reads up to this many bytes count as measurements of latency.
+/// A read of at most this size is used as a latency sample.
 const LATENCY_SAMPLE_MAX_BYTES: u64 = 64 << 10;
 /// The assumed throughput before anything is measured: high, so that every replica is tried.
 const ASSUMED_BYTES_PER_SECOND: f64 = 1e9;

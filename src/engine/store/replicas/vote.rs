@@ -21,7 +21,7 @@ use crate::store::replicas::spec::majority;
 
 /// The largest body under a contested key.
 const BODY_MAX_BYTES: u64 = limits::SNAPSHOT_MAX_BYTES;
-/// Typical size of a contested body, for calculating time limits.
+/// Typical size of an object that several writers race to create; used to compute timeouts.
 const BODY_TYPICAL_BYTES: u64 = 64 << 10;
 /// How long each replica may take in the first round.
 const FIRST_ROUND_TIMEOUT: Duration = Duration::from_secs(5);

@@ -14,6 +14,6 @@ pub enum PlanStepOutcome {
 #[derive(Clone, Debug, PartialEq)]
 pub enum StepSkipReason {
     Halted,
-    /// It needs this step, which is not done.
+    /// The named dependency has not completed.
     UnmetDependency(String),
 }

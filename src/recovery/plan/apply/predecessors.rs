@@ -12,7 +12,7 @@ use machine::action::PlanAction;
 use crate::plan::apply::context::ApplyOptions;
 use crate::plan::apply::housekeeping::active_journal_path;
 use crate::plan::apply::interrupted::{InterruptedRun, abandon_run, interrupted_runs};
-use crate::plan::apply::record::{directory, find_once_run};
+use crate::plan::apply::record::{directory, find_run_by_idempotency_key};
 use crate::plan::apply::select::{select_steps, steps_matching_any};
 use crate::plan::artefact::{BuiltPlan, PlanStep, StepWork};
 use crate::plan::error::PlanError;
@@ -107,8 +107,11 @@ pub fn repeated_loads(
     plan: &BuiltPlan,
     options: &ApplyOptions,
 ) -> Result<Option<RepeatedLoads>, PlanError> {
-    let done_before =
-        options.idempotency_key.as_ref().map(|once| find_once_run(state_dir, &plan.id, once)).transpose()?;
+    let done_before = options
+        .idempotency_key
+        .as_ref()
+        .map(|once| find_run_by_idempotency_key(state_dir, &plan.id, once))
+        .transpose()?;
     if options.restart || done_before.flatten().is_some() {
         return Ok(None);
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use engine::base::hex;
 
 use crate::plan::apply::context::ApplyContext;
-use crate::plan::apply::record::{PlanOutcome, RunRecord, find_once_run};
+use crate::plan::apply::record::{PlanOutcome, RunRecord, find_run_by_idempotency_key};
 use crate::plan::apply::{housekeeping, log};
 use crate::plan::artefact::RootState;
 use crate::plan::error::PlanError;
@@ -19,7 +19,9 @@ pub(crate) fn find_completed_run(
 ) -> Result<Option<RunRecord>, PlanError> {
     let Some(idempotency_key) = &context.options.idempotency_key else { return Ok(None) };
     let id = &context.plan.id;
-    let Some(record) = find_once_run(context.state_dir, id, idempotency_key)? else { return Ok(None) };
+    let Some(record) = find_run_by_idempotency_key(context.state_dir, id, idempotency_key)? else {
+        return Ok(None);
+    };
     if record.outcome != PlanOutcome::Unfinished && journal.exists() {
         let stale_history = log::open(journal, id)?.1.filter(|past| past.has_ended && past.run == record.run);
         if stale_history.is_some() {

@@ -182,7 +182,7 @@ pub fn path_of(state_dir: &Path, run: &str) -> PathBuf {
 
 /// The newest successful run of `plan` with this `--once` name. The requesting command may have been killed
 /// while the run carried on to completion; without this lookup, everything would be done twice.
-pub(crate) fn find_once_run(
+pub(crate) fn find_run_by_idempotency_key(
     state_dir: &Path,
     plan: &str,
     idempotency_key: &str,

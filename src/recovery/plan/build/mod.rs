@@ -407,7 +407,7 @@ fn measure_step(
 /// The number of entries that the step `id` will not restore exactly, and the warning about them.
 fn inexact_entries(id: &str, planned: &RestorePlan) -> (u64, String) {
     let (lost, incomplete) = (planned.counts().lost, planned.incomplete().count);
-    if planned.withheld().is_due_to_key() {
+    if planned.withheld().is_due_to_removed_key() {
         let count = lost + incomplete + planned.counts().refuse;
         let entries = pluralize(count, "entry", "entries");
         return (count, format!("{id}: {entries} will not be restored exactly; {REMOVED_KEY_WARNING}"));
