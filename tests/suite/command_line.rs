@@ -241,7 +241,7 @@ fn help_shows_a_commands_own_options_and_points_to_the_rest() {
     assert_eq!(sandbox.run(&["help", "backup"]).stdout, own);
     assert!(sandbox.run(&["help", "key", "add"]).stdout.contains("Usage: lifeboat key add"));
     let shared = sandbox.run(&["help", "options"]).stdout;
-    assert!(shared.contains("--limit-upload") && shared.contains("More detail; repeat for more"), "{shared}");
+    assert!(shared.contains("--limit-upload") && shared.contains("Print more detail"), "{shared}");
     let run = sandbox.run(&["help", "bakup"]);
     assert!(run.status == Some(2) && run.stderr.contains("did you mean `backup`?"), "{run:?}");
 }

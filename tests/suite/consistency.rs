@@ -240,7 +240,7 @@ fn a_btrfs_subvolume_is_backed_up_as_of_one_moment() {
     btrfs.run(&["subvolume", "create", source.join("inner").to_str().unwrap()]);
     let partial = back_up(&world);
     assert_eq!(partial.status, Some(3), "{partial:?}");
-    assert!(partial.stderr.contains("data/inner: not in the snapshot"), "{partial:?}");
+    assert!(partial.stderr.contains("data/inner: not in the file system snapshot"), "{partial:?}");
     configure("one_file_system = true");
     assert_eq!(back_up(&world).status, Some(3), "no mount tells it from the rest of the file system");
     configure("exclude = ['inner']");

@@ -110,7 +110,7 @@ impl Family {
         assert_eq!(self.ask(&self.start(&world.path("all"), &[]).dir, &["GET", "b"]), "first");
         assert_eq!(self.ask(&self.start(&dir, &[]).dir, &["GET", "a"]), "second");
         let partial = run(&world, &["backup", "db"]);
-        assert!(partial.status == Some(3) && partial.stderr.contains("8192-16383 are not"), "{partial:?}");
+        assert!(partial.status == Some(3) && partial.stderr.contains("slots 8192-16383 on "), "{partial:?}");
     }
 }
 

@@ -188,7 +188,7 @@ fn a_device_that_is_unconfirmed_small_busy_or_protected_is_not_touched() {
         ends 2 'not a block device' onto file; ends 2 'not a block device' onto missing; test ! -e missing
         ends 2 --to-device $LB restore latest --target $small
         cmp -n 10M small.img /dev/zero; cmp -n 40M repo/inner.img /dev/zero
-        $LB backup ./file fs; ends 2 'name the saved disk' onto $small
+        $LB backup ./file fs; ends 2 'specify the saved disk' onto $small
         ends 2 'not a file' $LB restore latest:$PWD/fs --to-device $small";
     on_disks(&world().0, script);
 }
@@ -241,7 +241,7 @@ fn at_a_terminal_the_name_of_the_device_must_be_typed() {
         fails typed yes y $disk; fails cmp -n 29M other.img disk.img
         typed $other; cmp -n 29M other.img disk.img";
     let Some(run) = on_disks(&world().0, script) else { return };
-    assert!(run.stdout.contains("holds ext4 data") && run.stdout.contains("does not match"), "{run:?}");
+    assert!(run.stdout.contains("contains ext4 data") && run.stdout.contains("does not match"), "{run:?}");
 }
 
 #[test]

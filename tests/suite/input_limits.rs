@@ -25,7 +25,7 @@ fn oversized_files_are_refused_with_their_limit_in_little_memory() {
         format!("[component.f]\nkind = 'files'\npaths = '/'\nexclude = [{}]", "'a*b',".repeat(10_001));
     let cases = [
         ("plan build r.toml", plan.clone() + &files, "more than 10000 entries"),
-        ("plan build r.toml", plan.clone() + &repeated(400, ordered), "more than 50000 pairs"),
+        ("plan build r.toml", plan.clone() + &repeated(400, ordered), "more than 50000 dependencies"),
         (config, format!("[job.a]\nsources = 'x'\ntags = [{}]", "'a b',".repeat(20_000)), "more than 100"),
         (config, repeated(20_000, |n| format!("key{n} = 1\n")), "more than 100"),
         (config, "= =\n".repeat(20_000), "more than 100"),

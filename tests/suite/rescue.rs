@@ -119,7 +119,7 @@ fn one_command_restores_every_job_of_every_host_and_reports_what_it_compared() {
     let words = ["rescue", "--target", text(&target)];
     let shown = lost.run(&[&words[..], &["--dry-run"]].concat());
     assert_eq!(shown.status, Some(0), "{shown:?}");
-    for part in ["web1/mail", "web1/site", "db1/shop", "room ", "nothing was done"] {
+    for part in ["web1/mail", "web1/site", "db1/shop", "space ", "nothing was done"] {
         assert!(format!("{}{}", shown.stdout, shown.stderr).contains(part), "{part}: {shown:?}");
     }
     assert!(!target.exists());

@@ -54,7 +54,7 @@ change
 echo A=new > $home/.env
 docker run -d --name indexer --network none -v $home/state:/state localhost/databases sleep 900
 rescue 3 films --replace
-grep 'the container indexer writes to' told
+grep 'the container indexer also writes to' told
 test "$(seen)" = 'new+ new+ new+ new+ new+ new+ new+ new+ '
 docker stop -t 0 indexer
 rescue 0 films --replace

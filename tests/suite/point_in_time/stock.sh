@@ -105,7 +105,7 @@ a_recovery_in_place_passes_over_a_faulty_backup_and_names_what_is_gone() {
     add && flush
     server stop
     ends 0 database restore postgres --at latest --replace $way
-    says 'so recovery starts from' 'anew: spare' "has not: random_page_cost = '2', work_mem = '9MB'"
+    says 'so recovery starts from' 'again: spare' "does not: random_page_cost = '2', work_mem = '9MB'"
     grep -r "before $way" "$data/log"
     start
     is 'SELECT n, (SELECT count(*) FROM pg_replication_slots) FROM still' '1|0'

@@ -85,7 +85,7 @@ pub(crate) fn check_objects(
                     "unknown-object",
                     key,
                     message,
-                    "lifeboat ignores this object; find out who stored it",
+                    "this object is ignored; find out who stored it",
                 );
             }
         }

@@ -278,7 +278,7 @@ mod tests {
         })
         .unwrap();
         let install = rebuild.actions.iter().find(|action| action.id == "converge:install").unwrap();
-        assert_eq!(install.title, "bring 2 packages to their captured versions");
+        assert_eq!(install.title, "change 2 packages to their captured versions");
         let ActionOperation::Run { commands } = &install.operation else { panic!() };
         assert_eq!(commands[1].stdin, StdinSource::Text("db:amd64 1.4 held\ntool:amd64 2\n".into()));
         assert!(shown(&rebuild.actions).iter().any(|line| line == "apt-mark hold db:amd64"));

@@ -78,7 +78,7 @@ fn mistakes_of_meaning_are_told_with_their_lines() {
             15,
             "never be reached",
         ),
-        (wait("a", "rollback = \"nothing\""), 5, "names nothing, which does not exist"),
+        (wait("a", "rollback = \"nothing\""), 5, "refers to nothing, which does not exist"),
         (wait("a", "when = \"inputs.x == 1\""), 5, "no input `x`"),
         (wait("a", "when = \"steps.b.done\"") + &wait("b", ""), 5, "does not come before"),
         (wait("a", "") + &wait("b", "when = \"steps.a.outptu == 1\""), 10, "no field `outptu`"),
