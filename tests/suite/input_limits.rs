@@ -29,9 +29,9 @@ fn oversized_files_are_refused_with_their_limit_in_little_memory() {
         (config, format!("[job.a]\nsources = 'x'\ntags = [{}]", "'a b',".repeat(20_000)), "more than 100"),
         (config, repeated(20_000, |n| format!("key{n} = 1\n")), "more than 100"),
         (config, "= =\n".repeat(20_000), "more than 100"),
-        (lint, with("when", "true and ".repeat(20_000) + "true"), "more than 500 words"),
+        (lint, with("when", "true and ".repeat(20_000) + "true"), "more than 500 tokens"),
         (lint, with("when", "(".repeat(20_000)), "more than 20 deep"),
-        (lint, with("stdin", format!("{{{{ 1{} }}}}", " + 1".repeat(20_000))), "more than 500 words"),
+        (lint, with("stdin", format!("{{{{ 1{} }}}}", " + 1".repeat(20_000))), "more than 500 tokens"),
         (lint, with("stdin", format!("{{% if 1 %}}{}", "{% elif 1 %}".repeat(20_000))), "more than 100 tags"),
         (lint, runbook(repeated(1001, step)), "at most 1000 steps"),
         (

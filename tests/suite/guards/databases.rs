@@ -49,7 +49,7 @@ fn a_program_loads_a_dump_only_if_it_may_replace_and_its_author_is_trusted() {
     // The entry points; whether to replace, remove the key and trust it; and a word from the expected refusal, if any.
     for (entrances, [replace, removed, trusted], refusal) in [
         (&[Command, PlanFile, Runbook, Rescue][..], [false, false, false], Some("--replace")),
-        (&[Drill], [false, false, false], Some("requires root")),
+        (&[Drill], [false, false, false], Some("Not compared: database db")),
         (REPLACING, [true, false, false], None),
         (REPLACING, [true, true, false], Some("--trusted")),
         (REPLACING, [true, true, true], None),
