@@ -20,7 +20,13 @@ fn crash_in(world: &World, run: &str, step: &str) {
 }
 
 fn survivor(run: &str, step: &str) -> Child {
-    Command::new("sleep").arg("1000").env(RUN_VARIABLE, run).env(STEP_VARIABLE, step).spawn().unwrap()
+    let mut command = Command::new("sleep");
+    let child = command.arg("1000").env(RUN_VARIABLE, run).env(STEP_VARIABLE, step).spawn().unwrap();
+    // `spawn` can return before the kernel has set up the new program's environment.
+    while std::fs::read(format!("/proc/{}/environ", child.id())).unwrap().is_empty() {
+        std::thread::yield_now();
+    }
+    child
 }
 
 #[test]
