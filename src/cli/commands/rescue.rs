@@ -9,7 +9,6 @@ use context::Context;
 use context::exit::CommandResult;
 use context::safeguards::TrustedArg;
 use operations::rescue::{self, RescueRequest};
-use operations::runbook::sandbox::release_sandboxes;
 use operations::setup::take_over::take_over;
 use recovery::rescue::disks::mapping;
 
@@ -132,8 +131,5 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let request = request!(args => RescueRequest {
         names, target, to_disk, interface, then, size, wipe, secret, before, replace, dry_run, confirm, restart
     });
-    if let Some(target) = args.target.as_ref().filter(|_| !args.dry_run) {
-        release_sandboxes(context, target.as_ref())?;
-    }
     rescue::run(&request, context, &print_finished, args.take_over.then_some(take_over))
 }

@@ -37,7 +37,6 @@ use engine::sys::process;
 use engine::text::escape;
 use machine::container::record;
 use operations::notify::{self, Activity};
-use operations::runbook::sandbox::release_sandboxes;
 use recovery::rescue::components::name_of;
 
 use crate::cli::values::{Choices, one_of, parse_owner_map, parse_snapshot_path};
@@ -325,9 +324,6 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
         ));
     }
     let mut options = options(args, indexed.repository().state_dir(), &snapshot);
-    if !args.dry_run {
-        release_sandboxes(context, &options.target)?;
-    }
     if indexed.repository().client().store().as_blocking().is_none() {
         options = options.for_remote_store(MemoryBudget::current());
     }

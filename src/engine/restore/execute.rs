@@ -108,6 +108,7 @@ impl RestoreRun<'_> {
         self.check_stopped()?;
         self.set_immutable_flags();
         self.finish_dirs();
+        self.touch_parents_of_unchanged();
         self.restore_ancestor_modes();
         self.check_stopped()?;
         self.check_times();

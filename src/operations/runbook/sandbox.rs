@@ -2,26 +2,24 @@
 //!
 //! A step's own target is used if it is missing or empty, so that checks find the files where they would be in a live run.
 //! That is also where a real recovery would put them, perhaps while a forgotten rehearsal is still open. So a target is left
-//! alone if anything in it has changed while no step of the rehearsal was at work, or if a real restore has covered it:
-//! that changes nothing in files that are already right.
+//! alone if anything in it has changed while no step of the rehearsal was at work. The evidence is the change time, which
+//! every user and every state directory shares, and which a restore sets even if it finds all files in place.
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use config::environment;
 use context::Context;
-use context::exit::Failure;
 use engine::base::error_kind::chain;
 use engine::base::time::Timestamp;
 use engine::sys::error::{SysError, SysResult};
-use engine::sys::file::{absolute, read_json, remove_if_present, write_json};
+use engine::sys::file::{read_json, remove_if_present, write_json};
 use engine::sys::mounts::MountTable;
 use engine::sys::space::free;
 use engine::sys::target::TargetRoot;
 use engine::text::escape;
-use recovery::runbook::engine::{RUN_VARIABLE, is_occupied};
+use recovery::runbook::engine::is_occupied;
 use recovery::runbook::record::{RunbookEntry, RunbookRecord};
 use recovery::runbook::runs::RunStore;
 use serde::{Deserialize, Serialize};
@@ -30,8 +28,9 @@ const LIST_FILE: &str = "sandboxes.json";
 const LIST_MAX_BYTES: u64 = 1 << 20;
 /// The kernel stamps files with a clock that lags by up to one tick.
 const CLOCK_TICK: Duration = Duration::from_millis(20);
-/// The kinds of steps that run no program.
-const PASSIVE_KINDS: [&str; 7] = ["notify", "approval", "manual", "choice", "http", "parallel", "runbook"];
+/// The kinds of steps that write no files, however long they take.
+const PASSIVE_KINDS: [&str; 8] =
+    ["notify", "approval", "manual", "choice", "http", "wait", "parallel", "runbook"];
 
 #[derive(Serialize, Deserialize)]
 struct Sandbox {
@@ -42,9 +41,6 @@ struct Sandbox {
     created: Vec<PathBuf>,
     /// The mode, owner and group of a directory that existed.
     attributes: Option<(u32, u32, u32)>,
-    /// True once a real restore has covered it.
-    #[serde(default)]
-    is_released: bool,
 }
 
 /// `$TMPDIR` or /var/tmp, whichever has more free space.
@@ -84,31 +80,11 @@ pub(super) fn claim(
         // In a shared directory, a name that exists may be somebody else's.
         builder.recursive(!is_temporary).mode(if is_temporary { 0o700 } else { 0o777 });
         builder.create(dir).map_err(|error| SysError::at("make", dir, error))?;
-        let (step, is_released) = (step.to_owned(), false);
-        list.push(Sandbox { step, dir: dir.to_owned(), is_temporary, created, attributes, is_released });
+        list.push(Sandbox { step: step.to_owned(), dir: dir.to_owned(), is_temporary, created, attributes });
         write_json(&run_dir.join(LIST_FILE), &list).map(|()| dir.to_owned())
     };
     let in_target = wanted.filter(|dir| !is_occupied(dir)).and_then(|dir| create(dir, false).ok());
     in_target.map_or_else(|| create(&temporary_dir.join(name), true), Ok)
-}
-
-/// Keeps open rehearsals from removing what a real restore into `target` is about to put in place.
-pub fn release_sandboxes(context: &Context, target: &Path) -> Result<(), Failure> {
-    let Ok(state_dir) = context.state_dir() else { return Ok(()) };
-    let (runs, own_run) = (RunStore::of(&state_dir), environment::named(RUN_VARIABLE));
-    let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| absolute(path));
-    let target = real(target);
-    for run in runs.ids().into_iter().filter(|run| own_run.as_deref() != Some(run.as_ref())) {
-        let mut list = read_list(&runs.dir(&run));
-        for one in &mut list {
-            let dir = real(&one.dir);
-            one.is_released |= target.starts_with(&dir) || (dir.starts_with(&target) && !one.is_temporary);
-        }
-        if list.iter().any(|one| one.is_released) {
-            write_json(&runs.dir(&run).join(LIST_FILE), &list)?;
-        }
-    }
-    Ok(())
 }
 
 /// Removes what the rehearsal `run` has restored on this machine, and says what it leaves. `was_executing` is true if this
@@ -131,7 +107,7 @@ pub fn remove_sandboxes(context: &Context, runs: &RunStore, run: &str, was_execu
     let _ = remove_if_present(&runs.dir(run).join(LIST_FILE));
 }
 
-/// The periods in which steps have run programs. One that a crash has cut off has no known end, and is left out.
+/// The periods in which steps may have written files. One that a crash has cut off has no known end, and is left out.
 fn active_periods(entries: &[RunbookEntry], now: Option<SystemTime>) -> Vec<(SystemTime, SystemTime)> {
     let (mut open, mut periods) = (std::collections::BTreeMap::new(), Vec::new());
     for RunbookEntry { time, record } in entries {
@@ -161,9 +137,6 @@ fn system_time(time: Timestamp) -> SystemTime {
 fn remove(sandbox: &Sandbox, periods: &[(SystemTime, SystemTime)]) -> Result<(), String> {
     let dir = &sandbox.dir;
     let Ok(entries) = fs::read_dir(dir) else { return Ok(()) };
-    if sandbox.is_released {
-        return Err("a real restore has used that place since".into());
-    }
     let names: Vec<_> =
         entries.flatten().map(|entry| entry.file_name()).filter(|name| name != "lost+found").collect();
     let mounts = MountTable::read().map_err(|error| chain(&error))?;

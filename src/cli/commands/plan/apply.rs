@@ -12,7 +12,6 @@ use engine::repo::open::prefetch::OpenPurpose;
 use engine::text::{escape, format};
 use machine::action::task::FailureCause;
 use operations::notify::{self, Activity};
-use operations::runbook::sandbox::release_sandboxes;
 use recovery::plan::apply::context::{ApplyContext, ApplyOptions};
 use recovery::plan::apply::predecessors::{self, RepeatedLoads};
 use recovery::plan::apply::record::{PlanOutcome, RunRecord};
@@ -42,7 +41,6 @@ pub(crate) fn run(args: &PlanApplyArgs, context: &Context) -> CommandResult {
     if let Some(loads) = predecessors::repeated_loads(&state_dir, &plan, &options)? {
         return Err(repeated_loads_error(&loads));
     }
-    release_sandboxes(context, plan.content.target.root.as_ref())?;
     let repository_activity = Activity::of_repository("restore", &context.repository(None)?);
     let mut activity = Activity { name: plan.content.name.clone(), ..repository_activity };
     activity.add_detail("plan", plan.short_id());

@@ -35,7 +35,6 @@ use crate::runbook::answer::{read_inbox, validate_answer};
 use crate::runbook::engine::log::RunLog;
 pub(crate) use crate::runbook::engine::preview::plan_scope;
 pub use crate::runbook::engine::preview::{PlannedStep, plan};
-pub use crate::runbook::engine::program::RUN_VARIABLE;
 pub use crate::runbook::engine::redo::is_occupied;
 pub(crate) use crate::runbook::engine::scope::RunbookScope;
 use crate::runbook::error::RunbookError;
