@@ -95,6 +95,32 @@ fn a_run_that_has_ended_without_the_repository_is_not_open_for_others_once_it_is
 }
 
 #[test]
+fn an_approval_that_times_out_while_a_refusal_cannot_be_read_is_partial() {
+    let site = Site::new();
+    site.write_schema(2, "it", &(APPROVAL.replace("1h", "1s") + "on_timeout = 'proceed'\n"));
+    site.ok(&["runbook", "run", "it"]);
+    fs::rename(site.path("repo"), site.path("gone")).unwrap();
+    let run = site.run(&["runbook", "run", "it"]);
+    assert!(run.status == Some(3) && run.stderr.contains("could not be read"), "{run:?}");
+}
+
+#[test]
+fn the_report_names_a_step_that_ran_both_without_the_repository_and_after_a_take_over() {
+    let site = Site::new();
+    let bea = Colleague::new(&site, "bea", &["maintainer"]);
+    let work = "[[step]]\nid = 'work'\nkind = 'command'\nrun = ['true']\n";
+    site.write_schema(2, "it", &format!("{APPROVAL}{work}{}", APPROVAL.replace("'go'", "'end'")));
+    assert_eq!(site.run(&["runbook", "run", "it", "--no-wait"]).status, Some(13));
+    fs::rename(site.path("repo"), site.path("gone")).unwrap();
+    site.ok(&["runbook", "approve"]);
+    assert_eq!(site.run(&["runbook", "resume", "--no-wait"]).status, Some(13));
+    fs::rename(site.path("gone"), site.path("repo")).unwrap();
+    assert_eq!(bea.run("runbook resume --take-over --no-wait").status, Some(13));
+    let gaps = site.json(&["runbook", "report", "latest", "--json"])["gaps"].to_string();
+    assert!(gaps.contains("step work also ran on"), "{gaps}");
+}
+
+#[test]
 fn latest_means_one_host_on_any_machine_and_the_same_snapshot_after_a_take_over() {
     let site = Site::new();
     let (www, carl) = (site.path("www"), Colleague::new(&site, "carl", &["restorer"]));

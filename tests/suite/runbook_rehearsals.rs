@@ -58,22 +58,43 @@ fn a_target_with_files_is_left_alone_and_the_checks_look_at_the_sandbox() {
 
 #[test]
 fn a_real_restore_into_the_target_of_a_forgotten_drill_survives_its_end() {
-    for is_edited in [false, true] {
+    for case in ["edited", "restored", "one file in place"] {
         let site = restoring_site();
         // A restore finds nothing to change in these.
         fs::remove_dir_all(site.path("source")).unwrap();
         fs::create_dir(site.path("source")).unwrap();
         fs::write(site.path("source/page"), "page").unwrap();
         site.ok(&["backup", "home"]);
+        let (source, mut target) = (format!("latest:{}", site.path("source").display()), site.path("new"));
+        if case == "one file in place" {
+            let runbook = site.path("etc/runbooks/it.toml");
+            let text = fs::read_to_string(&runbook).unwrap().replace("/new\"", "/source\"");
+            fs::write(runbook, text).and_then(|()| fs::remove_dir_all(site.path("source"))).unwrap();
+            target = site.path("source");
+        }
         assert_eq!(site.run(&DRILL).status, Some(13));
-        if is_edited {
-            fs::write(site.path("new/page"), "edited").unwrap();
-        } else {
-            assert_eq!(site.world.restore(&site.path("source"), "new", &[]).status, Some(0));
+        let mut restore = match case {
+            "one file in place" => site.command(&["restore", &format!("{source}/page"), "--in-place"]),
+            _ => site.command(&["restore", &source, "--target", "new"]),
+        };
+        restore.env("LIFEBOAT_STATE_DIR", site.path("another user"));
+        match case {
+            "edited" => fs::write(target.join("page"), "edited").unwrap(),
+            _ => assert_eq!(finish(restore).status, Some(0)),
         }
         let aborted = site.ok(&["runbook", "abort", "latest", "--reason", "it is real now"]);
-        assert!(aborted.stderr.contains("is left in") && site.path("new/page").exists(), "{aborted:?}");
+        assert!(aborted.stderr.contains("is left in") && target.join("page").exists(), "{case}: {aborted:?}");
     }
+}
+
+#[test]
+fn a_run_that_restores_a_snapshot_tagged_damaged_is_partial() {
+    let site = Site::new();
+    let step = format!("[[step]]\nid = 'a'\nkind = 'restore'\ntarget = {:?}\n", site.path("new"));
+    site.write_schema(2, "it", &step);
+    site.ok(&["backup", "home", "--tag", "damaged"]);
+    let run = site.run(&DRILL[..3]);
+    assert!(run.status == Some(3) && run.stderr.contains("tagged `damaged`"), "{run:?}");
 }
 
 #[test]
@@ -84,10 +105,12 @@ fn a_script_stops_at_a_failed_command_only_in_schema_2() {
         assert_eq!(site.run(&DRILL[..3]).status, Some(status));
     }
     let pipeline = "[[step]]\nid = 'a'\nkind = 'command'\nscript = 'false | cat'\n";
-    site.write_schema(2, "sh", pipeline);
+    site.write_schema(2, "sh", &format!("{pipeline}shell = '/bin/sh'\n"));
     assert!(site.ok(&["runbook", "lint", "sh"]).stdout.contains("pipefail"));
-    site.write_schema(2, "bash", &format!("{pipeline}shell = '/bin/bash'\n"));
-    assert_eq!(site.run(&["runbook", "run", "bash"]).status, Some(1));
+    for (schema, status) in [(1, 0), (2, 1)] {
+        site.write_schema(schema, "pipeline", pipeline);
+        assert_eq!(site.run(&["runbook", "run", "pipeline"]).status, Some(status));
+    }
 }
 
 #[test]

@@ -4,6 +4,8 @@ use engine::base::error_kind::ErrorKind;
 use engine::text::format::pluralize;
 use serde_json::Value;
 
+use crate::runbook::model::DAMAGED_TAG;
+
 const BUILTIN_KINDS: [&str; 7] = ["recover", "backup", "restore", "rescue", "drill", "database", "plan"];
 /// Maximum unrestored entries listed by name.
 const NAMED_MAX: usize = 5;
@@ -18,7 +20,12 @@ impl PartialSuccess {
     /// Classifies a step of `step_kind` whose command exited with `status` and printed `output`.
     pub(crate) fn of(step_kind: &str, status: Option<i64>, output: &Value) -> Option<Self> {
         let status = status.filter(|_| BUILTIN_KINDS.contains(&step_kind))?;
-        let kind = ErrorKind::ALL.into_iter().find(|kind| i64::from(kind.exit_status()) == status)?;
+        let kind = ErrorKind::ALL.into_iter().find(|kind| i64::from(kind.exit_status()) == status);
+        if kind != Some(ErrorKind::Partial) && has_restored_damaged_state(output) {
+            let why = format!("it restored a snapshot that is tagged `{DAMAGED_TAG}`");
+            return Some(Self { kind: ErrorKind::Partial, why });
+        }
+        let kind = kind?;
         let why = match (output["summary"].as_str(), kind, step_kind) {
             (Some(summary), _, _) => summary.to_owned(),
             (None, ErrorKind::Partial, "restore") => describe_unrestored(output),
@@ -32,6 +39,13 @@ impl PartialSuccess {
     pub(crate) fn incomplete_reason(self) -> Option<String> {
         matches!(self.kind, ErrorKind::Partial | ErrorKind::Damage).then_some(self.why)
     }
+}
+
+/// A point-in-time recovery does not count: it ends at its target, whatever its snapshot is tagged.
+fn has_restored_damaged_state(output: &Value) -> bool {
+    let tags = output["snapshot_tags"].as_array();
+    let is_tagged = tags.is_some_and(|tags| tags.iter().any(|tag| tag == DAMAGED_TAG));
+    is_tagged && output["dry_run"] != true && !output["recovery"].is_object()
 }
 
 /// Describes what a `lifeboat.restore/1` result reports as not restored. For a long result, the journal keeps only the

@@ -239,8 +239,9 @@ const PROGRAM: &[SchemaField] = &[
     field(
         "shell",
         ValueKind::Text,
-        "The shell that runs `script` (default: /bin/sh). In schema 2 it gets -e, and so stops at a command that fails; \
-         bash also gets pipefail.",
+        "The shell that runs `script` (default: /bin/bash if it exists, or else /bin/sh). It gets -e and, if it has that \
+         option, pipefail, so a script stops at a command that fails. In a pipeline that ends early on purpose, as with \
+         `head` or `grep -q`, use `set +o pipefail`.",
     ),
     field("environment", ENVIRONMENT, "Additional environment variables."),
     field("directory", TEMPLATE, "The working directory."),

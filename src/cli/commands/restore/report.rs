@@ -101,7 +101,12 @@ pub(crate) fn print_result(
     replicas: Option<&ReplicaSetState>,
 ) -> CommandResult {
     if context.output.json {
-        let report = object! { #[serde(flatten)] summary: summary, snapshot_time: snapshot.time, snapshot_summary: describe(snapshot) };
+        let report = object! {
+            #[serde(flatten)] summary: summary,
+            snapshot_time: snapshot.time,
+            snapshot_tags: &snapshot.tags,
+            snapshot_summary: describe(snapshot),
+        };
         return context.output.document(&WithReplicas { report: &report, replicas });
     }
     let path_of = |one: &EntryFailure| one.full_path(&summary.target);

@@ -120,7 +120,9 @@ fn program(program: &ProgramSpec, values: &Value) -> Vec<String> {
             lines.push(format!("run {}", Invocation::new(name, argv).display()));
         }
         Executable::Script { text, shell } => {
-            lines.push(format!("run a script with {shell}:"));
+            lines.push(
+                shell.as_ref().map_or("run a script:".into(), |shell| format!("run a script with {shell}:")),
+            );
             lines.extend(text.trim_end().lines().map(|line| format!("  {line}")));
         }
     }

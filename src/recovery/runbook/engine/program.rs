@@ -20,6 +20,9 @@ use crate::runbook::services::RunServices;
 pub(crate) const OUTPUT_MAX_BYTES: usize = 64 << 10;
 /// The placeholder that replaces secrets in output.
 const REDACTED: &str = "[secret]";
+const BASH: &str = "/bin/bash";
+/// Shares the script's first line, so that the shell's line numbers stay right.
+const PIPEFAIL_IF_SUPPORTED: &str = "(set -o pipefail) 2>/dev/null && set -o pipefail; ";
 
 /// A program that is ready to run.
 pub(crate) struct PreparedProgram {
@@ -30,7 +33,7 @@ pub(crate) struct PreparedProgram {
 }
 
 /// Holds the run id in the environment of each program and its children; see `orphaned_processes`.
-pub const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
+pub(crate) const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
 /// Holds the step's path.
 pub(crate) const STEP_VARIABLE: &str = "LIFEBOAT_STEP";
 
@@ -44,13 +47,7 @@ pub(crate) fn prepare(
 ) -> Result<PreparedProgram, String> {
     let render = |template: &TextTemplate| template.render(values);
     let mut invocation = match &program.executable {
-        Executable::Script { text, shell }
-            if scope.runbook.schema == RunbookSchema::V2 && is_shell(shell) =>
-        {
-            let pipefail = ["-o", "pipefail"].into_iter().filter(|_| shell.ends_with("bash"));
-            Invocation::new(shell, pipefail.chain(["-e", "-c", text]))
-        }
-        Executable::Script { text, shell } => Invocation::new(shell, ["-c", text]),
+        Executable::Script { text, shell } => script_invocation(text, shell.as_deref(), scope.runbook.schema),
         Executable::Arguments(arguments) => {
             let argv = arguments.iter().map(render).collect::<Result<Vec<String>, String>>()?;
             let mut argv = argv.into_iter();
@@ -71,6 +68,18 @@ pub(crate) fn prepare(
     invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
     let stdin = program.stdin.as_ref().map(render).transpose()?;
     Ok(PreparedProgram { invocation, stdin, secrets })
+}
+
+/// In schema 2, a script stops at a command that fails, also within a pipeline. Debian's /bin/sh has no pipefail, so
+/// bash is the default where it exists; the shells of systems without it, such as BusyBox's, have pipefail too.
+fn script_invocation(text: &str, shell: Option<&str>, schema: RunbookSchema) -> Invocation {
+    let is_strict = schema == RunbookSchema::V2;
+    let shell = shell.unwrap_or(if is_strict && Path::new(BASH).exists() { BASH } else { "/bin/sh" });
+    if is_strict && is_shell(shell) {
+        Invocation::new(shell, ["-e", "-c", &format!("{PIPEFAIL_IF_SUPPORTED}{text}")])
+    } else {
+        Invocation::new(shell, ["-c", text])
+    }
 }
 
 type Variables = Vec<(OsString, OsString)>;

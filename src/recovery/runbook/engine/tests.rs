@@ -32,6 +32,7 @@ mod crashes;
 mod objectives;
 mod people;
 mod rehearsals;
+mod requests;
 mod take_overs;
 
 /// Ignores all events.

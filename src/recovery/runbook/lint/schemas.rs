@@ -6,7 +6,7 @@ use support::schema::diagnostic::Diagnostic;
 use crate::runbook::expr::NameReference;
 use crate::runbook::expr::encode::TextSyntax;
 use crate::runbook::model::{
-    Evaluable, Executable, InputKind, OnTimeout, Runbook, RunbookSchema, RunbookStep, StepAction, is_shell,
+    Evaluable, Executable, InputKind, OnTimeout, ProgramSpec, Runbook, RunbookSchema, RunbookStep, StepAction,
 };
 use crate::runbook::rehearsal::unguarded_steps;
 use crate::runbook::request::RequestPart;
@@ -51,14 +51,16 @@ pub(super) fn check(runbook: &Runbook, is_strict: bool) -> Vec<Diagnostic> {
 
 /// A pipeline such as `gunzip | psql` succeeds although its first command has failed, unless the shell has `pipefail`.
 fn check_pipeline(runbook: &Runbook, step: &RunbookStep) -> Option<Diagnostic> {
-    let programs = step.programs().into_iter().filter(|_| matches!(step.action, StepAction::Command(_)));
-    let mut executables = programs.take(1).map(|program| &program.executable);
-    let Executable::Script { text, shell } = executables.next()? else { return None };
-    let is_unguarded = is_shell(shell) && !shell.ends_with("bash") && !text.contains("pipefail");
-    (runbook.schema == RunbookSchema::V2 && is_unguarded && text.contains(" | ")).then(|| {
+    let is_unguarded = |program: &ProgramSpec| match &program.executable {
+        Executable::Script { text, shell: Some(shell) } => {
+            matches!(shell.rsplit('/').next(), Some("sh" | "dash")) && text.contains(" | ")
+        }
+        _ => false,
+    };
+    (runbook.schema == RunbookSchema::V2 && step.programs().into_iter().any(is_unguarded)).then(|| {
         let message =
-            format!("a pipeline in step {} counts as done if only its last command succeeds", step.id);
-        Diagnostic::warning(step.span.clone(), message).expected("shell = \"/bin/bash\", which gets pipefail")
+            format!("a pipeline in step {} may count as done if only its last command succeeds", step.id);
+        Diagnostic::warning(step.span.clone(), message).expected("no `shell`: the default has pipefail")
     })
 }
 

@@ -217,3 +217,16 @@ fn schema_1_is_warned_of_what_schema_2_does_by_itself() {
     let second = "[[step]]\nid = 'a'\nkind = 'approval'\nquestion = '?'\ntimeout = '1h'\nother_key = true\n";
     assert_eq!((lint_as("1", second)[0].0, lint_as("2", second).len()), (false, 0));
 }
+
+#[test]
+fn a_form_without_its_type_and_a_restore_of_any_job_get_warnings() {
+    let source = HEAD.replace("/1", "/2")
+        + "[inputs.a]\n[[step]]\nid = 'post'\nkind = 'http'\nmethod = 'POST'\nurl = 'http://x/'\nbody = 'a={{ inputs.a }}'\n\
+           [[step]]\nid = 'fetch'\nkind = 'restore'\ntarget = '/x'\n";
+    for (jobs, is_ambiguous) in [(vec!["a"], false), (vec!["a", "b"], true)] {
+        let jobs = Some(jobs.into_iter().map(String::from).collect());
+        let (_, findings) = lint("r", &source, &LintContext { jobs, ..LintContext::default() });
+        let warns = |text: &str| findings.iter().any(|one| one.is_warning && one.message.contains(text));
+        assert!(warns("looks like a form") && warns("which job") == is_ambiguous, "{findings:?}");
+    }
+}

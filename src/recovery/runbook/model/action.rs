@@ -199,7 +199,7 @@ pub enum Executable {
     /// A program and its arguments; no shell is involved.
     Arguments(Vec<TextTemplate>),
     /// A shell script. Values are passed as environment variables, never interpolated.
-    Script { text: String, shell: String },
+    Script { text: String, shell: Option<String> },
 }
 
 /// A value that may be a secret.

@@ -286,9 +286,7 @@ fn program(table: &TableReader<'_, '_>, diagnostics: DiagnosticSink<'_>) -> Opti
     let arguments = table.templates("run");
     let executable = match (arguments.is_empty(), table.string("script")) {
         (false, None) => Executable::Arguments(arguments),
-        (true, Some(text)) => {
-            Executable::Script { text, shell: table.string("shell").unwrap_or("/bin/sh".into()) }
-        }
+        (true, Some(text)) => Executable::Script { text, shell: table.string("shell") },
         _ => {
             let message = format!("{} needs either `run` or `script`", table.label);
             diagnostics.push(Diagnostic::at(table.span.clone(), message));

@@ -10,7 +10,7 @@ use engine::base::hex;
 use engine::base::time::Timestamp;
 use serde::Serialize;
 
-use crate::runbook::model::{DAMAGED_TAG, Phase, RunbookSchema, StepEffect};
+use crate::runbook::model::{Phase, RunbookSchema, StepEffect};
 use crate::runbook::record::{KeyIdentity, OperatorAnswer, RunEnd, RunMode, RunbookRecord, StepEnd};
 use crate::runbook::report::objectives::{ObjectiveReport, RunPart, objectives};
 pub use crate::runbook::report::text::{document, format_entry};
@@ -280,10 +280,6 @@ fn gaps(run: &LoadedRun, objectives: &[ObjectiveReport]) -> Vec<String> {
         let not_notified = step.undelivered.as_ref().map(|message| message.why.as_str());
         if let Some(why) = not_notified.or_else(|| step.output.get("not_told")?.as_str()) {
             gaps.push(format!("step {path} did not reach everybody: {why}"));
-        }
-        let tags = step.output["snapshot_tags"].as_array().filter(|_| !step.has_loaded_nothing());
-        if tags.is_some_and(|tags| tags.iter().any(|tag| tag == DAMAGED_TAG)) {
-            gaps.push(format!("step {path} restored a snapshot that is tagged `{DAMAGED_TAG}`"));
         }
         if is_left_behind(state, path, step) {
             gaps.push(format!("step {path} ran on {}, and was not repeated on {}", step.host, state.host));

@@ -60,3 +60,29 @@ fn what_relies_on_a_skipped_step_raises_no_false_alarm() {
     let asked = &state.steps["switch"].question_state.as_ref().unwrap().question.question;
     assert!(asked.contains("change nothing") && asked.ends_with("Switch DNS"), "{asked}");
 }
+
+#[test]
+fn a_get_with_an_effect_and_a_check_of_a_database_that_was_not_loaded_are_skipped() {
+    let world = World::of_schema_2();
+    *world.services.document.lock().unwrap() = serde_json::json!({"dry_run": true});
+    let body = step("switch", "http", "url = 'http://127.0.0.1:1/'; effect = 'outside'")
+        + &step("load", "database", "replace = true")
+        + &step("rows", "check", "needs = 'load'; run = ['false']");
+    let state = rehearse(&world, &[("r", &body)]);
+    assert_eq!(state.status_label(), "done");
+    assert!(state.steps["switch"].is_skipped_by_drill() && state.steps["rows"].is_skipped_by_drill());
+}
+
+#[test]
+fn loading_a_snapshot_tagged_damaged_leaves_the_run_incomplete() {
+    for (dry_run, incomplete) in [(true, 0), (false, 1)] {
+        let world = World::new();
+        let document = serde_json::json!({"dry_run": dry_run, "snapshot_tags": ["damaged"]});
+        *world.services.document.lock().unwrap() = document;
+        let (end, state) = world.run(&step("load", "database", ""));
+        assert_eq!(
+            (end == StopReason::End(RunEnd::Done), state.incomplete_steps().len()),
+            (dry_run, incomplete)
+        );
+    }
+}
