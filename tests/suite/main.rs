@@ -183,6 +183,7 @@ mod network_faults;
 mod notify;
 mod object_faults;
 mod object_lock;
+mod other_accounts;
 mod other_hardware;
 mod parity_repair;
 mod paused_backup;

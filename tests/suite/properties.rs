@@ -61,7 +61,7 @@ prop_compose! {
         let has_chunks = matches!(kind, EntryKind::File | EntryKind::Dir);
         TreeEntry {
             name: Vec::new(), kind, mode, uid, gid, user, group, mtime, atime, device, hardlink, flags, fault,
-            sector_bytes: None,
+            sector_bytes: None, acl_names: Vec::new(),
             size: *edges.last().unwrap(),
             holes: edges.chunks_exact(2).map(|pair| (pair[0], pair[1] - pair[0])).collect(),
             target: (kind == EntryKind::Symlink).then_some(target),

@@ -225,7 +225,7 @@ pub struct OwnerArgs {
     #[arg(long)]
     pub numeric_owner: bool,
 
-    /// Map user FROM to user TO, each a name or a number; may be given several times
+    /// Map user FROM to user TO, as owner and in ACLs, each a name or a number; may be given several times
     #[arg(long, value_name = "FROM:TO", value_parser = parse_owner_map)]
     pub map_user: Vec<(String, String)>,
 

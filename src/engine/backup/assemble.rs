@@ -30,7 +30,7 @@ use crate::backup::uploader::PackUploader;
 use crate::backup::worker::{FileJob, WorkerJob, WorkerResult};
 use crate::base::monitor::Interrupt;
 use crate::base::time::Clock;
-use crate::repo::tree::{ChunkList, OmittedEntries, TreeEntry};
+use crate::repo::tree::{ChunkList, OmittedEntries, TreeEntry, lacks_acl_names};
 use crate::sources::files_cache::{FilesCache, FilesCacheWriter, StatKey};
 use crate::sources::list::join;
 use crate::sources::scanned::{ListingTicket, SourceDir, WalkAction, WalkEntry};
@@ -286,6 +286,8 @@ impl<'c> Assembler<'_, '_, 'c> {
         let is_mapped = self.copies.as_ref().is_some_and(|copies| copies.is_mapped(&listed.stat));
         let unchanged =
             old.filter(|old| old.key.matches(&key, leniency) && !old.reusable_line.is_empty() && !is_mapped);
+        let has_acl_names = self.context.files_cache.is_none_or(|cache| cache.header.has_acl_names);
+        let unchanged = unchanged.filter(|old| has_acl_names || !lacks_acl_names(old.reusable_line));
         // Contents that are not read again are only known for the change time at which they were read.
         let reused = unchanged.filter(|_| listed.stat.kind == FileKind::File && !self.context.options.force);
         let slot =

@@ -8,6 +8,7 @@ use crate::sources::list::xattrs_and_fault;
 use crate::sources::scanned::SourceDir;
 use crate::sys::dir::{DirHandle, StatEntry};
 use crate::sys::error::SysResult;
+use crate::sys::meta::acl::{self, AclAccount};
 use crate::sys::meta::owners::OwnerCache;
 use crate::sys::meta::xattrs;
 use crate::sys::stat::{FileKind, Stat};
@@ -43,12 +44,29 @@ impl EntryBuilder {
         self.names.clone()
     }
 
-    fn add_names(&mut self, entry: &mut TreeEntry) {
-        let owners = &self.owners;
-        let user = self.names.users.entry(entry.uid);
-        entry.user = user.or_insert_with(|| owners.user_name(entry.uid).map(|n| n.to_string())).clone();
-        let group = self.names.groups.entry(entry.gid);
-        entry.group = group.or_insert_with(|| owners.group_name(entry.gid).map(|n| n.to_string())).clone();
+    fn user_name(&mut self, uid: u32) -> Option<String> {
+        self.names
+            .users
+            .entry(uid)
+            .or_insert_with(|| self.owners.user_name(uid).map(|n| n.to_string()))
+            .clone()
+    }
+
+    fn group_name(&mut self, gid: u32) -> Option<String> {
+        self.names
+            .groups
+            .entry(gid)
+            .or_insert_with(|| self.owners.group_name(gid).map(|n| n.to_string()))
+            .clone()
+    }
+
+    fn set_xattrs(&mut self, entry: &mut TreeEntry, xattrs: Vec<(Vec<u8>, Vec<u8>)>) {
+        let name = |account| match account {
+            AclAccount::User(uid) => (account, self.user_name(uid)),
+            AclAccount::Group(gid) => (account, self.group_name(gid)),
+        };
+        entry.acl_names = acl::accounts(&xattrs).into_iter().map(name).collect();
+        entry.xattrs = xattrs;
     }
 
     /// An identifier shared by all hard links to a file; `None` if there is only one link. Device numbers can
@@ -64,14 +82,14 @@ impl EntryBuilder {
     fn base_entry(&mut self, name: &[u8], stat: &Stat) -> TreeEntry {
         let mut entry = TreeEntry::new(name, stat);
         entry.atime = self.with_atime.then_some(stat.atime);
-        self.add_names(&mut entry);
+        (entry.user, entry.group) = (self.user_name(entry.uid), self.group_name(entry.gid));
         entry
     }
 
     /// The entry of a listed directory, without its chunks.
     pub(crate) fn dir(&mut self, scanned: &SourceDir, name: &[u8]) -> TreeEntry {
         let mut entry = self.base_entry(name, &scanned.stat);
-        entry.xattrs = scanned.xattrs.clone();
+        self.set_xattrs(&mut entry, scanned.xattrs.clone());
         entry.flags = scanned.flags;
         entry.fault = scanned.metadata_fault.clone();
         entry
@@ -90,7 +108,7 @@ impl EntryBuilder {
         }
         entry.size = read.size;
         entry.hardlink = self.link_group(&read.stat);
-        entry.xattrs = read.xattrs.clone();
+        self.set_xattrs(&mut entry, read.xattrs.clone());
         entry.flags = read.flags;
         entry.holes = read.holes.clone();
         entry.chunks = read.chunks.clone();
@@ -107,7 +125,9 @@ impl EntryBuilder {
             _ => {}
         }
         entry.hardlink = self.link_group(&listed.stat);
-        (entry.xattrs, entry.fault) = xattrs_and_fault(xattrs::read_child(dir, &listed.name));
+        let (xattrs, fault) = xattrs_and_fault(xattrs::read_child(dir, &listed.name));
+        self.set_xattrs(&mut entry, xattrs);
+        entry.fault = fault;
         Ok(entry)
     }
 }

@@ -104,6 +104,7 @@ fn read_live(
         earlier_summary = tracker.summary();
         let header = FilesCacheHeader {
             missing: earlier_summary.missing_paths.clone(),
+            has_acl_names: true,
             ..FilesCacheHeader::default()
         };
         live_cache = files_cache.finish(&header).ok().and_then(|()| FilesCache::open(&path));

@@ -157,6 +157,7 @@ fn finish(
             segments: indexed.index().segments().into_iter().collect(),
             users: names.users,
             groups: names.groups,
+            has_acl_names: true,
             options: options.fingerprint(),
             gone: lost_packs.to_vec(),
             missing: summary.missing_paths,

@@ -202,10 +202,13 @@ fn enforce_limits(slot: &mut EntrySlot<'_>) -> Option<String> {
     // Base64 turns three bytes into four; names and the rest of a line are short in comparison.
     let bytes: usize =
         entry.xattrs.iter().map(|(name, value)| 2 * name.len() + value.len() / 3 * 4 + 16).sum();
-    if bytes <= limits::TREE_LINE_MAX_BYTES / 2 {
+    let name_bytes: usize =
+        entry.acl_names.iter().map(|(_, name)| name.as_ref().map_or(0, String::len) + 32).sum();
+    if bytes + name_bytes <= limits::TREE_LINE_MAX_BYTES / 2 {
         return None;
     }
     entry.xattrs.clear();
+    entry.acl_names.clear();
     entry.fault = Some("its extended attributes were skipped: their total size is too large".into());
     slot.is_trusted = false;
     entry.fault.clone()

@@ -26,6 +26,7 @@ use crate::base::limits;
 use crate::base::time::Timestamp;
 pub(crate) use crate::repo::tree::decoder::TreeDecoder;
 pub use crate::repo::tree::left_out::OmittedEntries;
+use crate::sys::meta::acl::AclNames;
 use crate::sys::stat::{FileKind, Stat};
 
 pub type EntryKind = FileKind;
@@ -81,6 +82,8 @@ pub struct TreeEntry {
     pub hardlink: Option<(u64, u64)>,
     /// Extended attributes, including ACLs and capabilities, sorted by name.
     pub xattrs: Vec<(Vec<u8>, Vec<u8>)>,
+    /// Every account in the ACLs of `xattrs`; empty if the backup did not record them.
+    pub acl_names: AclNames,
     /// Inode flags from `FS_IOC_GETFLAGS`, only those that can be restored; 0 if there are none.
     pub flags: u32,
     /// Holes as (offset, length) in bytes: ascending, disjoint, within `size`, and omitted from the chunks.
@@ -127,6 +130,8 @@ struct EntryJson<'a> {
     hardlink: Option<(u64, u64)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     xattrs: Vec<(String, String)>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    acl_names: AclNames,
     #[serde(default, skip_serializing_if = "is_zero")]
     flags: u32,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -225,6 +230,7 @@ pub fn encode_entry(entry: &TreeEntry, tree: &mut Vec<u8>) -> Result<(), TreeErr
         sector_bytes: entry.sector_bytes,
         hardlink: entry.hardlink,
         xattrs: entry.xattrs.iter().map(|(n, v)| (encode_bytes(n), BASE64.encode(v))).collect(),
+        acl_names: entry.acl_names.clone(),
         flags: entry.flags,
         holes: entry.holes.clone(),
         chunks: if has_chunks && !entry.chunks.indirect { ids() } else { None },
@@ -294,6 +300,12 @@ pub(crate) fn is_in_link_group(line: &[u8], (fs_number, inode): (u64, u64)) -> b
     line.windows(field.len()).any(|part| part == field.as_bytes())
 }
 
+/// True if `line` has an ACL without the names of its accounts, as earlier releases wrote it.
+pub(crate) fn lacks_acl_names(line: &[u8]) -> bool {
+    let has = |field: &[u8]| line.windows(field.len()).any(|part| part == field);
+    has(b"[\"system.posix_acl_") && !has(b"\"acl_names\":")
+}
+
 /// Decodes one line; `line_number` is for errors.
 pub fn decode_entry(text: &[u8], line_number: usize) -> Result<TreeEntry, TreeError> {
     let invalid = |reason| TreeError::Value { line: line_number, reason };
@@ -340,6 +352,7 @@ pub fn decode_entry(text: &[u8], line_number: usize) -> Result<TreeEntry, TreeEr
         sector_bytes: line.sector_bytes,
         hardlink: line.hardlink,
         xattrs,
+        acl_names: line.acl_names,
         flags: line.flags,
         holes: line.holes,
         chunks: ChunkList { ids: ids.into_iter().map(|id| id.0).collect(), indirect },
@@ -432,6 +445,7 @@ impl TreeEntry {
             sector_bytes: None,
             hardlink: None,
             xattrs: Vec::new(),
+            acl_names: Vec::new(),
             flags: 0,
             holes: Vec::new(),
             chunks: ChunkList::default(),

@@ -52,6 +52,9 @@ pub struct FilesCacheHeader {
     pub users: BTreeMap<u32, Option<String>>,
     /// Group names as written into tree lines.
     pub groups: BTreeMap<u32, Option<String>>,
+    /// False if lines may have ACLs without the names of their accounts. Such entries are read once more.
+    #[serde(default)]
+    pub has_acl_names: bool,
     /// Options that affect the lines' contents; see `BackupOptions::fingerprint`.
     pub options: String,
     /// Packs already known to be missing or damaged, so no line relies on them.

@@ -363,9 +363,13 @@ impl TreeComparer<'_> {
                     "wrong permissions"
                 }
                 "mtime" => "wrong modification time",
-                "xattrs" if self.restored_tree.is_root => "wrong extended attributes",
                 _ => continue,
             });
+        }
+        if self.restored_tree.is_root
+            && !self.restored_tree.owners.has_restored_xattrs(expected, &actual.xattrs)
+        {
+            mismatches.push("wrong extended attributes");
         }
         let (uid, gid) = self.restored_tree.owners.resolve(&EntryOwner::of(expected));
         if uid.is_some_and(|uid| uid != actual.uid) || gid.is_some_and(|gid| gid != actual.gid) {

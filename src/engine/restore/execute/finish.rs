@@ -83,11 +83,16 @@ impl<'a> RestoreRun<'a> {
         let Some(xattrs) = plan.items.extra(item_number).and_then(|extra| extra.xattrs.as_deref()) else {
             return no_xattrs.filter(|_| !is_new || inherits);
         };
+        let mut xattrs = self.with_local_accounts(xattrs);
         let has_capabilities = xattrs.iter().any(|(name, _)| name == CAPABILITY_XATTR);
-        if !has_capabilities || !self.plan.withheld.privileges.is_withheld() {
-            return Some(Cow::Borrowed(xattrs));
+        if has_capabilities && self.plan.withheld.privileges.is_withheld() {
+            xattrs.to_mut().retain(|(name, _)| name != CAPABILITY_XATTR);
         }
-        Some(Cow::Owned(xattrs.iter().filter(|(name, _)| name != CAPABILITY_XATTR).cloned().collect()))
+        Some(xattrs)
+    }
+
+    fn with_local_accounts(&self, xattrs: &'a [(Vec<u8>, Vec<u8>)]) -> CowXattrs<'a> {
+        self.acl_mapping.apply(xattrs).map_or(Cow::Borrowed(xattrs), Cow::Owned)
     }
 
     /// Warns, once, if the file system of the new `file` has dropped its permissions without an error.
@@ -163,9 +168,9 @@ impl<'a> RestoreRun<'a> {
         let Some(entry) = &self.plan.root else { return };
         let (uid, gid) = self.resolver.resolve(&EntryOwner::of(entry));
         let (mode, xattrs) = if self.options.xattrs {
-            (entry.mode, entry.xattrs.as_slice())
+            (entry.mode, self.with_local_accounts(&entry.xattrs))
         } else {
-            (mode_without_acl(entry.mode, &entry.xattrs), &[][..])
+            (mode_without_acl(entry.mode, &entry.xattrs), Cow::default())
         };
         let attributes = FileAttributes {
             uid,
@@ -174,7 +179,7 @@ impl<'a> RestoreRun<'a> {
             keep_setid: true,
             mtime: Some(entry.mtime),
             atime: entry.atime,
-            xattrs: Some(xattrs),
+            xattrs: Some(&xattrs),
             flags: (entry.flags != 0).then_some(entry.flags),
         };
         let root = self.target.root();

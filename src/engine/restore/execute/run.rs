@@ -13,7 +13,7 @@ use crate::restore::execute::dirs::{DirCache, LinkedDirs, open_linked_dirs};
 use crate::restore::options::RestoreOptions;
 use crate::restore::plan::RestorePlan;
 use crate::restore::plan::items::EntryAction;
-use crate::restore::plan::owners::{OwnerResolver, ResolvedOwner};
+use crate::restore::plan::owners::{AclMapping, OwnerResolver, ResolvedOwner};
 use crate::restore::previous::journal::{RestoreJournal, path_hash};
 use crate::restore::source::RestoreSource;
 use crate::restore::summary::{EntryFailure, at_target};
@@ -87,6 +87,7 @@ pub(crate) struct RestoreRun<'a> {
     pub resolved_owners: Arc<[ResolvedOwner]>,
     /// Resolves owners that are not in the plan.
     pub resolver: OwnerResolver,
+    pub acl_mapping: AclMapping,
     /// The default user and group of new files; `None` if files may inherit a directory's group.
     pub default_owner: Option<(u32, u32)>,
     pub workers: usize,
@@ -141,12 +142,15 @@ impl<'a> RestoreRun<'a> {
             .map(|number| path_hash(&items.path(number)));
         let journal = RestoreJournal::open(&plan.journal_path, plan.resumes, plan.creates_target, kept);
         let resolver = OwnerResolver::new(&options.owners);
+        let acl_names = if options.xattrs { items.acl_names(plan.root.as_ref()) } else { Vec::new() };
+        let account_warnings = resolver.warnings(items.owners(), &acl_names);
         let (linked_dirs, unreachable) = open_linked_dirs(&target, items);
         let run = Self {
             source,
             plan,
             options,
             resolved_owners: resolver.resolve_all(items.owners()),
+            acl_mapping: resolver.acl_mapping(&acl_names),
             resolver,
             default_owner,
             workers: parallel::worker_count(options.workers),
@@ -176,6 +180,7 @@ impl<'a> RestoreRun<'a> {
         }
         unreachable.iter().for_each(|(number, error)| run.fail(*number, error));
         plan.warnings().iter().for_each(|warning| monitor.event(MonitorEvent::Warning(warning)));
+        account_warnings.into_iter().for_each(|warning| run.warn_text(warning));
         run.restrict_new_target();
         Ok(run)
     }

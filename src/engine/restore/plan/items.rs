@@ -4,13 +4,14 @@
 //! link targets, reasons) is kept separately. The chunks of a file are *placements*: which bytes of which
 //! block go where.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use crate::base::ids::ChunkId;
 use crate::base::time::Timestamp;
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::error::RestoreError;
+use crate::sys::meta::acl::{self, AclAccount, AclNames};
 use crate::sys::path::join;
 use crate::sys::spill_vec::SpillVec;
 
@@ -141,6 +142,7 @@ pub(crate) struct PlanItems {
     owners: Vec<EntryOwner>,
     owner_indices: HashMap<EntryOwner, u32>,
     shared_xattrs: HashMap<XattrList, ()>,
+    acl_names: BTreeMap<AclAccount, Option<String>>,
     placements: SpillVec<Placement>,
 }
 
@@ -307,6 +309,7 @@ impl PlanItems {
         if !has_extra {
             return;
         }
+        self.acl_names.extend(entry.acl_names.iter().cloned());
         let xattrs = (!entry.xattrs.is_empty()).then(|| self.intern_xattrs(&entry.xattrs));
         let extra = self.extra_mut(item_number);
         extra.target = entry.target.clone();
@@ -324,6 +327,24 @@ impl PlanItems {
             hole_bytes_before += len;
         }
         extra.atime = entry.atime;
+    }
+
+    /// The accounts in the ACLs of all entries and of `root`. If the snapshot has not recorded the name of one, it is
+    /// known from any file that the account owns.
+    pub(crate) fn acl_names(&self, root: Option<&TreeEntry>) -> AclNames {
+        let lists = self.shared_xattrs.keys().map(|list| &list[..]).chain(root.map(|root| &root.xattrs[..]));
+        let accounts: BTreeSet<AclAccount> = lists.flat_map(acl::accounts).collect();
+        let mut names = BTreeMap::new();
+        for owner in self.owners.iter().filter(|_| !accounts.is_empty()) {
+            names.insert(AclAccount::User(owner.uid), &owner.user);
+            names.insert(AclAccount::Group(owner.gid), &owner.group);
+        }
+        names.extend(self.acl_names.iter().map(|(account, name)| (*account, name)));
+        names.extend(root.iter().flat_map(|root| &root.acl_names).map(|(account, name)| (*account, name)));
+        accounts
+            .into_iter()
+            .map(|account| (account, names.get(&account).and_then(|name| (*name).clone())))
+            .collect()
     }
 
     fn intern_xattrs(&mut self, xattrs: &[(Vec<u8>, Vec<u8>)]) -> XattrList {

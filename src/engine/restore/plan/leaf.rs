@@ -199,7 +199,9 @@ impl RestorePlanner<'_> {
         };
         if !is_same {
             EntryAction::Update
-        } else if self.metadata_matches(entry, stat) && (is_saved || !self.has_attributes(entry)) {
+        } else if self.metadata_matches(entry, stat)
+            && (is_saved && !self.has_other_acl(entry) || !self.has_attributes(entry))
+        {
             EntryAction::Unchanged
         } else {
             EntryAction::Metadata
@@ -226,6 +228,11 @@ impl RestorePlanner<'_> {
     /// True if `entry` gets ACLs, capabilities or other attributes, which a file's metadata does not show.
     fn has_attributes(&self, entry: &TreeEntry) -> bool {
         self.options.xattrs && !entry.xattrs.is_empty()
+    }
+
+    /// True if the accounts in the ACL of `entry` have other ids now.
+    fn has_other_acl(&self, entry: &TreeEntry) -> bool {
+        self.resolver.acl_mapping(&entry.acl_names).apply(&entry.xattrs).is_some()
     }
 
     fn metadata_matches(&self, entry: &TreeEntry, stat: &Stat) -> bool {

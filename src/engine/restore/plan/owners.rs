@@ -1,14 +1,18 @@
-//! Applies the owner policy, once for every owner in the snapshot.
+//! Applies the owner policy, once for every owner in the snapshot, and to the accounts in ACLs alike.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::repo::tree::TreeEntry;
 use crate::repo::tree::lookup::look_up;
 use crate::restore::error::RestoreError;
 use crate::restore::options::{OwnerMode, OwnerPolicy};
 use crate::restore::plan::items::EntryOwner;
 use crate::restore::source::{RestoreSource, SnapshotToRestore};
+use crate::sys::meta::acl::{self, AclAccount, AclNames};
 use crate::sys::meta::owners::OwnerCache;
 use crate::sys::process;
+use crate::text::escape;
 
 /// Resolves owners on this machine. Without root privileges no owner is changed, and files belong to the
 /// current user.
@@ -21,6 +25,22 @@ pub struct OwnerResolver {
 
 /// User and group by number; `None` leaves the owner unchanged.
 pub type ResolvedOwner = (Option<u32>, Option<u32>);
+
+/// The accounts of ACLs that have another id on this machine; `None` for those whose entries are left out.
+#[derive(Debug, Default)]
+pub(crate) struct AclMapping(BTreeMap<AclAccount, Option<u32>>);
+
+impl AclMapping {
+    /// The extended attributes `pairs` for this machine; `None` if they need no change.
+    pub(crate) fn apply(&self, pairs: &[(Vec<u8>, Vec<u8>)]) -> Option<Vec<(Vec<u8>, Vec<u8>)>> {
+        let is_affected =
+            !self.0.is_empty() && acl::accounts(pairs).iter().any(|one| self.0.contains_key(one));
+        let new_id = |account @ (AclAccount::User(id) | AclAccount::Group(id))| {
+            self.0.get(&account).copied().unwrap_or(Some(id))
+        };
+        is_affected.then(|| acl::map_accounts(pairs, new_id))
+    }
+}
 
 impl OwnerResolver {
     pub fn new(policy: &OwnerPolicy) -> Self {
@@ -68,16 +88,80 @@ impl OwnerResolver {
         if !self.restores_owners() {
             return (None, None);
         }
-        let by_name = self.policy.mode == OwnerMode::ByName;
-        let user_of = |name: &str| self.names.uid_of(name);
-        let group_of = |name: &str| self.names.gid_of(name);
-        let uid = mapped_id(&self.policy.users, owner.uid, owner.user.as_deref(), &user_of)
-            .or_else(|| owner.user.as_deref().filter(|_| by_name).and_then(user_of))
-            .unwrap_or(owner.uid);
-        let gid = mapped_id(&self.policy.groups, owner.gid, owner.group.as_deref(), &group_of)
-            .or_else(|| owner.group.as_deref().filter(|_| by_name).and_then(group_of))
-            .unwrap_or(owner.gid);
-        (Some(uid), Some(gid))
+        let uid = self.local_id(AclAccount::User(owner.uid), owner.user.as_deref());
+        let gid = self.local_id(AclAccount::Group(owner.gid), owner.group.as_deref());
+        (Some(uid.unwrap_or(owner.uid)), Some(gid.unwrap_or(owner.gid)))
+    }
+
+    /// The id that the policy or the `name` gives to `account`; `None` if only its number is left to go by.
+    fn local_id(&self, account: AclAccount, name: Option<&str>) -> Option<u32> {
+        let (table, number) = match account {
+            AclAccount::User(uid) => (&self.policy.users, uid),
+            AclAccount::Group(gid) => (&self.policy.groups, gid),
+        };
+        let look_up = |name: &str| match account {
+            AclAccount::User(_) => self.names.uid_of(name),
+            AclAccount::Group(_) => self.names.gid_of(name),
+        };
+        let by_name = name.filter(|_| self.policy.mode != OwnerMode::Numeric);
+        mapped_id(table, number, name, &look_up).or_else(|| look_up(by_name?))
+    }
+
+    /// Who has the number of `account` here, if this machine lacks its `name`.
+    fn other_holder(&self, account: AclAccount, name: Option<&str>) -> Option<Arc<str>> {
+        if name.is_none() || self.policy.mode == OwnerMode::Numeric || self.local_id(account, name).is_some()
+        {
+            return None;
+        }
+        match account {
+            AclAccount::User(uid) => self.names.user_name(uid),
+            AclAccount::Group(gid) => self.names.group_name(gid),
+        }
+    }
+
+    /// ACLs are mapped without root too, because any owner may set them. An entry never passes to another account that
+    /// merely has the same number.
+    pub(crate) fn acl_mapping(&self, names: &AclNames) -> AclMapping {
+        let change = |(account, name): &(AclAccount, Option<String>)| {
+            let (AclAccount::User(old_id) | AclAccount::Group(old_id)) = *account;
+            match self.local_id(*account, name.as_deref()) {
+                Some(id) => (id != old_id).then_some((*account, Some(id))),
+                None => self.other_holder(*account, name.as_deref()).map(|_| (*account, None)),
+            }
+        };
+        AclMapping(names.iter().filter_map(change).collect())
+    }
+
+    /// Whether `actual` are the extended attributes that a restore gives to `entry`.
+    pub fn has_restored_xattrs(&self, entry: &TreeEntry, actual: &[(Vec<u8>, Vec<u8>)]) -> bool {
+        if entry.acl_names.is_empty() && self.policy.mode != OwnerMode::Numeric && entry.xattrs != actual {
+            // The restore may have learnt names from other entries, which this one alone cannot confirm.
+            let without_accounts = |pairs| acl::map_accounts(pairs, |_| None);
+            return !acl::accounts(&entry.xattrs).is_empty()
+                && without_accounts(&entry.xattrs) == without_accounts(actual);
+        }
+        self.acl_mapping(&entry.acl_names).apply(&entry.xattrs).as_ref().unwrap_or(&entry.xattrs) == actual
+    }
+
+    /// A warning for each account that this machine lacks, and whose number is another account's.
+    pub(crate) fn warnings(&self, owners: &[EntryOwner], acl_names: &AclNames) -> BTreeSet<String> {
+        let owners = owners.iter().filter(|_| self.restores_owners()).flat_map(|owner| {
+            [(AclAccount::User(owner.uid), &owner.user), (AclAccount::Group(owner.gid), &owner.group)]
+        });
+        let warning = |(account, name): (AclAccount, &Option<String>), is_owner: bool| {
+            let (other, name) = (self.other_holder(account, name.as_deref())?, escape::text(name.as_ref()?));
+            let kind = if matches!(account, AclAccount::User(_)) { "user" } else { "group" };
+            let effect = if is_owner {
+                format!("its files now belong to {other}, who has its number")
+            } else {
+                format!("its ACL entries are left out, because {other} has its number")
+            };
+            Some(format!(
+                "there is no {kind} {name} here, so {effect}; create it or use --map-{kind}, and restore again"
+            ))
+        };
+        let of_acls = acl_names.iter().filter_map(|(account, name)| warning((*account, name), false));
+        owners.filter_map(|owner| warning(owner, true)).chain(of_acls).collect()
     }
 
     /// Resolves all `owners`, in order.
@@ -139,6 +223,33 @@ mod tests {
         assert_eq!(resolver.resolve(&owner(1234, None)).0, Some(0));
         assert_eq!(resolver.resolve(&owner(1234, Some("alice"))).0, Some(77));
         assert_eq!(resolver.resolve(&owner(5, None)).0, Some(5));
+    }
+
+    /// The ACL of a folder that `user`, with the id `uid`, may read, as `resolver` restores it.
+    fn restored_acl(resolver: &OwnerResolver, uid: u32, user: Option<&str>) -> String {
+        let text = format!("user::rwx,user:{uid}:r-x,group::---,mask::r-x,other::---");
+        let pairs = vec![(acl::DEFAULT_ACL.to_vec(), acl::parse(&text, &OwnerCache::new()).unwrap())];
+        let mapping = resolver.acl_mapping(&vec![(AclAccount::User(uid), user.map(Into::into))]);
+        let text = acl::to_text(&mapping.apply(&pairs).unwrap_or(pairs)[0].1).unwrap();
+        text.lines().filter(|line| line.starts_with("user:") && !line.starts_with("user::")).collect()
+    }
+
+    #[test]
+    fn an_acl_entry_goes_where_an_owner_would_but_never_to_a_stranger() {
+        for (mode, table, (uid, user), expected) in [
+            (OwnerMode::ByName, &[][..], (41001, Some("root")), "user:0:r-x"),
+            (OwnerMode::None, &[], (41001, Some("root")), "user:0:r-x"),
+            (OwnerMode::Numeric, &[], (41001, Some("root")), "user:41001:r-x"),
+            (OwnerMode::ByName, &[("anna", "77")], (0, Some("anna")), "user:77:r-x"),
+            (OwnerMode::ByName, &[("41001", "77")], (41001, None), "user:77:r-x"),
+            (OwnerMode::ByName, &[], (41001, Some("nobody here")), "user:41001:r-x"),
+            (OwnerMode::ByName, &[], (0, Some("nobody here")), ""),
+        ] {
+            assert_eq!(restored_acl(&resolver(mode, table), uid, user), expected, "{mode:?} {uid} {user:?}");
+        }
+        let names = vec![(AclAccount::User(0), Some("nobody here".to_owned()))];
+        let warnings = resolver(OwnerMode::ByName, &[]).warnings(&[owner(0, Some("nobody here"))], &names);
+        assert!(warnings.len() == 2 && warnings.iter().all(|text| text.contains("root")), "{warnings:?}");
     }
 
     #[test]

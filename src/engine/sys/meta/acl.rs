@@ -1,8 +1,12 @@
-//! Adjusts the mode of a file that is restored without its access ACL.
+//! POSIX ACLs as the kernel stores them in extended attributes: their text form, and the accounts that they name.
 //!
 //! If a file has an ACL, the group bits of its mode hold the ACL mask: the maximum permissions of any named
 //! user or group. That often exceeds what the file's own group may do, so restoring those bits without the
 //! ACL would give the group too much access.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 
 use crate::sys::meta::owners::OwnerCache;
 
@@ -10,8 +14,67 @@ pub(crate) const ACCESS_ACL: &[u8] = b"system.posix_acl_access";
 /// The directory attribute holding the ACL that new entries inherit.
 pub(crate) const DEFAULT_ACL: &[u8] = b"system.posix_acl_default";
 
+const NAMED_USER_TAG: u16 = 0x02;
 const GROUP_TAG: u16 = 0x04;
+const NAMED_GROUP_TAG: u16 = 0x08;
 const MASK_TAG: u16 = 0x10;
+
+/// A user or group that has an entry of its own in an ACL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AclAccount {
+    User(u32),
+    Group(u32),
+}
+
+/// Accounts of ACLs, each with the name that it had on the machine of the backup.
+pub type AclNames = Vec<(AclAccount, Option<String>)>;
+
+impl AclAccount {
+    fn of(entry: &[u8; 8]) -> Option<Self> {
+        match tag(entry) {
+            NAMED_USER_TAG => Some(Self::User(id(entry))),
+            NAMED_GROUP_TAG => Some(Self::Group(id(entry))),
+            _ => None,
+        }
+    }
+}
+
+fn is_acl(name: &[u8]) -> bool {
+    name == ACCESS_ACL || name == DEFAULT_ACL
+}
+
+/// The accounts in the access and default ACL among the extended attributes `pairs`.
+pub(crate) fn accounts(pairs: &[(Vec<u8>, Vec<u8>)]) -> BTreeSet<AclAccount> {
+    let acls = pairs.iter().filter(|(name, _)| is_acl(name));
+    acls.flat_map(|(_, acl)| entries(acl)).filter_map(AclAccount::of).collect()
+}
+
+/// `pairs` with the ids that `new_id` gives to the accounts of their ACLs. An account for which it gives none loses its
+/// entry, and accounts that get the same id share their permissions.
+pub(crate) fn map_accounts(
+    pairs: &[(Vec<u8>, Vec<u8>)],
+    new_id: impl Fn(AclAccount) -> Option<u32>,
+) -> Vec<(Vec<u8>, Vec<u8>)> {
+    let map = |acl: &[u8]| {
+        // The kernel returns entries sorted by tag, and setfacl sorts them by id too.
+        let mut permissions: BTreeMap<(u16, u32), u8> = BTreeMap::new();
+        for entry in entries(acl) {
+            if let Some(id) = AclAccount::of(entry).map_or(Some(id(entry)), &new_id) {
+                *permissions.entry((tag(entry), id)).or_default() |= entry[2];
+            }
+        }
+        let mut mapped = acl[..acl.len().min(4)].to_vec();
+        for ((tag, id), bits) in permissions {
+            mapped.extend([&tag.to_le_bytes()[..], &[bits, 0], &id.to_le_bytes()].concat());
+        }
+        mapped
+    };
+    pairs
+        .iter()
+        .map(|(name, value)| (name.clone(), if is_acl(name) { map(value) } else { value.clone() }))
+        .collect()
+}
 
 /// The mode for a file that had the ACL in `pairs` and the mode `mode12`, and is restored without that ACL.
 pub(crate) fn mode_without_acl(mode12: u32, pairs: &[(Vec<u8>, Vec<u8>)]) -> u32 {
@@ -25,12 +88,12 @@ pub(crate) fn mode_without_acl(mode12: u32, pairs: &[(Vec<u8>, Vec<u8>)]) -> u32
 pub(crate) fn to_text(acl: &[u8]) -> Option<String> {
     let mut text = String::new();
     for entry in entries(acl) {
-        let id = u32::from_le_bytes([entry[4], entry[5], entry[6], entry[7]]);
+        let id = id(entry);
         let qualifier = match tag(entry) {
             0x01 => "user:".to_owned(),
-            0x02 => format!("user:{id}"),
+            NAMED_USER_TAG => format!("user:{id}"),
             GROUP_TAG => "group:".to_owned(),
-            0x08 => format!("group:{id}"),
+            NAMED_GROUP_TAG => format!("group:{id}"),
             MASK_TAG => "mask:".to_owned(),
             0x20 => "other:".to_owned(),
             _ => return None,
@@ -57,9 +120,9 @@ pub(crate) fn parse(text: &str, owners: &OwnerCache) -> Option<Vec<u8>> {
         let numeric_id = rest.first().unwrap_or(&name).parse().ok();
         let (tag, id) = match (kind, name) {
             ("user" | "u", "") => (0x01, u32::MAX),
-            ("user" | "u", _) => (0x02, numeric_id.or_else(|| owners.uid_of(name))?),
+            ("user" | "u", _) => (NAMED_USER_TAG, numeric_id.or_else(|| owners.uid_of(name))?),
             ("group" | "g", "") => (GROUP_TAG, u32::MAX),
-            ("group" | "g", _) => (0x08, numeric_id.or_else(|| owners.gid_of(name))?),
+            ("group" | "g", _) => (NAMED_GROUP_TAG, numeric_id.or_else(|| owners.gid_of(name))?),
             ("mask" | "m", "") => (MASK_TAG, u32::MAX),
             ("other" | "o", "") => (0x20, u32::MAX),
             _ => return None,
@@ -91,6 +154,10 @@ fn entries(acl: &[u8]) -> &[[u8; 8]] {
 
 fn tag(entry: &[u8; 8]) -> u16 {
     u16::from_le_bytes([entry[0], entry[1]])
+}
+
+fn id(entry: &[u8; 8]) -> u32 {
+    u32::from_le_bytes([entry[4], entry[5], entry[6], entry[7]])
 }
 
 /// Permission bits of the file's own group; none if the ACL cannot be read.

@@ -1,6 +1,6 @@
 //! Metadata beyond a stat: extended attributes, inode flags, holes, and the names of owners.
 
-pub(crate) mod acl;
+pub mod acl;
 pub(crate) mod flags;
 pub mod owners;
 pub mod sparse;
