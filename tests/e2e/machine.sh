@@ -1,12 +1,13 @@
 # shellcheck shell=bash disable=SC2154 # `run` sets $here, $inputs and $work.
 # The machines of a scenario: containers with a real systemd, one at a time, that share nothing but the backup disk.
+# The replacement has another name, machine id, subnet, interface, network manager and account ids, and no state.
 
 port=8099
 # A scenario may set these.
 nspawn_options=()
 root_is_overlay=true
 
-cgroup='' nspawn='' init='' server='' root=''
+cgroup='' nspawn='' init='' server='' root='' subnet='' interface=''
 
 # wait_for WHAT COMMAND…
 wait_for() {
@@ -40,6 +41,8 @@ create_site() {
   mkfs.ext4 -q -E lazy_journal_init "$work/backup.img"
   mount -o loop,noinit_itable,nobarrier "$work/backup.img" "$work/backup"
 
+  mount --mkdir -t tmpfs none /run/netns
+
   # The timers stay enabled and active, but only the scenario starts their services.
   printf '[Timer]\nOnCalendar=\nOnCalendar=2099-01-01\n' >"$work/timers/never.conf"
   : >"$work/received"
@@ -71,14 +74,51 @@ new_machine() {
   printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$1" >"$root/etc/hosts"
   tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
   echo "deb [trusted=yes] http://127.0.0.1:$port/ ./" >"$root/etc/apt/sources.list"
-  boot
+  if [ "$1" = web1 ]; then install_original; else install_replacement; fi
+  wait_for "$1 to answer on its network" is_reachable
   prepare_machine
 }
 
+install_original() {
+  subnet=192.0.2 interface=eth0
+  echo "nameserver $subnet.53" >"$root/etc/resolv.conf"
+  boot
+  apt_install --no-install-recommends ifupdown
+  printf 'auto eth0\niface eth0 inet static\n  address %s.10/24\n  gateway %s.1\n' $subnet $subnet >"$root/etc/network/interfaces"
+  on 'systemctl disable systemd-networkd; ifup eth0'
+}
+
+# As a provider's image leaves it.
+install_replacement() {
+  subnet=198.51.100 interface=ens3
+  echo "nameserver $subnet.53" >"$root/etc/resolv.conf"
+  printf '[Match]\nName=ens3\n[Network]\nAddress=%s.10/24\nGateway=%s.1\n' $subnet $subnet >"$root/etc/systemd/network/50-ens3.network"
+  chroot "$root" sh -ec 'systemctl --quiet enable systemd-networkd; systemctl --quiet disable systemd-networkd-wait-online; useradd debian
+    for name in agent chrony sshd; do adduser --quiet --system --group --no-create-home $name; done'
+  boot
+}
+
+# A router that knows only the machine's own subnet gets an answer from it, and is its gateway and resolver.
+is_reachable() {
+  ip netns exec router busybox ping -q -c 1 -W 1 "$subnet.10" &&
+    on "ip route show default | grep 'via $subnet.1 ' && grep -x 'nameserver $subnet.53' /etc/resolv.conf"
+}
+
+# Each start has a new interface, so that no address outlives it.
+plug_in() {
+  ip -all netns delete
+  ip netns add router
+  ip netns add machine
+  ip -n router link add lan up type veth peer name "$interface" netns machine
+  ip -n router address add "$subnet.1/24" dev lan
+}
+
 boot() {
-  local options=(--quiet --keep-unit --register=no --private-network --hostname=localhost --machine="scenario-$RANDOM$RANDOM"
+  local options=(--quiet --keep-unit --register=no --network-namespace-path=/run/netns/machine --hostname=localhost
+    --machine="scenario-$RANDOM$RANDOM"
     --resolv-conf=off --timezone=off --link-journal=no --console=read-only --bind="$work/backup:/mnt/backup"
     --bind-ro="$work/timers:/run/systemd/system/lifeboat-.timer.d" --bind-ro="$work/timers:/run/systemd/user/lifeboat-.timer.d")
+  plug_in
   mkdir "$cgroup/machine"
   (
     echo 0 >"$cgroup/machine/cgroup.procs"

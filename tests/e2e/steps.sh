@@ -156,6 +156,7 @@ compare_data() {
   local host
   host=$(on hostname)
   [ "$host" = "$name_after_rescue" ] || fail "the machine's name is $host, not $name_after_rescue"
+  wait_for "the machine to answer on its own network" is_reachable
   after_restart
   show >"$work/new-data"
   diff -u "$work/data" "$work/new-data" || fail "the application shows other data than before the loss"

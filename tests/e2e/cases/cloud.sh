@@ -10,7 +10,6 @@ prepare_machine() {
     on 'useradd anna; install -d -o anna -g anna /srv/shop /srv/shop/data
       mkdir /etc/docker; echo "{\"data-root\": \"/big/docker\"}" >/etc/docker/daemon.json'
   else
-    on 'useradd debian'
     apt_install docker.io
   fi
 }

@@ -7,7 +7,7 @@ name_after_rescue=fresh
 profile=.mozilla/firefox/x1y2.default
 
 prepare_machine() {
-  on 'adduser --quiet --disabled-password --comment Alice alice; loginctl enable-linger alice; chown alice: /mnt/backup'
+  on 'adduser --quiet --disabled-password --comment Alice alice; loginctl enable-linger alice; chown -R alice: /mnt/backup'
   wait_for "her systemd" ctl is-system-running
 }
 

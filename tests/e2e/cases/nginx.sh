@@ -12,6 +12,7 @@ fill() {
     chown -R www-data: uploads; chmod 700 uploads
     echo "server { listen 80; server_name shop.example; root /var/www/shop; autoindex on; autoindex_format json; }" \
       >/etc/nginx/sites-available/shop
+    echo "listen 192.0.2.10:443;" >/etc/nginx/old-address.conf
     ln -s ../sites-available/shop /etc/nginx/sites-enabled/; systemctl reload nginx'
   wait_for "the site" site /offer-0.html
 }
@@ -27,6 +28,11 @@ show() {
   site /uploads/
   site /uploads/photo.jpg | sha256sum
   site /offer-1.html --no-fail --output /dev/null --write-out 'the old offer: %{http_code}\n'
+}
+
+after_restart() {
+  tr -s ' \n' ' ' <"$work/output" | grep -q 'still name the old address: /etc/nginx/old-address.conf\.' ||
+    fail "the rescue has not listed the file with the old address"
 }
 
 # A restart ends a backup. The confined `watch` has it continued, and nobody is told.
