@@ -9263,7 +9263,7 @@ _lifeboat() {
             return 0
             ;;
         lifeboat__subcmd__rescue)
-            opts="-t -n -r -i -q -v -h --target --to-disk --interface --then --size --wipe --secret --before --replace --take-over --dry-run --confirm --restart --trusted --repo --config --identity --passphrase-file --passphrase-command --passphrase-fd --cache-dir --state-dir --memory-limit --limit-upload --limit-download --connections --as-of --json --quiet --verbose --no-progress --color --help"
+            opts="-t -n -r -i -q -v -h --target --to-disk --interface --network --then --size --wipe --secret --before --replace --take-over --dry-run --confirm --restart --trusted --repo --config --identity --passphrase-file --passphrase-command --passphrase-fd --cache-dir --state-dir --memory-limit --limit-upload --limit-download --connections --as-of --json --quiet --verbose --no-progress --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -9283,6 +9283,10 @@ _lifeboat() {
                     ;;
                 --interface)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --network)
+                    COMPREPLY=($(compgen -W "old present" -- "${cur}"))
                     return 0
                     ;;
                 --then)

@@ -1518,7 +1518,7 @@ by-time\t'Replace them unless size and modification time are the same; faster, b
 always\t'Compare their contents, and write the differences'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s I -l include -d 'Only entries that match this pattern; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s e -l exclude -d 'Skip entries that match this pattern, as with --include; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l map-user -d 'Map user FROM to user TO, each a name or a number; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l map-user -d 'Map user FROM to user TO, as owner and in ACLs, each a name or a number; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l map-group -d 'Map group FROM to group TO, each a name or a number; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l warm-up -d 'Warm up packs in cold storage, wait until they can be read, and continue' -r -f -a "expedited\t'Minutes; the most expensive, and not available for deep archive classes'
 standard\t'Some hours'
@@ -1565,6 +1565,8 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s h -l help 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s t -l target -d 'Restore below this directory, with one subdirectory per host if there are several; `/` is this system' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l to-disk -d 'Rebuild the machine on this disk: SERIAL, wwn:WWN, /dev/NODE or image:FILE; once for each of its disks' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l interface -d 'Replace network interface OLD with NEW, given by name or MAC address, as in eno1=enp3s0; repeatable' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l network -d 'Give the machine its old network settings, or keep the present ones' -r -f -a "old\t''
+present\t''"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l then -d 'A script to run in the rebuilt system, used by drills to add their probe' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l size -d 'The size of each image (default: that of the old disk)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l secret -d 'Read the passphrase of a LUKS container from a file, as in luks-root=FILE; repeatable' -r

@@ -112,6 +112,17 @@ pub struct RawFile {
 }
 
 impl SystemState {
+    /// False for a machine whose kernel is loaded by a board's firmware, as on a Raspberry Pi, or by a hypervisor. One
+    /// with a PC's firmware needs a loader even if none was recognised, and so does one with U-Boot outside its partitions.
+    pub fn needs_boot_loader(&self) -> bool {
+        let is_u_boot = |name: &str| {
+            name.contains("u-boot") && !["tools", "rpi", "menu"].iter().any(|end| name.ends_with(end))
+        };
+        !self.boot.loaders.is_empty()
+            || matches!(self.boot.firmware, boot::Firmware::Bios | boot::Firmware::Uefi)
+            || self.packages.installed.iter().any(|package| is_u_boot(&package.name))
+    }
+
     /// The document as JSON, without empty fields.
     pub fn to_json(&self) -> Result<Vec<u8>, ModelError> {
         let mut bytes = serde_json::to_vec_pretty(&self.to_value()?).map_err(ModelError::Encode)?;

@@ -48,6 +48,7 @@ pub struct RescueRequest {
     pub target: Option<PathBuf>,
     pub to_disk: Vec<String>,
     pub interface: Vec<String>,
+    pub network: Option<String>,
     pub then: Option<String>,
     pub size: Option<u64>,
     pub wipe: bool,
@@ -155,6 +156,7 @@ fn rescue(
     let mut rescue = unfinished.unwrap_or_else(|| session::begin(&scope));
     rescue.before = scope.before;
     rescue.replaces = request.replace;
+    rescue.network = request.network.clone().or(rescue.network);
     if !is_new {
         session::note_continuation(&rescue, context);
     }

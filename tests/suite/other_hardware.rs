@@ -123,6 +123,54 @@ fn a_new_network_interface_replaces_the_old_one_or_the_rescue_reports_that_none_
 
 #[test]
 #[ignore = "system"]
+fn on_another_network_the_machine_keeps_the_address_that_works_there() {
+    run_script(
+        r#"machine 'label: dos\ntype=83'; mkdir -p root/etc/network root/etc/nginx root/etc/ssh
+        on_network root/bin 52:54:00:0d:15:a5 192.0.2; echo 'listen 192.0.2.10:80;' > root/etc/nginx/shop
+        printf 'iface eth0 inet static\n address 192.0.2.10/24\n gateway 192.0.2.1\n' > root/etc/network/interfaces
+        protect; echo 'ListenAddress 192.0.2.10' > root/etc/ssh/sshd_config; before=$(date -u +%FT%T.%NZ)
+        ends 0 inside --config $PWD/own/lifeboat.toml backup files; burn; blank new 200M
+        cards eth0=52:54:00:00:00:02; mount -t tmpfs none /usr/local/sbin; on_network /usr/local/sbin 52:54:00:00:00:02 198.51.100
+        has() { mount ${disk}p1 seen; test "$(grep -o '[0-9.]*\.1.*' seen/etc/network/interfaces | head -2 | xargs)" = "$1.10/24 $1.1"; umount seen; }
+        onto 3; told '^address *192.0.2.10/24 *198.51.100.10/24'; told '^partial.*sshd_config still names 192.0.2.10'; has 198.51.100
+        onto 0 --wipe --before $before; told 'still name the old address: /etc/nginx/shop\.'; has 198.51.100
+        onto 0 --wipe --network old; told 'may be unreachable'; has 192.0.2"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
+fn the_mount_point_of_a_fuse_view_stays_empty() {
+    if !are_there(&["bindfs"]) {
+        return;
+    }
+    run_script(
+        r#"machine 'label: dos\ntype=83'; mkdir -p root/etc/pve root/var/lib/pve-cluster root/cloud config
+        echo guest | tee config/100.conf > root/var/lib/pve-cluster/config.db; bindfs config root/etc/pve
+        protect; before=$(date -u +%FT%T.%NZ); bindfs config root/cloud; ends 0 inside backup / /cloud --system --job files --one-file-system
+        burn; blank new 200M; onto 0 --before $before; told '/etc/pve stays empty'
+        mount ${disk}p1 seen; test -d seen/etc/pve; test -z "$(ls seen/etc/pve)"; umount seen
+        onto 3 --wipe; told '/cloud will be empty: it was a FUSE mount'"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
+fn a_boards_disk_is_written_on_another_processor_unless_a_program_must_run() {
+    run_script(
+        r#"machine 'label: dos\ntype=83'; stand_in /bin/uname 'echo aarch64'; sqlite3 root/app.db 'CREATE TABLE t AS SELECT 7'
+        mount -t tmpfs none root/sys/firmware; [ ! -d root/sys/class/dmi ] || mount -t tmpfs none root/sys/class/dmi
+        protect; before=$(date -u +%FT%T.%NZ); rm -r root/boot/grub
+        printf '%s\n' '[[job.files.database]]' 'name = "app"' 'engine = "sqlite"' 'path = "/app.db"' >> own/lifeboat.toml
+        # On that processor, none of these would start.
+        ends 0 inside --config $PWD/own/lifeboat.toml backup files --exclude /bin; burn; blank new 200M
+        onto 2 --before $before; told 'aarch64 machine, whose own programs must run'; test -z "$(wipefs $disk)"
+        onto 0; told 'had no boot loader'; mount ${disk}p1 seen; test $(sqlite3 seen/app.db 'SELECT * FROM t') = 7"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
 fn a_file_system_created_differently_than_requested_is_reported() {
     run_script(
         r#"machine 'label: dos\ntype=83'; protect; burn; blank new 200M; mount -t tmpfs none /usr/local/sbin

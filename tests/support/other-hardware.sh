@@ -47,3 +47,15 @@ cards() {
     (mkdir -p "/sys/class/net/${card%=*}/device" && cd "/sys/class/net/${card%=*}" && echo "${card#*=}" > address && echo 1 | tee type > carrier)
   done
 }
+
+# on_network DIRECTORY MAC NET: puts an `ip` there by which eth0 has the fixed address NET.10 and the gateway NET.1.
+on_network() {
+  cat > "$1/ip" << END && chmod +x "$1/ip"
+#!/bin/sh
+case "\$*" in
+  *address*) echo '[{"ifname":"eth0","link_type":"ether","address":"$2",
+    "addr_info":[{"family":"inet","local":"$3.10","prefixlen":24,"scope":"global"}]}]' ;;
+  *-4?route*) echo '[{"dst":"default","gateway":"$3.1","dev":"eth0"}]' ;;
+esac
+END
+}

@@ -8,6 +8,7 @@ use config::values::parse_size;
 use context::Context;
 use context::exit::CommandResult;
 use context::safeguards::TrustedArg;
+use machine::rebuild::network::NetworkChoice;
 use operations::rescue::{self, RescueRequest};
 use operations::setup::take_over::take_over;
 use recovery::rescue::disks::mapping;
@@ -74,6 +75,12 @@ pub struct Args {
     #[arg(long, value_name = "OLD=NEW", alias = "card", requires = "to_disk")]
     pub interface: Vec<String>,
 
+    /// Give the machine its old network settings, or keep the present ones
+    ///
+    /// By default it keeps the present ones only if the old ones conflict with them; see lifeboat-network(7).
+    #[arg(long, value_name = "SETTINGS", value_parser = NetworkChoice::NAMES)]
+    pub network: Option<String>,
+
     /// A script to run in the rebuilt system, used by drills to add their probe
     #[arg(long, hide = true, requires = "to_disk")]
     pub then: Option<String>,
@@ -129,7 +136,7 @@ pub struct Args {
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     args.trust.apply(context);
     let request = request!(args => RescueRequest {
-        names, target, to_disk, interface, then, size, wipe, secret, before, replace, dry_run, confirm, restart
+        names, target, to_disk, interface, network, then, size, wipe, secret, before, replace, dry_run, confirm, restart
     });
     rescue::run(&request, context, &print_finished, args.take_over.then_some(take_over))
 }

@@ -143,7 +143,7 @@ pub fn current_storage(probed: &str, interrupt: &Interrupt) -> StorageLayout {
     collect_live(|probe| storage::collect_with_probed(probe, probed), interrupt)
 }
 
-/// The interfaces and routes of the running system.
+/// The interfaces, routes and resolvers of the running system.
 pub fn network_summary(interrupt: &Interrupt) -> NetworkState {
     collect_live(network::collect_summary, interrupt)
 }

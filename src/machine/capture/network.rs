@@ -49,6 +49,15 @@ pub(crate) fn collect(probe: &mut SystemProbe) -> NetworkState {
 pub(crate) fn collect_summary(probe: &mut SystemProbe) -> NetworkState {
     let mut network = NetworkState::default();
     read_kernel(probe, &mut network);
+    // The second file has the servers behind systemd's stub.
+    for file in ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"]
+        .into_iter()
+        .filter_map(|path| probe.peek(path))
+    {
+        if network.dns.servers.iter().all(|server| server.starts_with("127.")) {
+            names::read_resolv_conf(&file, &mut network.dns);
+        }
+    }
     network
 }
 

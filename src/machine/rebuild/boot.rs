@@ -42,6 +42,7 @@ const ROOT_BY_NAME_SCRIPT: &str =
 const ADD_KEY_SCRIPT: &str = script!("boot/add_key.sh").trim_ascii();
 
 pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result<(), RebuildError> {
+    fixups::configure_cloud_init(stack, rebuild);
     let mut needs = rebuild.mount_action_ids.clone();
     needs.extend(
         rebuild
@@ -64,13 +65,15 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
         needs.push(action.id.clone());
         rebuild.actions.push(action);
     };
-    for (id, title, commands) in fixups::steps(stack, &mut rebuild.warnings) {
+    for (id, title, commands) in fixups::steps(stack) {
         add(id, title, commands);
     }
     for (name, command) in planner.key_files() {
         add(&format!("key-file:{name}"), &format!("add the key file to {name}"), vec![command]);
     }
-    if !stack.options.is_same_hardware {
+    // A board's kernel and initial RAM disk are for that kind of board, wherever its disk is written.
+    let needs_loader = stack.state.needs_boot_loader();
+    if needs_loader && !stack.options.is_same_hardware {
         match planner.initramfs() {
             Some(command) => add("initramfs", "build the initial RAM disks for this hardware", vec![command]),
             None => rebuild.warnings.push(
@@ -91,7 +94,10 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
             Err(warning) => rebuild.warnings.push(warning),
         }
     }
-    if loaders.is_empty() {
+    if !needs_loader {
+        let remark = "the machine had no boot loader of its own, so it gets none: its firmware or its host must load the kernel";
+        rebuild.hardware.remarks.push(remark.into());
+    } else if loaders.is_empty() {
         rebuild
             .warnings
             .push("no boot loader was captured, so none is installed: install one before rebooting".into());
@@ -105,7 +111,11 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
     for swap in stack.storage().swaps.iter().filter(|swap| swap.is_file && swap.name.starts_with('/')) {
         // The kernel does not count the header page.
         let bytes = swap.size_bytes.div_ceil(1 << 20).saturating_mul(1 << 20).to_string();
-        let command = planner.in_chroot(&["sh", "-c", SWAP_FILE_SCRIPT, &swap.name, &bytes]);
+        let command = if stack.options.machine.is_foreign {
+            CommandLine::new(["sh", "-c", SWAP_FILE_SCRIPT, &format!("{}{}", stack.root, swap.name), &bytes])
+        } else {
+            planner.in_chroot(&["sh", "-c", SWAP_FILE_SCRIPT, &swap.name, &bytes])
+        };
         add(&format!("swap:{}", swap.name), &format!("create the swap file {}", swap.name), vec![command]);
     }
     let inspect = ActionOperation::Inspect(planner.inspection(installed.first().copied()));

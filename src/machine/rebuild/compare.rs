@@ -133,7 +133,7 @@ pub(super) fn compare_firmware(stack: &DeviceStack<'_>, hardware: &mut HardwareC
         (false, _) => "BIOS",
     };
     let old_firmware = firmware_label(first.platform.ends_with("efi"), boot.secure_boot == Some(true));
-    if stack.targets_only_images() {
+    if stack.boots_elsewhere() {
         return hardware.add("firmware", old_firmware.into(), "unknown".into());
     }
     let is_secure = stack.options.machine.has_secure_boot;

@@ -2,14 +2,16 @@
 
 use crate::action::CommandLine;
 use crate::model::storage::{DeviceKind, StorageDevice};
+use crate::rebuild::identity::{step, write_file_operation};
+use crate::rebuild::network::NetworkChoice;
+use crate::rebuild::request::RebuildPlan;
 use crate::rebuild::stack::DeviceStack;
 use crate::script;
 
+const CLOUD_INIT_FILE: &str = "/etc/cloud/cloud.cfg.d/99_lifeboat.cfg";
+
 /// The steps, each with its id and title. They run in the rebuilt system, before its initial RAM disk is built.
-pub(super) fn steps(
-    stack: &DeviceStack<'_>,
-    warnings: &mut Vec<String>,
-) -> Vec<(&'static str, &'static str, Vec<CommandLine>)> {
+pub(super) fn steps(stack: &DeviceStack<'_>) -> Vec<(&'static str, &'static str, Vec<CommandLine>)> {
     let has_package =
         |prefix: &str| stack.state.packages.installed.iter().any(|package| package.name.starts_with(prefix));
     let in_chroot = |script: &str, words: Vec<String>| {
@@ -42,21 +44,26 @@ pub(super) fn steps(
         ];
         steps.push(("install-devices", "configure GRUB upgrades to use the new disks", commands));
     }
-    if has_package("cloud-init") {
-        let mut addresses = stack.state.network.uplink().into_iter().flat_map(|uplink| &uplink.addresses);
-        let has_static_address = addresses.any(|address| address.family == "inet" && address.is_static());
-        let mut lines = vec!["preserve_hostname: true".to_owned(), "ssh_deletekeys: false".to_owned()];
-        lines.extend(has_static_address.then(|| "network: {config: disabled}".to_owned()));
-        steps.push((
-            "cloud-init",
-            "prevent cloud-init from resetting the machine's identity",
-            vec![in_chroot(script!("fixups/cloud_init.sh"), lines)],
-        ));
-        warnings.push(format!(
-            "on a new instance, cloud-init runs its user data again; /etc/cloud/cloud.cfg.d/99_lifeboat.cfg keeps the host name{} \
-             and the SSH host keys",
-            if has_static_address { ", the IP address" } else { "" }
-        ));
-    }
     steps
+}
+
+/// Prevents cloud-init from resetting the identity and the network settings of what it takes for a new instance.
+pub(super) fn configure_cloud_init(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) {
+    if stack.state.packages.installed.iter().all(|package| package.name != "cloud-init") {
+        return;
+    }
+    let mut addresses = stack.state.network.uplink().into_iter().flat_map(|uplink| &uplink.addresses);
+    let keeps_network = addresses.any(|address| address.family == "inet" && address.is_static())
+        || rebuild.hardware.network.iter().any(|one| one.uses == NetworkChoice::Present);
+    let text = format!(
+        "# Written by a rebuild, so that this stays the machine that it was.\npreserve_hostname: true\nssh_deletekeys: false\n{}",
+        if keeps_network { "network: {config: disabled}\n" } else { "" }
+    );
+    let operation = write_file_operation(stack, CLOUD_INIT_FILE, &text, 0o644);
+    let title = "prevent cloud-init from resetting the machine's identity";
+    rebuild.actions.push(step("cloud-init", title, operation, &rebuild.mount_action_ids));
+    rebuild.warnings.push(format!(
+        "on a new instance, cloud-init runs its user data again; {CLOUD_INIT_FILE} keeps the host name{} and the SSH host keys",
+        if keeps_network { ", the network settings" } else { "" }
+    ));
 }

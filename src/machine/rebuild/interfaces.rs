@@ -10,7 +10,9 @@ use crate::action::ActionOperation;
 use crate::model::network::{NetworkInterface, NetworkState};
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::hardware::TargetInterface;
-use crate::rebuild::identity::{step, write_file_operation};
+use crate::rebuild::identity::step;
+use crate::rebuild::network::IpSettings;
+use crate::rebuild::readdress;
 use crate::rebuild::request::RebuildPlan;
 use crate::rebuild::rewrite::Rewrite;
 use crate::rebuild::stack::DeviceStack;
@@ -40,7 +42,7 @@ pub fn used_interfaces(network: &NetworkState) -> Vec<&NetworkInterface> {
 }
 
 /// Picks an interface from `available` for each old name. `explicit` has explicit pairs of name and MAC address. The rest are
-/// matched by the old MAC address, then by subnet, link state, name and order.
+/// matched by the old MAC address, then by subnet, default route, link state, name and order.
 pub fn match_interfaces<'a>(
     network: &'a NetworkState,
     available: &[TargetInterface],
@@ -57,9 +59,14 @@ pub fn match_interfaces<'a>(
             ),
         );
     }
-    let rules: [MatchRule<'_>; 6] = [
+    let rules: [MatchRule<'_>; 7] = [
         &|old, new| old.hardware_mac() == Some(&new.mac),
         &|old, new| network.subnets(&old.name).iter().any(|subnet| new.subnets.contains(subnet)),
+        &|old, new| {
+            let has_gateway = |settings: &IpSettings| settings.gateway().is_some();
+            IpSettings::above(network, &old.name).as_ref().is_some_and(has_gateway)
+                && new.settings.as_ref().is_some_and(has_gateway)
+        },
         &|old, new| new.has_link == Some(true) && old.name == new.name,
         &|_, new| new.has_link == Some(true),
         &|old, new| old.name == new.name,
@@ -86,9 +93,20 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
     used_interfaces(network)
         .into_iter()
         .for_each(|old| compare(stack, old, matched.get(old.name.as_str()), rebuild));
+    readdress::plan(stack, &matched, rebuild);
+    keep_names(network, (&matched, &stack.options.machine.interfaces), stack.root, rebuild)
+}
+
+/// Plans to give the `matched` interfaces, out of the `available` ones, their old names in the system below `root`.
+pub(super) fn keep_names(
+    network: &NetworkState,
+    (matched, available): (&BTreeMap<&str, TargetInterface>, &[TargetInterface]),
+    root: &str,
+    rebuild: &mut RebuildPlan,
+) -> Result<(), RebuildError> {
     let mut replacements = BTreeMap::new();
     let mut links = Vec::new();
-    for (name, new) in &matched {
+    for (name, new) in matched {
         let old = network.interfaces.iter().find(|old| old.name == *name);
         match old.and_then(|old| old.permanent_mac.as_ref().or(old.mac.as_ref())) {
             Some(mac) if !mac.eq_ignore_ascii_case(&new.mac) => {
@@ -97,9 +115,7 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
             Some(_) if new.name == *name || new.name.is_empty() => continue,
             _ => {}
         }
-        if let Some(first) =
-            named_by_kernel(name, &stack.options.machine.interfaces).filter(|first| first.mac != new.mac)
-        {
+        if let Some(first) = named_by_kernel(name, available).filter(|first| first.mac != new.mac) {
             rebuild.hardware.lacks.push(format!(
                 "the kernel gives the name {name} to the interface {0}, and udev may fail to reassign it to {1}; move the cable to {0}, \
                  and choose that interface",
@@ -111,7 +127,7 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
     let has_name_conflict = |interface: &&TargetInterface| {
         matched.contains_key(interface.name.as_str()) && matched.values().all(|one| one.mac != interface.mac)
     };
-    let displaced = stack.options.machine.interfaces.iter().filter(has_name_conflict);
+    let displaced = available.iter().filter(has_name_conflict);
     links.extend(displaced.enumerate().map(|(number, card)| (format!("spare{number}"), &card.mac)));
     let mut needs = rebuild.mount_action_ids.clone();
     let paths = network.configuration.iter().map(String::as_str).chain(OTHER_FILES);
@@ -120,7 +136,7 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
     }) {
         let rewrite = Rewrite::Words { words: replacements.clone(), ignore_case: true };
         let operation =
-            ActionOperation::RewriteFile { root: stack.root.to_owned(), path: path.to_owned(), rewrite };
+            ActionOperation::RewriteFile { root: root.to_owned(), path: path.to_owned(), rewrite };
         let action = step(
             &format!("network:{path}"),
             &format!("update the MAC addresses in {path}"),
@@ -139,12 +155,9 @@ pub(super) fn plan(stack: &DeviceStack<'_>, rebuild: &mut RebuildPlan) -> Result
         }
         // A bridge, bond or VLAN inherits its interface's MAC address, but has no path.
         let text = format!("[Match]\nMACAddress={mac}\nPath=*\n\n[Link]\nName={name}\n");
-        let operation = write_file_operation(
-            stack,
-            &format!("/etc/systemd/network/10-lifeboat-{name}.link"),
-            &text,
-            0o644,
-        );
+        let path = format!("/etc/systemd/network/10-lifeboat-{name}.link");
+        let operation =
+            ActionOperation::WriteFile { root: root.to_owned(), path, contents: text, mode: 0o644 };
         rebuild.actions.push(step(
             &format!("network:{name}"),
             &format!("keep the name {name} for {mac}"),
@@ -189,7 +202,7 @@ fn compare(
             }
             format!("{} {}{}", new.name, new.mac, if new.has_link == Some(false) { ", NO LINK" } else { "" })
         }
-        None if stack.targets_only_images() => {
+        None if stack.boots_elsewhere() => {
             rebuild.warnings.push(format!(
                 "the system expects its original interface {name}; for different hardware, add --interface {name}=HARDWARE-ADDRESS"
             ));

@@ -4,7 +4,7 @@
 //! For bare metal, the captured devices are processed once, parents first: `layout` places partitions, `layers` creates
 //! arrays, LUKS containers and volumes, `file_systems` and `mounts` follow, and after the files were restored, `boot`
 //! makes the machine bootable. Everything keeps its UUID, so most of the configuration stays valid. `identity`, `interfaces`
-//! and `fixups` update references to the old hardware; `compare` compares the old machine with the new.
+//! and `fixups` update references to the old hardware, and `readdress` the addresses; `compare` compares the old machine with the new.
 //!
 //! `converge` is for a running machine, and adds everything missing, from packages to units.
 //!
@@ -29,9 +29,12 @@ mod layout;
 mod lvm;
 mod mkfs;
 pub mod mounts;
+pub mod network;
 mod partitions;
+mod readdress;
 pub mod request;
 pub(crate) mod rewrite;
+pub mod running_network;
 mod sizes;
 mod stack;
 pub mod survivors;

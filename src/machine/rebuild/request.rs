@@ -1,9 +1,12 @@
 //! A request to rebuild a machine on empty disks, and the resulting plan.
 
+use std::collections::BTreeMap;
+
 use crate::action::{DiskIdentity, PlanAction, TargetDisk};
 use crate::model::SystemState;
 use crate::model::boot::Firmware;
 use crate::rebuild::hardware::{HardwareComparison, TargetMachine};
+use crate::rebuild::network::NetworkChoice;
 
 /// A captured disk and its replacement.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +41,10 @@ pub struct RebuildOptions {
     pub machine: TargetMachine,
     /// The bind mounts of the captured machine.
     pub binds: Vec<BindMount>,
+    /// `None` keeps the present settings of an interface only if the old ones conflict with them.
+    pub network: Option<NetworkChoice>,
+    /// The contents of the restored files that set addresses or resolvers, by path.
+    pub network_files: BTreeMap<String, String>,
 }
 
 /// How partitions use a larger disk, or fit on a smaller one.

@@ -1,11 +1,13 @@
 //! Declarative edits to configuration files, for a machine that differs from the captured one.
 //!
-//! Every rewrite is idempotent, so an interrupted run can simply continue. All other bytes are preserved,
-//! including comments, alignment and text in any encoding.
+//! Every rewrite is idempotent, so an interrupted run can simply continue. Those of tables and words
+//! preserve all other bytes, including comments, alignment and text in any encoding.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+
+use crate::rebuild::network::rewrite::NetworkRewrite;
 
 /// The prefix added to lines that are commented out.
 const DISABLED_PREFIX: &str = "# not rebuilt: ";
@@ -20,7 +22,10 @@ pub enum Rewrite {
         values: BTreeMap<String, String>,
     },
     /// Comments out every line of such a table whose column `field` is one of `values`.
-    Disable { field: usize, values: BTreeSet<String> },
+    Disable {
+        field: usize,
+        values: BTreeSet<String>,
+    },
     /// Replaces whole words everywhere, such as UUIDs. A word has letters, digits and `_ - . : /`.
     Words {
         words: BTreeMap<String, String>,
@@ -28,6 +33,7 @@ pub enum Rewrite {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         ignore_case: bool,
     },
+    Network(Box<NetworkRewrite>),
 }
 
 impl Rewrite {
@@ -39,6 +45,10 @@ impl Rewrite {
                 Rewrite::Field { field, values } => rewrite_field(line, *field, values, &mut new),
                 Rewrite::Disable { field, values } => disable(line, *field, values, &mut new),
                 Rewrite::Words { words, ignore_case } => rewrite_words(line, words, *ignore_case, &mut new),
+                Rewrite::Network(rewrite) => {
+                    let new = std::str::from_utf8(old).ok().and_then(|text| rewrite.apply(text));
+                    return new.map_or_else(|| old.to_vec(), String::into_bytes);
+                }
             }
         }
         new

@@ -107,6 +107,11 @@ impl<'a> DeviceStack<'a> {
         self.mapping.values().all(|mapped| matches!(mapped.to.place, DiskLocation::Image { .. }))
     }
 
+    /// True if the machine that runs the rebuild is not the one that will boot.
+    pub(crate) fn boots_elsewhere(&self) -> bool {
+        self.targets_only_images() || self.options.machine.is_foreign
+    }
+
     pub(crate) fn size(&self, key: &str) -> u64 {
         self.sizes.get(key).copied().unwrap_or(0)
     }

@@ -1,5 +1,6 @@
 //! Tests with whole captured machines.
 
+mod network;
 mod other_hardware;
 
 use crate::action::{ActionOperation, DiskIdentity, PlanAction, RestoreStage};

@@ -61,7 +61,11 @@ pub(crate) fn rebuild(
                     mapping::map_disks(state, &rescue.disks, request.size, request.wipe)?
                 };
                 original
-                    .prepare(preparing, (&disks, &interfaces, &rescue.target), request.then.as_deref())
+                    .prepare(
+                        preparing,
+                        (&disks, &interfaces, &rescue.target),
+                        (rescue.network.as_deref(), request.then.as_deref()),
+                    )
                     .map_err(with_hint)?
             }
         };

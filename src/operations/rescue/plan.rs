@@ -89,6 +89,12 @@ pub(crate) fn prepare(
     damaged::add_findings(&mut hosts, &damaged, scope);
     let plans: Vec<&BuiltPlan> = hosts.iter().filter_map(|host| host.plan.as_ref()).collect();
     show::print_plan(&escape::path(&rescue.target), &hosts, &plans, context)?;
+    for hardware in plans.iter().map(|plan| &plan.forecast.hardware) {
+        if !hardware.rows.is_empty() {
+            show::print_hardware(hardware, context)?;
+        }
+        hardware.remarks.iter().for_each(|remark| context.output.warning(&escape::text(remark)));
+    }
     if rescue.target != Path::new("/") {
         plans.iter().try_for_each(|plan| warn_of_stopped_servers(plan, scope, context, indexed))?;
     }

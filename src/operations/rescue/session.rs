@@ -73,6 +73,7 @@ pub(crate) fn begin(scope: &RescueScope) -> RescueState {
         names: scope.names.clone(),
         target: scope.target.clone(),
         disks: scope.disks.clone(),
+        network: None,
         until: scope
             .snapshot_list
             .newest_of_each(began)

@@ -10,10 +10,11 @@ use engine::text::figure::{self, Gauge, StatusCard, Tone};
 use engine::text::format::{self, count, pluralize};
 use engine::text::html::escape;
 use engine::text::report::{ReportDocument, SectionBody};
+use machine::rebuild::network::NetworkChoice;
 
 use crate::drill::controls::CONTROLS;
 use crate::record::RecoveryRecord;
-use crate::rescue::disks::HARDWARE;
+use crate::rescue::record::HARDWARE;
 use crate::rescue::record::{JobRecovery, RecoveryFinding, RecoveryVerdict};
 
 const CONSOLE_LINES: usize = 15;
@@ -94,9 +95,10 @@ pub fn summary(drill: &RecoveryRecord) -> String {
         things if things.is_empty() => things,
         things => format!(" Not compared: {things}."),
     };
+    let network: String = recoveries.iter().map(describe_network).collect();
     let (intact, unchecked) = (describe_intact(recoveries), describe_not_checked(recoveries));
     format!(
-        "{headline}.{kept}{points_in_time}{started} Compared: {}, {}, {}{rows}.{intact} The oldest data is {} old.{unchecked}{not_compared_text}",
+        "{headline}.{network}{kept}{points_in_time}{started} Compared: {}, {}, {}{rows}.{intact} The oldest data is {} old.{unchecked}{not_compared_text}",
         pluralize(sum(|one| one.compared.files), "file", "files"),
         format::size(sum(|one| one.compared.bytes)),
         pluralize(sum(|one| one.compared.databases), "database dump", "database dumps"),
@@ -109,6 +111,16 @@ fn is_only_unchecked(drill: &RecoveryRecord) -> bool {
     let is_no_failure =
         |finding: &RecoveryFinding| finding.verdict < RecoveryVerdict::Partial || finding.is_not_checked;
     !drill.is_rescue && drill.jobs.iter().flat_map(|one| &one.findings).all(is_no_failure)
+}
+
+/// The address of the recovered machine, unless it is known to be the old one, and the files that lack it.
+fn describe_network(job: &JobRecovery) -> String {
+    let changed =
+        job.network.first().filter(|one| one.uses == NetworkChoice::Present).and_then(|one| one.used());
+    let address = changed.map(|settings| format!(" The machine keeps its present address, {settings}."));
+    let stale = (!job.stale_files.is_empty())
+        .then(|| format!(" These files still name the old address: {}.", job.stale_files.join(", ")));
+    address.into_iter().chain(stale).collect()
 }
 
 /// A sentence with the databases whose own files were found intact; empty if there are none.

@@ -12,23 +12,49 @@ use machine::capture;
 use machine::parse::lsblk::parse_blkid;
 use machine::programs::PATH;
 use machine::rebuild::hardware::{TargetInterface, TargetMachine};
+use machine::rebuild::network::IpSettings;
 use machine::rebuild::survivors::DeviceSignature;
 
 /// Generous, because a failing disk responds slowly.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// `nodes` are the device nodes of the disks to overwrite; empty if all targets are images.
-pub(crate) fn detect_hardware(nodes: BTreeMap<String, String>, interrupt: &Interrupt) -> TargetMachine {
+/// The family of processors that `uname -m` or Rust calls `architecture`.
+fn processor_family(architecture: &str) -> &str {
+    match architecture {
+        "x86_64" | "x86" | "i386" | "i486" | "i586" | "i686" => "x86",
+        _ if architecture == "aarch64" || architecture.starts_with("arm") => "arm",
+        _ if architecture.starts_with("ppc") || architecture.starts_with("powerpc") => "powerpc",
+        _ => architecture,
+    }
+}
+
+/// Whether the kernel runs programs for the foreign `architecture` through QEMU.
+pub(crate) fn is_emulated(architecture: &str) -> bool {
+    let name = if architecture.starts_with("arm") { "arm" } else { architecture };
+    fs::read_to_string(format!("/proc/sys/fs/binfmt_misc/qemu-{name}"))
+        .is_ok_and(|text| text.starts_with("enabled"))
+}
+
+/// `nodes` are the device nodes of the disks to overwrite; empty if all targets are images. `architecture` is that of
+/// the machine which is rebuilt.
+pub(crate) fn detect_hardware(
+    nodes: BTreeMap<String, String>,
+    architecture: &str,
+    interrupt: &Interrupt,
+) -> TargetMachine {
     let help = [("xfs", "mkfs.xfs 2>&1"), ("btrfs", "{ mkfs.btrfs -O list-all; mkfs.btrfs --help; } 2>&1")];
     let mkfs_help = help.map(|(kind, script)| (kind.to_owned(), output(Invocation::shell(script)))).into();
+    let is_foreign = !architecture.is_empty()
+        && processor_family(architecture) != processor_family(std::env::consts::ARCH);
     if nodes.is_empty() {
-        return TargetMachine { mkfs_help, ..TargetMachine::default() };
+        return TargetMachine { mkfs_help, is_foreign, ..TargetMachine::default() };
     }
     let (overwritten, contents) =
         signatures().into_iter().partition(|one| nodes.values().any(|node| *node == one.disk));
     TargetMachine {
         nodes,
-        interfaces: network_interfaces(interrupt),
+        interfaces: if is_foreign { Vec::new() } else { network_interfaces(interrupt) },
+        is_foreign,
         signatures: contents,
         overwritten_signatures: overwritten,
         has_secure_boot: capture::current_boot(interrupt).secure_boot == Some(true),
@@ -78,6 +104,7 @@ pub fn network_interfaces(interrupt: &Interrupt) -> Vec<TargetInterface> {
             driver: device.join("driver").read_link().ok().and_then(|path| file_name(&path)),
             has_link: read("carrier").map(|state| state == "1"),
             subnets: network.subnets(&file_name(dir)?),
+            settings: IpSettings::above(&network, &file_name(dir)?),
         };
         Some(((device.to_string_lossy().contains("/usb"), device, interface.name.clone()), interface))
     };

@@ -38,12 +38,10 @@ use crate::rescue::evaluate::data_age_seconds;
 use crate::rescue::fallback;
 use crate::rescue::host::{HostRescue, component_suffix};
 use crate::rescue::jobs::JobToRestore;
-use crate::rescue::record::{JobRecovery, RecoveryVerdict};
+use crate::rescue::record::{HARDWARE, JobRecovery, RecoveryVerdict};
 
 /// The name of the check that the machine can boot, and of the component that prepares it for that.
 pub const BOOT: &str = "boot";
-/// The name of the check that the new machine has what the old one used.
-pub(crate) const HARDWARE: &str = "hardware";
 
 /// A host that has a full system backup.
 pub struct OriginalHost<'a> {
@@ -115,12 +113,13 @@ impl<'a> OriginalHost<'a> {
         jobs.iter_mut().find(|job| job.uses_snapshot(self.snapshot.id))
     }
 
-    /// Plans the rebuild on `disks`, which are mounted at `root` for it. The script `final_script` runs in the new system.
+    /// Plans the rebuild on `disks`, which are mounted at `root` for it. `network` is the user's choice of
+    /// settings. The script `final_script` runs in the new system.
     pub fn prepare(
         &self,
         context: &RescueContext<'_>,
         (disks, interfaces, root): (&[DiskSpec], &[InterfaceSpec], &Path),
-        final_script: Option<&str>,
+        (network, final_script): (Option<&str>, Option<&str>),
     ) -> Result<HostRescue, RescueError> {
         self.check_rebuildable(disks)?;
         let target = disks.iter().map(|disk| disk.to.to_spec()).collect::<Vec<_>>().join(", ");
@@ -129,6 +128,8 @@ impl<'a> OriginalHost<'a> {
         (file.target.root, file.target.room, file.disk) =
             (Some(target_root(root)?), Some("fit".into()), disks.into());
         file.interface = interfaces.into();
+        // Only a drill has a final script, and its network is not where the machine would boot.
+        file.target.network = final_script.map(|_| "old").or(network).map(str::to_owned);
         if let Some(script) = final_script {
             let run = Some(PlanCommand(["sh", "-c", "eval \"$SCRIPT\""].map(str::to_owned).into()));
             let environment = [("SCRIPT".into(), script.into())].into();
@@ -166,17 +167,8 @@ impl<'a> OriginalHost<'a> {
 
     /// Rejects a rebuild that would otherwise fail, or harm this machine, after the disks are already overwritten.
     fn check_rebuildable(&self, disks: &[DiskSpec]) -> Result<(), RescueError> {
-        let original_arch = self.state.host.architecture.as_str();
-        let is_foreign = match original_arch {
-            "x86_64" => !cfg!(target_arch = "x86_64"),
-            "aarch64" => !cfg!(target_arch = "aarch64"),
-            _ => false,
-        };
         let why = match self.name_collisions(disks).as_slice() {
             _ if !process::is_root() => "a rebuild requires root".to_owned(),
-            _ if is_foreign => format!(
-                "the backup is of a {original_arch} machine; boot a rescue system for that architecture"
-            ),
             [] => return Ok(()),
             collisions => format!(
                 "{} would conflict with an active device on this machine; use another machine, or deactivate the device \
@@ -287,17 +279,15 @@ impl<'a> OriginalHost<'a> {
             .not_compared
             .push("owners, modes and times: the contents of each file were read back".into());
         let (mut warnings, hardware) = (plan.forecast.warnings.clone(), &plan.forecast.hardware);
-        warnings.retain(|warning| !hardware.lacks.contains(warning));
-        hardware
-            .lacks
-            .iter()
-            .for_each(|lack| system_job.report(RecoveryVerdict::Partial, HARDWARE, self.name, lack));
-        if !self
-            .state
-            .boot
-            .loaders
-            .iter()
-            .any(|loader| ["grub", "systemd-boot"].contains(&loader.name.as_str()))
+        warnings.retain(|warning| !hardware.lacks.contains(warning) && !hardware.remarks.contains(warning));
+        system_job.record_hardware(self.name, hardware);
+        if self.state.needs_boot_loader()
+            && !self
+                .state
+                .boot
+                .loaders
+                .iter()
+                .any(|loader| ["grub", "systemd-boot"].contains(&loader.name.as_str()))
         {
             warnings.retain(|warning| !warning.contains("boot loader"));
             system_job.report(

@@ -133,6 +133,12 @@ pub fn prepare(
             plan = input.plan(context, &older, &lost, &mut results)?;
         }
     }
+    if let Some(plan) = &plan {
+        let has_state =
+            |job: &JobToRestore<'_>| job.newest.attachments.iter().any(|one| one.kind == KIND_SYSTEM);
+        let system_job = results.get_mut(jobs.iter().position(has_state).unwrap_or_default());
+        system_job.into_iter().for_each(|job| job.record_hardware(name, &plan.forecast.hardware));
+    }
     Ok(HostRescue { name: name.to_owned(), plan, jobs: results, restored: input.restored })
 }
 

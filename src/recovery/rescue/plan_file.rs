@@ -65,6 +65,7 @@ pub(crate) fn compose(context: &RescuePlanInput<'_>) -> Result<PlanFile, RescueE
     let host: String = context.host.chars().map(|c| if is_plain(c) { c } else { '_' }).collect();
     let root = Some(target_root(context.root)?);
     let mut file = PlanFile::new(format!("rescue-{host}"), TargetKind::RunningSystem, root);
+    file.target.network.clone_from(&context.rescue.network);
     // A failure is reported, and does not stop the rest.
     file.on_failure = Some(PlanFailurePolicy::Continue);
     let new_component = |snapshot: &Snapshot, kind: &str, needs: Option<&str>| ComponentSpec {

@@ -11,10 +11,14 @@ use engine::repo::tree::lookup::show;
 use engine::restore::options::FileSample;
 use engine::sys::exact_path::{ExactPath, bytes_of};
 use engine::text::format::seconds;
+use machine::rebuild::hardware::HardwareComparison;
+use machine::rebuild::network::NetworkComparison;
 use serde::{Deserialize, Serialize};
 
 /// The name of the check that compares files.
 pub const FILES_CHECK: &str = "files";
+/// The name of the check that the new machine has what the old one used.
+pub(crate) const HARDWARE: &str = "hardware";
 /// The name of the check of the RTO.
 pub const RECOVERY_TIME_CHECK: &str = "recovery time";
 /// Maximum number of exclude patterns listed in a summary.
@@ -69,6 +73,12 @@ pub struct JobRecovery {
     /// Data of the lost machine that no job backed up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_backed_up: Vec<String>,
+    /// The old and the present settings of each network interface that a rescue has compared.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub network: Vec<NetworkComparison>,
+    /// The restored files that name an address which the machine no longer has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stale_files: Vec<String>,
     /// The boot result, in a boot drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<BootResult>,
@@ -328,6 +338,16 @@ impl JobRecovery {
     /// Whether this recovery uses the snapshot `id`.
     pub fn uses_snapshot(&self, id: SnapshotId) -> bool {
         self.snapshots.iter().any(|tested| tested.id == id)
+    }
+
+    /// Records how the new machine differs from the old one, `host`.
+    pub(crate) fn record_hardware(&mut self, host: &str, hardware: &HardwareComparison) {
+        for lack in &hardware.lacks {
+            let finding = RecoveryFinding::new(RecoveryVerdict::Partial, HARDWARE, host, lack);
+            self.add_finding(finding.with_cause(FindingCause::SystemSetup));
+        }
+        self.not_restored.extend(hardware.kept_files.iter().map(|path| ExactPath(path.into())));
+        (self.network, self.stale_files) = (hardware.network.clone(), hardware.stale_files.clone());
     }
 
     /// Records that `dump` is not loaded at all.

@@ -62,6 +62,9 @@ pub struct RescueState {
     /// session.
     #[serde(skip)]
     pub replaces: bool,
+    /// The network settings that the user has chosen, if any: `old` or `present`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network: Option<String>,
     /// The plan ids from the rescue's last session.
     pub plans: Vec<String>,
     /// Dumps whose databases did not exist when loading began, and may now be partly loaded.

@@ -111,6 +111,7 @@ fn with_cards(here: &[(&str, &str, bool)]) -> (Vec<String>, RebuildPlan) {
         mac: (*mac).into(),
         has_link: Some(*has_link),
         driver: None,
+        settings: None,
         subnets: Vec::from_iter((*mac == "near-gateway").then(|| "192.0.2.128/25".into())),
     };
     options.machine.interfaces = here.iter().map(new).collect();

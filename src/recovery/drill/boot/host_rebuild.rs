@@ -63,7 +63,7 @@ pub(super) fn rebuild(
     let mut host = original.prepare(
         context,
         (&spec.disks, &spec.interfaces, &vm_dir.join("root")),
-        Some(&spec.probe_script),
+        (None, Some(&spec.probe_script)),
     )?;
     if let Some(space) = host.plan.iter().flat_map(|plan| &plan.forecast.space).find(|space| !space.fits) {
         return Err(DrillError::NoSpace { name: original.name.to_owned(), space: space.clone() });

@@ -420,9 +420,7 @@ impl StepContext<'_> {
             ));
         }
         for mount_point in &files.unfilled {
-            context
-                .operator
-                .note(&format!("{}: {mount_point} stays empty: it is not in the snapshot", step.id));
+            context.operator.note(&format!("{}: {mount_point} stays empty", step.id));
         }
         let incomplete_count = summary.incomplete_count + files.unfilled.len() as u64;
         if incomplete_count > 0 {

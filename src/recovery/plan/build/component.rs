@@ -15,6 +15,8 @@ pub(crate) struct ComponentContext<'a> {
     pub snapshot: SnapshotId,
     /// The steps that must finish before this component starts.
     pub prerequisites: Vec<String>,
+    /// False if the programs below `root` are for another processor.
+    pub can_chroot: bool,
 }
 
 impl ComponentContext<'_> {

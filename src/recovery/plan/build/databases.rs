@@ -254,7 +254,9 @@ fn target(
     };
     Ok(match kind {
         // Use the tools of the machine being rebuilt, not those of the rescue system.
-        TargetKind::BareMetal => LoadTarget { chroot: Some(component_context.root.to_owned()), ..target },
+        TargetKind::BareMetal if component_context.can_chroot => {
+            LoadTarget { chroot: Some(component_context.root.to_owned()), ..target }
+        }
         _ => {
             let path = target.path.as_ref().unwrap_or(path);
             let path = format!("{}{path}", component_context.root.trim_end_matches('/'));

@@ -29,10 +29,14 @@ use machine::rebuild::request::{
     BareMetalRequest, BindMount, DiskMapping, IdentityChanges, InterfaceMapping, RebuildOptions,
     ResizePolicy, UnmountedDevice,
 };
+use machine::rebuild::running_network::leave_managers_alone;
 
 use crate::plan::artefact::{ExpectedDisk, PlanDisk, PlanStep, PlanTarget, StepWork};
 use crate::plan::build::BuildContext;
 use crate::plan::build::component::ComponentContext;
+use crate::plan::build::network;
+use crate::plan::build::restored::RestoredFiles;
+use crate::plan::build::views::{SkippedView, skipped_views};
 use crate::plan::disks;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{ComponentSpec, DiskName, DiskSpec, PlanFile, TargetKind};
@@ -61,6 +65,11 @@ pub(crate) struct MachinePlan {
     /// The bind mounts of the captured machine.
     pub bind_mounts: Vec<BindMount>,
     pub unmounted: Vec<UnmountedDevice>,
+    /// The patterns of the files that are not restored, if an installed system keeps its network settings.
+    pub kept_network: Option<Vec<String>>,
+    pub views: Vec<SkippedView>,
+    /// True if the processor of this machine cannot run the programs of the one that is rebuilt.
+    pub cannot_run_programs: bool,
 }
 
 /// The stage for a component kind, if that kind consists of actions.
@@ -101,16 +110,45 @@ fn component_error(component: &str, why: impl Into<String>) -> PlanError {
 }
 
 impl MachinePlan {
-    /// Loads the machine captured in `snapshot`, and plans the actions that recreate it at `target`.
+    /// Loads the machine captured in `snapshot`, and plans the actions that recreate it at `target` with the `restored`
+    /// files.
     pub(crate) fn plan(
         context: &BuildContext<'_>,
-        snapshot: &Snapshot,
-        target: &PlanTarget,
+        snapshot: Option<&Snapshot>,
+        (target, restored): (&PlanTarget, &RestoredFiles<'_>),
     ) -> Result<Self, PlanError> {
-        let mut machine = MachinePlan {
-            state: read_system_state(context.indexed, context.interrupt, snapshot)?,
-            ..MachinePlan::default()
-        };
+        let state = snapshot.map(|snapshot| read_system_state(context.indexed, context.interrupt, snapshot));
+        let mut machine = MachinePlan { state: state.transpose()?.flatten(), ..MachinePlan::default() };
+        let kind = context.file.target.kind;
+        if kind == TargetKind::RunningSystem && target.root == "/" {
+            machine.kept_network = network::plan_running_system(
+                context,
+                restored,
+                machine.state.as_ref(),
+                (&mut machine.hardware, &mut machine.actions),
+            )?;
+        }
+        if let Some(snapshot) = snapshot {
+            machine = machine.plan_actions(context, snapshot, (target, restored))?;
+        }
+        if let Some(state) = machine.state.as_ref().filter(|_| kind != TargetKind::Sandbox) {
+            let installed_root = (kind == TargetKind::RunningSystem).then_some(target.root.as_str());
+            machine.views = skipped_views(&state.storage, restored, installed_root);
+            machine.hardware.remarks.extend(machine.views.iter().filter(|view| view.is_backed).map(|view| {
+                format!("{} stays empty until it is mounted: it is a view of other files", view.mount_point)
+            }));
+        }
+        network::report_stale_files(restored, &machine.actions, &mut machine.hardware);
+        Ok(machine)
+    }
+
+    fn plan_actions(
+        self,
+        context: &BuildContext<'_>,
+        snapshot: &Snapshot,
+        (target, restored): (&PlanTarget, &RestoredFiles<'_>),
+    ) -> Result<Self, PlanError> {
+        let mut machine = self;
         let file = context.file;
         if file.target.kind == TargetKind::RunningSystem && file.component.values().any(is_converged) {
             let has_files =
@@ -151,8 +189,14 @@ impl MachinePlan {
             .expected_disks
             .iter()
             .filter_map(|(name, found)| Some((name.clone(), found.identity.path.clone()?)));
-        let target_machine = hardware::detect_hardware(nodes.collect(), context.interrupt);
+        let target_machine =
+            hardware::detect_hardware(nodes.collect(), &state.host.architecture, context.interrupt);
+        machine.cannot_run_programs =
+            target_machine.is_foreign && !hardware::is_emulated(&state.host.architecture);
+        let is_connected = target_machine.interfaces.iter().any(|one| one.settings.is_some());
         let options = RebuildOptions {
+            network: network::choice(file),
+            network_files: if is_connected { network::network_files(restored) } else { BTreeMap::new() },
             machine: target_machine,
             binds: machine.bind_mounts.clone(),
             ..rebuild_options(file, &target.protect)
@@ -183,6 +227,9 @@ impl MachinePlan {
         let mut current =
             capture::capture(&options, context.interrupt, context.monitor).map_err(PlanError::Inspect)?;
         apply_selection(context.file, &mut state, &mut current.state)?;
+        if self.kept_network.is_some() {
+            leave_managers_alone(&mut state, &current.state);
+        }
         // Accounts are finalised in the packages stage if the plan has both components, else under users.
         let kinds: BTreeSet<&str> = context.file.component.values().map(|one| one.kind.as_str()).collect();
         let has_packages = kinds.contains("packages") && kinds.contains("users");
@@ -194,7 +241,7 @@ impl MachinePlan {
             has_etc: has_files,
         };
         let rebuild = converge::plan(&request).map_err(|error| component_error("packages", chain(&error)))?;
-        self.actions = rebuild.actions;
+        self.actions.extend(rebuild.actions);
         self.warnings = rebuild.warnings;
         Ok(self)
     }
@@ -286,6 +333,25 @@ impl MachinePlan {
             }));
         }
         Ok(steps)
+    }
+
+    /// Refuses `steps` that would run a program of the rebuilt machine on a processor that cannot run it.
+    pub(crate) fn ensure_runnable(&self, steps: &mut [PlanStep]) -> Result<(), PlanError> {
+        let Some(state) = self.state.as_ref().filter(|_| self.cannot_run_programs) else { return Ok(()) };
+        for step in steps {
+            if let StepWork::Action(action) = &mut step.work
+                && action.commands_mut().any(|command| command.chroot.is_some())
+            {
+                let architecture = &state.host.architecture;
+                let why = format!(
+                    "the backup is of a {architecture} machine, whose own programs must run to {}; boot a rescue system \
+                     for that architecture, or install qemu-user-static",
+                    step.title
+                );
+                return Err(component_error("disks", why));
+            }
+        }
+        Ok(())
     }
 
     /// Makes each chroot step depend on the mounts of /dev and /proc, unless those mounts depend on the step.

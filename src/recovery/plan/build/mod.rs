@@ -6,10 +6,13 @@ pub(crate) mod databases;
 pub(crate) mod forecast;
 mod graph;
 pub(crate) mod machine_plan;
+mod network;
 pub(crate) mod placement;
+mod restored;
 mod sql;
 mod steps;
 pub(crate) mod unfilled;
+mod views;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -80,10 +83,10 @@ pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
     let mut target = target(file)?;
     let machine_snapshot =
         machine_plan::snapshot_of_machine(file, &snapshots, |component| spec_of(file, component));
-    let machine = match machine_snapshot {
-        Some(snapshot) => MachinePlan::plan(context, snapshot, &target)?,
-        None => MachinePlan::default(),
-    };
+    let in_place = file.component.values().filter(|component| placement::is_in_place(component));
+    let restored =
+        restored::RestoredFiles::new(context, in_place.map(|one| (one, &snapshots[&spec_of(file, one)])));
+    let machine = MachinePlan::plan(context, machine_snapshot, (&target, &restored))?;
     target.disks = machine.disks.clone();
     let needs = graph::dependencies(&file.component, file.target.kind == TargetKind::BareMetal);
     let order = graph::component_order(&needs)?;
@@ -108,6 +111,7 @@ pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
             component,
             snapshot: snapshot.id,
             prerequisites: after,
+            can_chroot: !machine.cannot_run_programs,
         };
         let mut new_steps = placement::volume_steps(context, &machine, snapshot, &component_context);
         let narrowed = placement::without_surviving(context, &machine, snapshot, component);
@@ -139,6 +143,7 @@ pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
             snapshot: snapshot.id,
         });
     }
+    machine.ensure_runnable(&mut steps)?;
     machine.add_bind_dependencies(&mut steps);
     let empty_file_systems = unfilled::mark_empty(context, &machine, &snapshots, &mut steps)?;
     let steps = graph::sort(steps)?;
@@ -176,6 +181,7 @@ pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
             .into_iter()
             .chain(empty_file_systems.warnings)
             .chain(survivor_warnings)
+            .chain(machine.hardware.remarks.clone())
             .chain(machine.hardware.lacks.clone()),
     );
     forecast.hardware = machine.hardware;

@@ -1,7 +1,8 @@
 //! Decides where the contents of a snapshot go on a machine that is rebuilt.
 //!
 //! Nothing is restored to a surviving file system, because its data is newer. A bind-mounted directory is restored only
-//! once. A volume that was saved as a disk goes into the new volume.
+//! once. A volume that was saved as a disk goes into the new volume. An installed system keeps its network's files, if
+//! it must, and the mount points of FUSE stay empty.
 
 use std::path::Path;
 
@@ -47,7 +48,24 @@ pub(crate) fn without_surviving(
             return (!lost.is_empty()).then_some(component);
         }
     }
-    if !is_in_place(&component) || machine.mount_points.is_empty() {
+    if !is_in_place(&component) {
+        return Some(component);
+    }
+    component.exclude.extend(machine.kept_network.iter().flatten().cloned());
+    component.exclude.extend(
+        machine
+            .views
+            .iter()
+            .flat_map(|view| exclude_patterns_below(&view.mount_point, &machine.mount_points)),
+    );
+    let is_left_out = |path: &Path| {
+        let views = machine.views.iter().map(|view| &view.mount_point);
+        views.chain(&hardware.kept_files).any(|top| path.starts_with(top))
+    };
+    if component.paths.extract_if(.., |path| is_left_out(path)).count() > 0 && component.paths.is_empty() {
+        return None;
+    }
+    if machine.mount_points.is_empty() {
         return Some(component);
     }
     let browse_context = new_browse_context(context.indexed, context.interrupt);
@@ -79,7 +97,7 @@ pub(crate) fn without_surviving(
     })
 }
 
-fn is_in_place(component: &ComponentSpec) -> bool {
+pub(super) fn is_in_place(component: &ComponentSpec) -> bool {
     component.kind == "files"
         && component.from.is_none()
         && component.to.as_deref().is_none_or(|to| to == "/")

@@ -85,5 +85,13 @@ pub(crate) fn mark_empty(
         empty.missing_count += 1;
         root_files.unfilled.push(point.clone());
     }
+    for point in machine.views.iter().filter(|view| !view.is_backed).map(|view| &view.mount_point) {
+        empty.warnings.push(format!(
+            "{point} will be empty: it was a FUSE mount, whose files must not fill the mount point; if they are missing \
+             once it is mounted, restore them there"
+        ));
+        empty.missing_count += 1;
+        root_files.unfilled.push(point.clone());
+    }
     Ok(empty)
 }

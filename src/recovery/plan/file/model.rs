@@ -82,6 +82,7 @@ pub struct TargetSpec {
     pub new_machine_id: bool,
     #[serde(default)]
     pub new_ssh_host_keys: bool,
+    pub network: Option<String>,
 }
 
 /// A network interface that keeps its captured name on other hardware.

@@ -69,7 +69,7 @@ pub fn render(file: &PlanFile, layout: &PlanLayout) -> String {
     });
     table(PlanTable::Top, "", top);
     let target = keys!(&file.target => TargetSpec {
-        kind, root, image, size, keep, room, same_hardware, host_name, new_machine_id, new_ssh_host_keys
+        kind, root, image, size, keep, room, same_hardware, host_name, new_machine_id, new_ssh_host_keys, network
     });
     table(PlanTable::Target, "[target]\n", target);
     for (number, disk) in file.disk.iter().enumerate() {

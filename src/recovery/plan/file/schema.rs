@@ -103,6 +103,13 @@ pub const FILE: &[SchemaField] = &[
 
 const TARGET: &[SchemaField] = &[required("kind", ValueKind::Variant(TARGETS), "The kind of target.")];
 
+const NETWORK: SchemaField = field(
+    "network",
+    ValueKind::Word(&["old", "present"]),
+    "The network settings of the machine: the `old` ones of the snapshot, or those that this machine has at `present`. By \
+     default it keeps the present ones only if the old ones conflict with them; see lifeboat-network(7).",
+);
+
 const TARGETS: &[TableVariant] = &[
     variant(
         "bare-metal",
@@ -125,6 +132,7 @@ const TARGETS: &[TableVariant] = &[
                 ValueKind::Bool,
                 "The hardware is unchanged, so keep the initial RAM disk.",
             ),
+            NETWORK,
             field("host_name", NAME, "A new host name for the restored machine."),
             field(
                 "new_machine_id",
@@ -137,7 +145,7 @@ const TARGETS: &[TableVariant] = &[
     variant(
         "running-system",
         "Restore to the running, freshly installed system.",
-        &[&[field("root", PATH, "The system's root directory (default: /).")]],
+        &[&[field("root", PATH, "The system's root directory (default: /)."), NETWORK]],
     )
     .with_deprecated_name("converge"),
     variant(
