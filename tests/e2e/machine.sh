@@ -6,6 +6,7 @@ port=8099
 # A scenario may set these.
 nspawn_options=()
 root_is_overlay=true
+after_plugging_in() { :; }
 
 cgroup='' nspawn='' init='' server='' root='' subnet='' interface=''
 
@@ -93,30 +94,32 @@ install_replacement() {
   subnet=198.51.100 interface=ens3
   echo "nameserver $subnet.53" >"$root/etc/resolv.conf"
   printf '[Match]\nName=ens3\n[Network]\nAddress=%s.10/24\nGateway=%s.1\n' $subnet $subnet >"$root/etc/systemd/network/50-ens3.network"
-  chroot "$root" sh -ec 'systemctl --quiet enable systemd-networkd; systemctl --quiet disable systemd-networkd-wait-online; useradd debian
+  chroot "$root" sh -ec 'systemctl --quiet enable systemd-networkd; useradd debian
     for name in agent chrony sshd; do adduser --quiet --system --group --no-create-home $name; done'
   boot
 }
 
-# A router that knows only the machine's own subnet gets an answer from it, and is its gateway and resolver.
-is_reachable() {
-  ip netns exec router busybox ping -q -c 1 -W 1 "$subnet.10" &&
-    on "ip route show default | grep 'via $subnet.1 ' && grep -x 'nameserver $subnet.53' /etc/resolv.conf"
-}
+# A router that knows only the machine's own subnet gets an answer from it, and is its gateway.
+has_address() { ip netns exec router busybox ping -q -c 1 -W 1 "$subnet.10" && on "ip route show default | grep 'via $subnet.1 '"; }
+
+is_reachable() { has_address && on "grep -x 'nameserver $subnet.53' /etc/resolv.conf"; }
 
 # Each start has a new interface, so that no address outlives it.
 plug_in() {
   ip -all netns delete
   ip netns add router
   ip netns add machine
+  ip -n machine link set lo up
   ip -n router link add lan up type veth peer name "$interface" netns machine
   ip -n router address add "$subnet.1/24" dev lan
+  after_plugging_in
 }
 
 boot() {
   local options=(--quiet --keep-unit --register=no --network-namespace-path=/run/netns/machine --hostname=localhost
     --machine="scenario-$RANDOM$RANDOM"
-    --resolv-conf=off --timezone=off --link-journal=no --console=read-only --bind="$work/backup:/mnt/backup"
+    --capability=CAP_NET_ADMIN,CAP_NET_RAW --resolv-conf=off --timezone=off --link-journal=no --console=read-only
+    --bind="$work/backup:/mnt/backup"
     --bind-ro="$work/timers:/run/systemd/system/lifeboat-.timer.d" --bind-ro="$work/timers:/run/systemd/user/lifeboat-.timer.d")
   plug_in
   mkdir "$cgroup/machine"

@@ -147,7 +147,7 @@ fn the_mount_point_of_a_fuse_view_stays_empty() {
     run_script(
         r#"machine 'label: dos\ntype=83'; mkdir -p root/etc/pve root/var/lib/pve-cluster root/cloud config
         echo guest | tee config/100.conf > root/var/lib/pve-cluster/config.db; bindfs config root/etc/pve
-        protect; before=$(date -u +%FT%T.%NZ); bindfs config root/cloud; ends 0 inside backup / /cloud --system --job files --one-file-system
+        protect; before=$(date -u +%FT%T.%NZ); bindfs config root/cloud; ends 0 inside backup / /cloud /etc/pve --system --one-file-system
         burn; blank new 200M; onto 0 --before $before; told '/etc/pve stays empty'
         mount ${disk}p1 seen; test -d seen/etc/pve; test -z "$(ls seen/etc/pve)"; umount seen
         onto 3 --wipe; told '/cloud will be empty: it was a FUSE mount'"#,
@@ -159,13 +159,21 @@ fn the_mount_point_of_a_fuse_view_stays_empty() {
 fn a_boards_disk_is_written_on_another_processor_unless_a_program_must_run() {
     run_script(
         r#"machine 'label: dos\ntype=83'; stand_in /bin/uname 'echo aarch64'; sqlite3 root/app.db 'CREATE TABLE t AS SELECT 7'
-        mount -t tmpfs none root/sys/firmware; [ ! -d root/sys/class/dmi ] || mount -t tmpfs none root/sys/class/dmi
         protect; before=$(date -u +%FT%T.%NZ); rm -r root/boot/grub
         printf '%s\n' '[[job.files.database]]' 'name = "app"' 'engine = "sqlite"' 'path = "/app.db"' >> own/lifeboat.toml
         # On that processor, none of these would start.
         ends 0 inside --config $PWD/own/lifeboat.toml backup files --exclude /bin; burn; blank new 200M
         onto 2 --before $before; told 'aarch64 machine, whose own programs must run'; test -z "$(wipefs $disk)"
         onto 0; told 'had no boot loader'; mount ${disk}p1 seen; test $(sqlite3 seen/app.db 'SELECT * FROM t') = 7"#,
+    );
+}
+
+#[test]
+#[ignore = "system"]
+fn a_pc_needs_a_boot_loader_even_if_none_was_recognised() {
+    run_script(
+        r#"machine 'label: dos\ntype=83'; mkdir root/sys/firmware/efi; ends 0 inside backup / --system --one-file-system
+        burn; blank new 200M; onto 3; told 'none was installed'"#,
     );
 }
 

@@ -59,7 +59,6 @@ fn logical_partitions_a_swap_file_and_a_database_are_restored() {
     );
 }
 
-/// The small machine has no boot loader, so its rescue exits with status 3 at best.
 #[test]
 #[ignore = "system"]
 fn one_command_rebuilds_every_job_and_overwrites_nothing_unasked() {
@@ -84,7 +83,7 @@ fn one_command_rebuilds_every_job_and_overwrites_nothing_unasked() {
         rm new.img; mount --bind /bin/false /usr/sbin/mke2fs
         ends 1 $LB rescue --to-disk image:new.img; told 'the same command again to continue'
         umount /usr/sbin/mke2fs
-        ends 3 $LB rescue --to-disk image:new.img; told 'continuing the rebuild'; told 'none was installed'
+        ends 0 $LB rescue --to-disk image:new.img; told 'continuing the rebuild'; told 'had no boot loader'
         test -z "$(losetup --associated new.img)"
         look 2; test $(cat seen/orders) = new"#,
     );
@@ -125,7 +124,7 @@ fn database_servers_are_restored_with_their_data_logins_and_tablespaces() {
             "{ name = 'maria', engine = 'mariadb', credentials_file = '/etc/login' }]" > job.toml
         ends 0 inside --config $PWD/job.toml backup all
         lose
-        ends 3 $LB rescue --to-disk image:new.img; told '2 database dumps'; test $(grep -c '^partial' told) = 2
+        ends 0 $LB rescue --to-disk image:new.img; told '2 database dumps'
         attach new.img; mount ${disk}p1 root; mount --bind /dev root/dev; mount -t tmpfs none root/run; mount -t proc proc root/proc
         test -z "$(ls -A root/tmp)"
         echo 'exec mariadbd --user=mysql --datadir=/var/lib/mysql --skip-networking' > root/entry/again

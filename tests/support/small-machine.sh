@@ -53,6 +53,8 @@ machine() {
   echo '127.0.0.1 localhost' > root/etc/hosts
   mount --bind /dev root/dev
   mount -t sysfs -o ro sys root/sys
+  # Whatever firmware the real machine has is not this one's.
+  for facts in root/sys/firmware root/sys/class/dmi; do [ ! -d $facts ] || mount -t tmpfs none $facts; done
   mount -t proc proc root/proc
   # The paths of the test lead to the same files inside.
   mkdir -p "root$(dirname "$PWD")"

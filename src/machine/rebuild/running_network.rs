@@ -37,10 +37,12 @@ pub const RELATED_PATHS: [&str; 9] = [
     "/var/lib/cloud",
 ];
 /// The names of the units that set up the network begin with these.
-pub const UNIT_PREFIXES: [&str; 10] = [
+pub const UNIT_PREFIXES: [&str; 12] = [
+    "ifup",
+    "netplan",
     "networking.",
     "NetworkManager",
-    "systemd-networkd",
+    "systemd-network",
     "systemd-resolved",
     "resolvconf",
     "dhcpcd",

@@ -83,7 +83,7 @@ impl NetworkFormat {
 
 impl NetworkRewrite {
     /// The new contents of a file; `None` if it does not configure the interface.
-    pub(crate) fn apply(&self, text: &str) -> Option<String> {
+    pub fn apply(&self, text: &str) -> Option<String> {
         match self.format {
             NetworkFormat::Ifupdown => ifupdown::rewrite(self, text),
             NetworkFormat::Netplan => netplan::rewrite(self, text),
