@@ -40,6 +40,7 @@ pub fn plan(request: &ConvergeRequest<'_>) -> Result<RebuildPlan, RebuildError> 
     let update_stage = if request.installs_packages { RestoreStage::Packages } else { RestoreStage::Users };
     accounts::update_users(request, update_stage, &mut rebuild);
     request.plan_units(&mut rebuild);
+    rebuild.hardware.lacks.extend(request.other_release());
     Ok(rebuild)
 }
 
@@ -76,6 +77,19 @@ impl ConvergeRequest<'_> {
             Some(unit) => invalid_name("unit", &unit.name),
             None => Ok(()),
         }
+    }
+
+    /// Why the result is in doubt, if this machine runs another major release of its distribution.
+    fn other_release(&self) -> Option<String> {
+        let [old, new] = [self.captured, self.current].map(|state| &state.host.os);
+        let [old_major, new_major] = [old, new].map(|system| system.version.as_deref()?.split('.').next());
+        (self.installs_packages && old_major? != new_major?).then(|| {
+            format!(
+                "this machine runs {}, but gets the package sources and settings of {}, which may not work here: \
+                 install that release, or restore only the data",
+                new.title, old.title
+            )
+        })
     }
 
     fn plan_units(&self, rebuild: &mut RebuildPlan) {
@@ -391,6 +405,22 @@ mod tests {
         .unwrap();
         assert_eq!(shown(&rebuild.actions), Vec::<String>::new());
         assert!(rebuild.warnings.is_empty());
+    }
+
+    #[test]
+    fn another_major_release_is_no_full_recovery() {
+        for (version, lack_count) in [(Some("9.4"), 0), (Some("10.0"), 1), (None, 0)] {
+            let [mut old, mut here] = [(); 2].map(|()| state(&[], &[], &[]));
+            (old.host.os.version, here.host.os.version) = (Some("9.3".into()), version.map(Into::into));
+            let request = ConvergeRequest {
+                captured: &old,
+                current: &here,
+                root: "/",
+                installs_packages: true,
+                has_etc: true,
+            };
+            assert_eq!(plan(&request).unwrap().hardware.lacks.len(), lack_count, "{version:?}");
+        }
     }
 
     #[test]

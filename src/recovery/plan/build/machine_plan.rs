@@ -242,6 +242,7 @@ impl MachinePlan {
         };
         let rebuild = converge::plan(&request).map_err(|error| component_error("packages", chain(&error)))?;
         self.actions.extend(rebuild.actions);
+        self.hardware.lacks.extend(rebuild.hardware.lacks);
         self.warnings = rebuild.warnings;
         Ok(self)
     }
