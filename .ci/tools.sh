@@ -32,6 +32,8 @@ if [ ! -x "$LIFEBOAT_TEST_DOCKER/usr/sbin/dockerd" ]; then
   (cd "$LIFEBOAT_TEST_DOCKER" && apt-get update -q && apt-get download -q containerd docker.io &&
     for package in containerd_*.deb docker.io_*.deb; do dpkg-deb --extract "$package" .; done)
 fi
+export LIFEBOAT_TEST_NEW_DOCKER=/opt/lifeboat-ci/docker-28
+.ci/new-docker "$LIFEBOAT_TEST_NEW_DOCKER" "$LIFEBOAT_TEST_DOCKER/bin/docker-compose"
 # The runners of tests/pipelines, their system and its apt mirror.
 conda LIFEBOAT_TEST_ACT act act act=0.2.87
 conda LIFEBOAT_TEST_GITLAB_CI_LOCAL gitlab-ci-local node nodejs=24
