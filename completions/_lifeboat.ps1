@@ -210,6 +210,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;backup' {
             [CompletionResult]::new('--files-from', '--files-from', [CompletionResultType]::ParameterName, 'Back up the paths listed in FILE as well; `-` is standard input; may be given several times')
+            [CompletionResult]::new('--only-job', '--only-job', [CompletionResultType]::ParameterName, 'Run only this one of the selected jobs, for which the parent has entered a user namespace')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Tag the snapshot; may be given several times')
             [CompletionResult]::new('--host', '--host', [CompletionResultType]::ParameterName, 'Record the snapshot under this host name instead of the machine''s own')
             [CompletionResult]::new('--time', '--time', [CompletionResultType]::ParameterName, 'Use this time for the snapshot instead of the current time')

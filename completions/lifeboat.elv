@@ -204,6 +204,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;backup'= {
             cand --files-from 'Back up the paths listed in FILE as well; `-` is standard input; may be given several times'
+            cand --only-job 'Run only this one of the selected jobs, for which the parent has entered a user namespace'
             cand --tag 'Tag the snapshot; may be given several times'
             cand --host 'Record the snapshot under this host name instead of the machine''s own'
             cand --time 'Use this time for the snapshot instead of the current time'

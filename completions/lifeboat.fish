@@ -195,6 +195,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -s v -l verbose 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l files-from -d 'Back up the paths listed in FILE as well; `-` is standard input; may be given several times' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l only-job -d 'Run only this one of the selected jobs, for which the parent has entered a user namespace' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l tag -d 'Tag the snapshot; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l host -d 'Record the snapshot under this host name instead of the machine\'s own' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l time -d 'Use this time for the snapshot instead of the current time' -r

@@ -76,7 +76,12 @@ fn check_jobs(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
         diagnostics.push(Diagnostic::at(key.span(), message));
     }
     for (key, table) in named_tables(file, "job") {
-        let sources = table.get("sources").or(table.get("files_from")).or(table.get("compose"));
+        let project = table.get("compose").or(table.get("container"));
+        let sources = table.get("sources").or(table.get("files_from")).or(project);
+        if let Some(container) = table.get("container").filter(|_| table.contains_key("compose")) {
+            let message = "`compose` and `container` exclude each other";
+            diagnostics.push(Diagnostic::at(container.span(), message).expected("one job for each"));
+        }
         match (sources, table.get("stream")) {
             (None, None) if !table.contains_key("database") && !table.contains_key("system") => {
                 let message =
@@ -101,8 +106,11 @@ fn check_jobs(file: &DeTable<'_>, diagnostics: &mut Vec<Diagnostic>) {
             diagnostics.push(Diagnostic::at(snapshot.span(), "`snapshot` requires a job with `sources`"));
         }
         if let Some(pause) = table.get("pause").filter(|pause| pause.get_ref().as_bool() == Some(true)) {
-            if !table.contains_key("compose") {
-                diagnostics.push(Diagnostic::at(pause.span(), "`pause` requires a job with `compose`"));
+            if project.is_none() {
+                diagnostics.push(Diagnostic::at(
+                    pause.span(),
+                    "`pause` requires a job with `compose` or `container`",
+                ));
             } else if table.contains_key("freeze") {
                 diagnostics.push(Diagnostic::at(pause.span(), "`pause` and `freeze` exclude each other"));
             }

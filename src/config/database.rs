@@ -10,13 +10,14 @@ use support::schema::ValueKind;
 
 const ENGINES: &[&str] = &["postgres", "mysql", "mariadb", "sqlite", "redis", "command"];
 const METHODS: &[&str] = &["dump", "base", "stream", "bgsave"];
-const CONTAINER: ValueKind = ValueKind::Checked("the name of a container, as `docker ps` shows it", |name| {
-    if container::is_valid_name(name) {
-        Ok(())
-    } else {
-        Err(format!("`{name}` is not a valid container name"))
-    }
-});
+pub(crate) const CONTAINER: ValueKind =
+    ValueKind::Checked("the name of a container, as `docker ps` shows it", |name| {
+        if container::is_valid_name(name) {
+            Ok(())
+        } else {
+            Err(format!("`{name}` is not a valid container name"))
+        }
+    });
 
 keys! {
     pub struct DatabaseSettings {

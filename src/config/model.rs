@@ -11,13 +11,14 @@ use std::time::Duration;
 use engine::filter::{ExcludeRules, Filter, FilterOptions, read_exclude_file};
 use engine::sys::home::HomeDir;
 use machine::capture::contribute::BootTestSpec;
+use machine::container::compose::ProjectName;
 use monitoring::health::objectives::Objectives;
 use support::keys;
 use support::schedule::calendar::{self, CalendarSchedule};
 use support::schema::values::validate_pattern;
 use support::schema::{PATTERNS_DESCRIPTION, ValueKind};
 
-use crate::database::DatabaseSettings;
+use crate::database::{CONTAINER, DatabaseSettings};
 use crate::fleet::{FleetSettings, HOSTS};
 use crate::notify::channel::ChannelSettings;
 use crate::notify::model::{
@@ -87,13 +88,15 @@ keys! {
     pub struct JobSettings {
         /// The repository to back up to (default: the default repository).
         repository: Option<String> = REPOSITORY_NAME,
-        /// Files and directories to back up. This, `files_from`, `compose`, `stream` or `database` is required.
+        /// Files and directories to back up. This, `files_from`, `compose`, `container`, `stream` or `database` is required.
         sources: Vec<PathBuf>,
         /// Files that list more sources, as for --files-from. They are read after the `before` hooks.
         files_from: Vec<PathBuf>,
         /// A Docker Compose or podman-compose project, by name or directory. Its files, volumes and
         /// bind mounts are backed up, along with any images that are not in a registry.
         compose: Option<String>,
+        /// A container from `docker run`, by name. It is backed up, paused, drilled and rescued like a compose project.
+        container: Option<String> = CONTAINER,
         /// Pause the project's containers briefly, so that its files, including database files, are from one point in time.
         /// Without this setting, the data directory of a database that this job dumps is excluded.
         pause: Option<bool>,
@@ -204,6 +207,11 @@ keys! {
 pub type NamedJob<'a> = (&'a str, &'a JobSettings);
 
 impl JobSettings {
+    /// Its compose project or its container.
+    pub fn project(&self) -> Option<ProjectName> {
+        self.compose.clone().map(ProjectName::Compose).or(self.container.clone().map(ProjectName::Container))
+    }
+
     /// Whether the machine can be rebuilt from this job's snapshots.
     pub fn is_whole_machine(&self) -> bool {
         self.system == Some(true) && self.sources.iter().any(|source| source.as_os_str() == "/")

@@ -18,8 +18,16 @@ fn full() -> String {
     text.push_str(PEOPLE);
     // A job has either sources or a stream, a repository one passphrase, a database one password, and a dump no log.
     let mut lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("passphrase_command")).collect();
-    let others =
-        ["sources", "files_from", "compose", "pause", "password_env", "password_command", "point_in_time"];
+    let others = [
+        "sources",
+        "files_from",
+        "compose",
+        "container",
+        "pause",
+        "password_env",
+        "password_command",
+        "point_in_time",
+    ];
     lines.retain(|line| !others.iter().any(|key| line.starts_with(key)));
     lines.join("\n")
 }

@@ -37,6 +37,7 @@ use crate::action::dump_filter::DumpFilter;
 use crate::action::recovery::ClusterRecovery;
 use crate::action::task::{DumpTask, LoadTask};
 use crate::container::exec::ContainerExec;
+use crate::container::recreate::ContainerTask;
 use crate::rebuild::inspect::BootInspection;
 use crate::rebuild::rewrite::Rewrite;
 
@@ -230,6 +231,12 @@ impl From<Vec<CommandLine>> for ActionOperation {
     }
 }
 
+impl From<ContainerTask> for ActionOperation {
+    fn from(task: ContainerTask) -> Self {
+        ActionOperation::Containers(task)
+    }
+}
+
 /// The parts of a machine, in the order in which they are restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -279,6 +286,8 @@ pub enum ActionOperation {
     },
     /// Verifies that a rebuilt machine has the devices and files that it needs to boot.
     Inspect(BootInspection),
+    /// Creates or compares the containers that the plan's snapshot records.
+    Containers(ContainerTask),
     /// Writes the disk image at `path` in the plan's snapshot to a newly created device, and reads it back.
     RestoreDisk { path: String, node: String },
     /// Restores files from the plan's snapshot to their original paths below `target`.

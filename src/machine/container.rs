@@ -4,29 +4,38 @@
 
 pub mod compose;
 pub mod contribute;
+pub mod down;
 pub mod exec;
+pub mod inspected;
+pub mod network;
 pub mod pause;
 pub mod processes;
 pub mod record;
+pub mod recreate;
 mod references;
 pub mod release;
+pub mod rootless;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use engine::sys::command::{ChildInput, Invocation};
 use serde::{Deserialize, Serialize};
 
-use crate::model::containers::{Container, ContainerMount, ContainerNetwork, ContainerVolume};
-use crate::parse::containers::{parse_containers, parse_images, parse_networks, parse_volumes};
+use crate::container::inspected::Inspected;
+use crate::container::network::SavedNetwork;
+use crate::model::containers::{Container, ContainerMount, ContainerVolume};
+use crate::parse::containers::{parse_containers, parse_images, parse_volumes};
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
 const OUTPUT_MAX_BYTES: usize = 64 << 20;
 
 /// A program that runs containers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ContainerRuntime {
+    #[default]
     Docker,
     Podman,
 }
@@ -63,9 +72,22 @@ impl ContainerRuntime {
         let Some(text) = self.query(&[&["inspect", "--type", "container", "--"], names].concat())? else {
             return Ok(None);
         };
-        parse_containers(&text)
-            .map(Some)
-            .ok_or_else(|| format!("`{} inspect` printed invalid output", self.program()))
+        let invalid = || format!("`{} inspect` printed invalid output", self.program());
+        let mut containers = parse_containers(&text).ok_or_else(invalid)?;
+        for whole in serde_json::from_str::<Vec<Inspected>>(&text).unwrap_or_default() {
+            if let Some(container) = containers.iter_mut().find(|one| whole.0["Id"] == one.id.as_str()) {
+                container.inspected = whole;
+            }
+        }
+        Ok(Some(containers))
+    }
+
+    /// The names of the containers that `containers` refer to, by the names or ids that they use for them.
+    fn peers_of(self, containers: &[Container]) -> BTreeMap<String, String> {
+        let references = containers.iter().flat_map(|one| one.inspected.peer_references());
+        references
+            .filter_map(|peer| Some((peer.clone(), self.inspect(&[&peer]).ok()??.pop()?.name)))
+            .collect()
     }
 
     /// The containers that `filters` select, running or not; `Ok(None)` if the runtime is not installed.
@@ -107,8 +129,8 @@ impl ContainerRuntime {
     }
 
     /// `None` for a built-in network, and for one that no longer exists.
-    fn network(self, name: &str) -> Option<ContainerNetwork> {
-        parse_networks(&self.query(&["network", "inspect", "--", name]).ok()??)?.pop()
+    pub fn network(self, name: &str) -> Option<SavedNetwork> {
+        SavedNetwork::parse(&self.query(&["network", "inspect", "--", name]).ok()??)
     }
 
     /// The directory in which the runtime stores its volumes; `None` if it does not respond.

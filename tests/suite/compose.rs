@@ -140,6 +140,9 @@ pub fn play(runtime: &str, script: &str) {
     let Some(tools) = std::env::var_os("LIFEBOAT_TEST_DOCKER").map(PathBuf::from) else {
         return skip("LIFEBOAT_TEST_DOCKER does not name a directory with Docker and compose; see .ci/run");
     };
+    let Some(new_tools) = std::env::var_os("LIFEBOAT_TEST_NEW_DOCKER") else {
+        return skip("LIFEBOAT_TEST_NEW_DOCKER does not name a directory with Docker 28; see .ci/tools.sh");
+    };
     let world = World::new();
     let program = world.command(&[]);
     let script = format!("ip link set lo up\n{}\nset -x\n{script}", include_str!("../support/compose.sh"));
@@ -148,7 +151,7 @@ pub fn play(runtime: &str, script: &str) {
     shell.envs(program.get_envs().filter_map(|(name, value)| Some((name, value?))));
     shell.env("LB", program.get_program()).env("PATH", "/usr/bin:/usr/sbin:/bin");
     shell.env("IMAGE", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/container-image"));
-    shell.env("RUNTIME", runtime).env("TOOLS", tools);
+    shell.env("RUNTIME", runtime).env("TOOLS", tools).env("NEW_TOOLS", new_tools);
     let run = finish(shell);
     assert_eq!(run.status, Some(0), "{}\n{}", run.stdout, run.stderr);
 }

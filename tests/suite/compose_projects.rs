@@ -2,6 +2,7 @@
 //! `compose_projects/`.
 
 use crate::compose::play;
+use crate::skip::are_there;
 
 macro_rules! case {
     ($name:literal) => {
@@ -82,4 +83,30 @@ fn the_last_healthy_snapshot_is_offered_if_a_backup_ran_after_a_bad_upgrade() {
 #[ignore = "system"]
 fn a_sqlite_dump_is_drilled_and_rescued_on_a_machine_without_sqlite3() {
     play("docker", case!("without_sqlite3"));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_host_with_a_proxy_a_shared_database_a_stack_and_a_plain_container_comes_back_on_a_newer_docker() {
+    play("docker", case!("host"));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_setting_that_an_older_docker_drops_is_named() {
+    play("docker", case!("older"));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_project_that_is_down_is_backed_up_and_rescued() {
+    play("docker", case!("down"));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_rootless_owner_gets_back_the_files_of_her_subordinate_ids() {
+    if are_there(&["newuidmap", "busybox"]) {
+        play("podman", case!("rootless"));
+    }
 }

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2153,SC2154
-# A container runtime of the test's own, $RUNTIME, that real compose talks to. $TOOLS has Docker and compose.
+# A container runtime of the test's own, $RUNTIME, that real compose talks to. $TOOLS has Docker and compose, and $NEW_TOOLS Docker 28.
 # `podman-socket` is podman behind Docker's client. Source this in a mount namespace of its own.
 set -eu
 export DOCKER_HOST="unix://$PWD/socket"
@@ -11,14 +11,23 @@ PATH=$PWD/bin:$PATH
 runtime=${RUNTIME#podman-socket}
 runtime=${runtime:-docker} daemon=
 
-# start DIRECTORY: the runtime of a new machine, which keeps everything there.
+# start DIRECTORY [newer]: the runtime of a new machine, which keeps everything there. A newer one has containerd's image store,
+# like a new installation of Docker 29, and no image.
 start() {
   store=$PWD/$1
   if [ "$RUNTIME" = docker ]; then
     mount -t tmpfs none /run
-    echo '{}' > daemon.json
-    PATH=$TOOLS/usr/bin:$TOOLS/usr/sbin:$PATH dockerd --config-file daemon.json --host "$DOCKER_HOST" --data-root "$store" \
-      --storage-driver overlay2 --iptables=false --ip-forward=false --bridge=none --userland-proxy=false --oom-score-adjust 0 \
+    if [ -n "${2:-}" ]; then
+      tools=$NEW_TOOLS
+      echo '{"features": {"containerd-snapshotter": true}, "ip6tables": false}' > daemon.json
+    else
+      tools=$TOOLS
+      echo '{"storage-driver": "overlay2"}' > daemon.json
+    fi
+    ln -sf "$tools/usr/bin/docker" bin/
+    # shellcheck disable=SC2046
+    PATH=$tools/usr/bin:$tools/usr/sbin:$PATH dockerd --config-file daemon.json --host "$DOCKER_HOST" --data-root "$store" \
+      --iptables=false --ip-forward=false --bridge=none --userland-proxy=false $([ -n "${2:-}" ] || echo --oom-score-adjust 0) \
       --default-ulimit nofile=1024 --default-ulimit nproc=1024 > daemon.log 2>&1 &
   else
     printf '%s\n' '[containers]' 'default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]' 'netns = "none"' '[engine]' \
@@ -33,7 +42,7 @@ start() {
     [ "$tries" -lt 300 ] || { cat daemon.log && exit 1; }
     sleep 0.2
   done
-  IMPORT="$runtime import" "$IMAGE" > /dev/null
+  [ -n "${2:-}" ] || IMPORT="$runtime import" "$IMAGE" > /dev/null
 }
 
 stop() {

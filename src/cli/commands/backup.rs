@@ -1,6 +1,7 @@
 //! `lifeboat backup`: takes a snapshot.
 
 mod report;
+mod rootless;
 
 use std::ffi::OsString;
 use std::num::NonZeroUsize;
@@ -12,6 +13,7 @@ use context::Context;
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::base::time::Timestamp;
+use operations::backup::project::rootless_prefix;
 use operations::backup::request::{BackupRequest, SourceReadOptions, StreamOptions};
 use operations::backup::run::JobRun;
 use operations::backup::supervise::run_one;
@@ -73,6 +75,10 @@ pub struct Args {
     #[arg(long, value_name = "FILE", aliases = ["files-from-raw", "files-from-verbatim"],
           conflicts_with_all = ["all", "stdin", "command"])]
     pub files_from: Vec<PathBuf>,
+
+    /// Run only this one of the selected jobs, for which the parent has entered a user namespace
+    #[arg(long, hide = true, value_name = "JOB")]
+    pub only_job: Option<String>,
 
     /// Run every configured job, one after another
     ///
@@ -188,13 +194,22 @@ pub struct StreamArgs {
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
     let request = args.request();
-    let jobs = selected_jobs(&request, context)?;
-    context.lint_settings();
+    let mut jobs = selected_jobs(&request, context)?;
+    match &args.only_job {
+        Some(only) => jobs.retain(|job| job.is_some_and(|(name, _)| name == only)),
+        None => context.lint_settings(),
+    }
     let has_multiple_jobs = jobs.len() > 1;
     let mut worst_outcome: Option<CommandOutcome> = None;
     let mut failures: Vec<Failure> = Vec::new();
     for job in jobs {
-        let result = if args.reading.dry_run {
+        let namespace = job
+            .filter(|_| args.only_job.is_none())
+            .and_then(|job| Some((job.0, rootless_prefix(job, context)?)));
+        let is_delegated = namespace.is_some();
+        let result = if let Some((name, prefix)) = namespace {
+            rootless::run_job(name, &prefix)
+        } else if args.reading.dry_run {
             let previewed = JobRun::new(&request, context, job).and_then(|run| run.preview());
             previewed.and_then(|(options, resolved)| dry_run(context, job, &options, resolved))
         } else {
@@ -208,6 +223,12 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         }
         match result {
             Ok(CommandOutcome::Done) => {}
+            // A second process has already printed its failure.
+            Ok(CommandOutcome::Reported(kind))
+                if is_delegated && ![ErrorKind::Partial, ErrorKind::Degraded].contains(&kind) =>
+            {
+                failures.push(Failure::new(kind, ""))
+            }
             // A partial backup takes precedence over lagging replicas.
             Ok(outcome) if worst_outcome != Some(CommandOutcome::Reported(ErrorKind::Partial)) => {
                 worst_outcome = Some(outcome)

@@ -1,4 +1,4 @@
-//! Finds the data that a compose project stores on this machine: its files, volumes and bind mounts.
+//! Finds the data that a project stores on this machine: its files, volumes and bind mounts.
 //!
 //! It inspects the containers, not the compose file: they show what is really mounted, with variables filled in and
 //! anonymous volumes included.
@@ -13,16 +13,16 @@ use engine::repo::tree::live_servers::ServerFamily;
 use engine::sys::exact_path::path_of;
 use engine::sys::mounts::MountTable;
 
-use crate::container::pause::WriterContainers;
+use crate::container::network::SavedNetwork;
 use crate::container::processes::ContainerProcesses;
-use crate::container::record::{ProjectRecord, RootDirectory, SavedVolume, VolumeBacking, outermost};
+use crate::container::record::{
+    PROJECT_LABEL, ProjectRecord, RootDirectory, STANDALONE_PREFIX, SavedVolume, VolumeBacking, outermost,
+};
 use crate::container::references::ComposeReferences;
 use crate::container::release::PINS_FILE_SUFFIX;
-use crate::container::{ContainerError, ContainerRuntime, find_in_runtimes};
-use crate::model::containers::{Container, ContainerMount, ContainerNetwork, ContainerVolume};
+use crate::container::{ContainerError, ContainerRuntime, find, find_in_runtimes, rootless};
+use crate::model::containers::{Container, ContainerMount, ContainerVolume};
 
-/// The label that Docker Compose and podman-compose both give their containers, and the prefix of their other labels.
-pub const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// The label of the containers that a drill or a sandbox has started.
 pub const SANDBOX_LABEL: &str = "lifeboat.sandbox";
 /// Mounts that give a container a view of the machine, and contain no project data.
@@ -39,37 +39,79 @@ const DEPTH_MAX: usize = 2;
 const DEFAULT_COMPOSE_FILES: [&str; 4] =
     ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
+/// How a job names its project.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProjectName {
+    /// The name or the directory of a compose project.
+    Compose(String),
+    /// The name of a container from `docker run`.
+    Container(String),
+}
+
 /// The containers of one project, running or not.
 pub struct ComposeProject {
     runtime: ContainerRuntime,
     containers: Vec<Container>,
+    /// What an earlier backup has recorded of containers that no longer exist.
+    earlier: Option<Box<ProjectRecord>>,
 }
 
 /// The data to back up for a project, with warnings and omissions to report.
 pub struct ProjectScan {
     pub record: ProjectRecord,
+    /// Its compose and environment files, if they lie in another container's volume.
+    pub stack_files: Vec<PathBuf>,
     pub warnings: Vec<String>,
     pub omissions: Vec<String>,
 }
 
 impl ComposeProject {
-    /// Sorts `containers` into their projects; also returns those that belong to none.
+    pub(crate) fn new(
+        runtime: ContainerRuntime,
+        containers: Vec<Container>,
+        earlier: Option<ProjectRecord>,
+    ) -> Self {
+        Self { runtime, containers, earlier: earlier.map(Box::new) }
+    }
+
+    /// Sorts `containers` into their projects; also returns those that belong to none. A running container from
+    /// `docker run` that is meant to stay is a project.
     pub fn group_containers(
         runtime: ContainerRuntime,
         containers: Vec<Container>,
     ) -> (Vec<Self>, Vec<Container>) {
         let (mut projects, mut standalone) = (BTreeMap::<String, Vec<Container>>::new(), Vec::new());
+        let (is_docker, mut single) = (!runtime.is_podman(), Vec::new());
         for container in containers.into_iter().filter(|one| !one.labels.contains_key(SANDBOX_LABEL)) {
             match container.labels.get(PROJECT_LABEL) {
                 Some(name) => projects.entry(name.clone()).or_default().push(container),
+                None if is_docker && container.is_running && container.inspected.is_long_lived() => {
+                    single.push(vec![container])
+                }
                 None => standalone.push(container),
             }
         }
-        (projects.into_values().map(|containers| Self { runtime, containers }).collect(), standalone)
+        (projects.into_values().chain(single).map(|all| Self::new(runtime, all, None)).collect(), standalone)
+    }
+
+    pub fn find(name: &ProjectName) -> Result<Self, ContainerError> {
+        let name = match name {
+            ProjectName::Compose(name) => return Self::find_compose(name),
+            ProjectName::Container(name) => name,
+        };
+        let (runtime, container) = find(name)?;
+        match container.labels.get(PROJECT_LABEL) {
+            // `inspect` also takes a name for the start of an id.
+            _ if container.name != *name => Err(ContainerError(format!("no container has the name {name}"))),
+            Some(project) => Err(ContainerError(format!(
+                "the container {name} belongs to a compose project; give its job `compose = {project:?}` instead"
+            ))),
+            None => Ok(Self::new(runtime, vec![container], None)),
+        }
     }
 
     /// The project with this name, or in this directory.
-    pub fn find(name: &str) -> Result<Self, ContainerError> {
+    fn find_compose(name: &str) -> Result<Self, ContainerError> {
         let filter = if name.contains('/') {
             format!("label={PROJECT_LABEL}")
         } else {
@@ -95,14 +137,7 @@ impl ComposeProject {
                 Ok(Some(project_containers))
             }
         });
-        found.map(|(runtime, containers)| Self { runtime, containers })
-    }
-
-    /// The running containers that may write to the paths saved by `record`.
-    pub fn writers(mut self, record: &ProjectRecord) -> WriterContainers {
-        self.containers
-            .retain(|one| one.is_running && !one.is_paused && record.writable_by(one).next().is_some());
-        WriterContainers { runtime: self.runtime, containers: self.containers }
+        found.map(|(runtime, containers)| Self::new(runtime, containers, None))
     }
 
     /// Finds everything to back up, except the mounts that `rules` exclude.
@@ -129,14 +164,18 @@ impl ComposeProject {
                 .volumes
                 .push(SavedVolume { top: path.map(|path| RootDirectory::of(path.as_ref())), volume });
         }
-        record.networks = self.external_networks(&record.name).map_err(ContainerError)?;
+        self.add_networks(&mut record).map_err(ContainerError)?;
         let mut references = ComposeReferences::default();
-        match &record.directory {
-            Some(directory) => record.compose_files.iter().for_each(|file| references.add(file, directory)),
-            None => warnings.push(format!(
+        if let Some(directory) = &record.directory {
+            record.compose_files.iter().for_each(|file| references.add(file, directory));
+        }
+        let is_elsewhere = record.compose_files.is_empty() && record.standalone_name().is_none();
+        let stack_files = if is_elsewhere { self.stack_files() } else { Vec::new() };
+        if is_elsewhere && record.directory.is_none() && stack_files.is_empty() {
+            warnings.push(format!(
                 "the compose file of {} is not on this machine, so it is not saved",
                 record.name
-            )),
+            ));
         }
         let is_known = |one: &Container| references.services.contains(one.service());
         if references.unresolved.is_empty()
@@ -161,9 +200,26 @@ impl ComposeProject {
         self.add_paths(&mut record, references.files, rules);
         Ok(ProjectScan {
             record: ProjectRecord { open_variables: references.shell_variables, ..record },
+            stack_files,
             warnings,
             omissions,
         })
+    }
+
+    /// The files that the labels name, if they are paths inside another container, such as Portainer's `/data/compose/N`.
+    fn stack_files(&self) -> Vec<PathBuf> {
+        let label = |name: &str| self.containers.first()?.labels.get(&format!("{PROJECT_LABEL}.{name}"));
+        let Some(directory) = label("working_dir").map(Path::new) else { return Vec::new() };
+        let listed = |name: &str| label(name).into_iter().flat_map(|list| list.split(','));
+        let names = listed("config_files").chain(listed("environment_file")).chain(["stack.env", ".env"]);
+        let files_in = |manager: &Container| {
+            let on_host = |name: &str| manager.host_path(&directory.join(name)).filter(|file| file.is_file());
+            on_host(listed("config_files").next()?)?;
+            let by_name =
+                names.clone().filter_map(on_host).map(|file| (file.file_name().map(PathBuf::from), file));
+            Some(BTreeMap::from_iter(by_name).into_values().collect())
+        };
+        self.runtime.containers(&[]).ok().flatten().iter().flatten().find_map(files_in).unwrap_or_default()
     }
 
     /// Fills in the paths of `record`: the project's `files`, and its mounts as far as `rules` allow.
@@ -220,32 +276,25 @@ impl ComposeProject {
         compose_files.retain(|file| !file.to_string_lossy().ends_with(PINS_FILE_SUFFIX));
         // A file that was renamed keeps its old name in the labels, until the containers are recreated.
         if let Some(directory) = first.and_then(directory).filter(|_| compose_files.is_empty()) {
-            compose_files.extend(
-                DEFAULT_COMPOSE_FILES.iter().map(|name| directory.join(name)).find(|file| file.is_file()),
-            );
+            compose_files.extend(default_compose_file(&directory));
         }
+        let project = candidates.find_map(|container| container.labels.get(PROJECT_LABEL)).cloned();
+        let standalone = containers.first().map(|one| format!("{STANDALONE_PREFIX}{}", one.name));
+        let inspected = containers.iter().filter(|one| one.inspected.0.is_object());
         ProjectRecord {
-            name: candidates
-                .find_map(|container| container.labels.get(PROJECT_LABEL))
-                .cloned()
-                .unwrap_or_default(),
+            name: project.or(standalone).unwrap_or_default(),
             runtime: self.runtime,
             directory: first.and_then(directory),
             compose_files,
             environment_files: files("environment_file"),
-            named_files: BTreeSet::new(),
-            open_variables: BTreeSet::new(),
-            paths: Vec::new(),
-            volumes: Vec::new(),
-            orphans: Vec::new(),
-            networks: Vec::new(),
-            dumped: Vec::new(),
-            compose_program: Vec::new(),
-            images: Vec::new(),
-            left_out: Vec::new(),
-            real_paths: BTreeMap::new(),
-            in_use: BTreeSet::new(),
+            inspected: inspected.map(|one| (one.name.clone(), one.inspected.clone())).collect(),
+            peers: self
+                .earlier
+                .as_ref()
+                .map_or_else(|| self.runtime.peers_of(&containers), |old| old.peers.clone()),
+            has_namespace_ids: rootless::is_in_namespace(),
             containers,
+            ..ProjectRecord::default()
         }
     }
 
@@ -264,19 +313,24 @@ impl ComposeProject {
         self.runtime.volumes(&Vec::from_iter(names))
     }
 
-    fn external_networks(&self, name: &str) -> Result<Vec<ContainerNetwork>, String> {
+    fn add_networks(&self, record: &mut ProjectRecord) -> Result<(), String> {
         let used: BTreeSet<&String> =
             self.containers.iter().flat_map(|container| &container.networks).collect();
-        let mut networks: Vec<_> = used.into_iter().filter_map(|one| self.runtime.network(one)).collect();
-        if !networks.is_empty() {
-            let filter = format!("label={PROJECT_LABEL}={name}");
-            let project_networks =
-                self.runtime.query(&["network", "ls", "--format", "{{.Name}}", "--filter", &filter])?;
-            networks.retain(|network| {
-                project_networks.iter().flat_map(|own| own.lines()).all(|own| own != network.name)
-            });
+        let network =
+            |name: &String| self.runtime.network(name).or_else(|| self.earlier.as_ref()?.saved_network(name));
+        record.all_networks = used.into_iter().filter_map(network).collect();
+        if record.all_networks.is_empty() {
+            return Ok(());
         }
-        Ok(networks)
+        let filter = format!("label={PROJECT_LABEL}={}", record.name);
+        let listed = self.runtime.query(&["network", "ls", "--format", "{{.Name}}", "--filter", &filter])?;
+        let is_external = |saved: &&SavedNetwork| {
+            saved.labels.get(PROJECT_LABEL) != Some(&record.name)
+                && listed.iter().flat_map(|own| own.lines()).all(|own| own != saved.network.name)
+        };
+        record.networks =
+            record.all_networks.iter().filter(is_external).map(|saved| saved.network.clone()).collect();
+        Ok(())
     }
 
     /// The data directory of the server of `family` that runs in the container `name`.
@@ -314,6 +368,11 @@ impl ComposeProject {
         }
         None
     }
+}
+
+/// The file that compose finds by itself in `directory`.
+pub(crate) fn default_compose_file(directory: &Path) -> Option<PathBuf> {
+    DEFAULT_COMPOSE_FILES.iter().map(|name| directory.join(name)).find(|file| file.is_file())
 }
 
 /// The directory of a container's project, if this machine has it.

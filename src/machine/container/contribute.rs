@@ -1,6 +1,8 @@
 //! Writes a project into its snapshot: its record, its resolved compose file, and the images that no registry has.
 
+use std::fs::File;
 use std::io::Read;
+use std::path::PathBuf;
 
 use engine::base::monitor::Interrupt;
 use engine::repo::snapshot::attachment::{
@@ -10,8 +12,8 @@ use engine::sys::child_session::ChildSession;
 use engine::sys::command::Invocation;
 
 use crate::container::record::{
-    CAVEAT_KEY, DIRECTORY, FAULTS_KEY, FILE_NAME, IMAGES_KEY, KIND, ProjectRecord, RESOLVED_NAME,
-    VolumeBacking,
+    CAVEAT_KEY, DIRECTORY, FAULTS_KEY, FILE_NAME, IMAGES_KEY, KIND, NETWORKS_KEY, ProjectRecord,
+    RESOLVED_NAME, VolumeBacking,
 };
 
 #[derive(Clone, Debug)]
@@ -19,6 +21,8 @@ pub struct ProjectContributor {
     pub record: ProjectRecord,
     /// The output of `compose config`, if it succeeded.
     pub resolved_config: Option<String>,
+    /// The files of a stack that lie in another container's volume, as with Portainer.
+    pub stack_files: Vec<PathBuf>,
     /// If the project is paused: the names of the dumps whose data is also in the saved files.
     pub paused_dumps: Option<Vec<String>>,
     pub warnings: Vec<String>,
@@ -42,11 +46,20 @@ impl Contributor for ProjectContributor {
             .filter(|(_, text)| !text.is_empty());
         let images = self.record.containers.iter().map(|one| format!("{} {}", one.service(), one.image_id));
         let images = (IMAGES_KEY.to_owned(), Vec::from_iter(images).join("\n"));
+        let networks =
+            Vec::from_iter(self.record.all_networks.iter().map(|saved| saved.network.name.as_str()));
+        let networks = (!networks.is_empty()).then(|| (NETWORKS_KEY.to_owned(), networks.join("\n")));
         Attachment {
             kind: KIND.to_owned(),
             name: self.record.name.clone(),
             path: DIRECTORY.to_owned(),
-            details: caveat.into_iter().chain(instant_detail).chain(faults).chain([images]).collect(),
+            details: caveat
+                .into_iter()
+                .chain(instant_detail)
+                .chain(faults)
+                .chain([images])
+                .chain(networks)
+                .collect(),
             ..Attachment::default()
         }
     }
@@ -83,6 +96,14 @@ impl Contributor for ProjectContributor {
         if let Some(text) = &self.resolved_config {
             put_file(sink, RESOLVED_NAME, "resolved", &mut text.as_bytes())
                 .map_err(|error| to_error(&error))?;
+        }
+        for path in &self.stack_files {
+            let name = format!("stack/{}", path.file_name().unwrap_or_default().to_string_lossy());
+            if let Err(error) =
+                File::open(path).and_then(|mut file| put_file(sink, &name, "stack", &mut file))
+            {
+                sink.warn(&format!("{} is not saved: {error}", path.display()));
+            }
         }
         let document = serde_json::to_vec(&self.record).map_err(|error| to_error(&error))?;
         put_file(sink, FILE_NAME, KIND, &mut document.as_slice()).map_err(|error| to_error(&error))

@@ -18,6 +18,7 @@ use engine::sys::{process, quote};
 
 use crate::container::ContainerRuntime;
 use crate::container::processes::ContainerProcesses;
+use crate::container::record::ProjectRecord;
 use crate::freeze::FreezeSpec;
 use crate::model::containers::Container;
 
@@ -43,6 +44,13 @@ pub struct WriterContainers {
 }
 
 impl WriterContainers {
+    /// The running containers that may write to the paths saved by `record`.
+    pub fn of(record: &ProjectRecord) -> Result<Self, String> {
+        let mut containers = record.present_containers(record.runtime)?;
+        containers.retain(|one| one.is_running && !one.is_paused && record.writable_by(one).next().is_some());
+        Ok(Self { runtime: record.runtime, containers })
+    }
+
     /// Writes `script`, and returns the commands that pause for at most `timeout`.
     pub fn prepare(&self, script: &Path, timeout: Duration) -> SysResult<FreezeSpec> {
         let (processes, mut ids, mut freezers) =

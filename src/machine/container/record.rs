@@ -1,4 +1,5 @@
-//! What a snapshot records of a compose project, in `/.lifeboat/project`: its containers and volumes.
+//! What a snapshot records of a project, in `/.lifeboat/project`: its containers and volumes. A project is a compose
+//! project, or one container from `docker run`.
 //!
 //! The files of a volume are saved under the path that they had. The record maps them to their volume, so that a rescue
 //! can put them wherever the new runtime keeps that volume.
@@ -10,6 +11,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::container::ContainerRuntime;
+use crate::container::inspected::{Endpoint, Inspected};
+use crate::container::network::SavedNetwork;
 use crate::model::containers::{Container, ContainerMount, ContainerNetwork, ContainerVolume};
 
 pub const KIND: &str = "project";
@@ -23,8 +26,15 @@ pub const CAVEAT_KEY: &str = "volumes";
 pub const FAULTS_KEY: &str = "faults";
 /// The attachment detail key for the services' images: one line per service, with its name and image id.
 pub const IMAGES_KEY: &str = "images";
+/// The attachment detail key for the names of the project's networks, one per line.
+pub const NETWORKS_KEY: &str = "networks";
+/// The label that Docker Compose and podman-compose both give their containers, and the prefix of their other labels.
+pub const PROJECT_LABEL: &str = "com.docker.compose.project";
+/// What precedes a container's name in the name of its record. No compose project has such a name, so earlier releases
+/// cannot mistake one for it.
+pub(crate) const STANDALONE_PREFIX: &str = "container ";
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProjectRecord {
     pub name: String,
     pub runtime: ContainerRuntime,
@@ -65,6 +75,18 @@ pub struct ProjectRecord {
     /// The mounts in which a container had a database open for writing, or a stopped server had its data.
     #[serde(default)]
     pub in_use: BTreeSet<PathBuf>,
+    /// The whole `inspect` of each container, by its name.
+    #[serde(default)]
+    pub inspected: BTreeMap<String, Inspected>,
+    /// The names of the containers whose namespaces, volumes or links these use, by the name or id that they use.
+    #[serde(default)]
+    pub peers: BTreeMap<String, String>,
+    /// The networks that the containers use, external or not.
+    #[serde(default)]
+    pub all_networks: Vec<SavedNetwork>,
+    /// True if the owners of the files are those inside the user namespace of a rootless runtime.
+    #[serde(default)]
+    pub has_namespace_ids: bool,
 }
 
 /// An image that containers of the project run.
@@ -149,6 +171,83 @@ impl Container {
 }
 
 impl ProjectRecord {
+    /// The name of its container, if it is one from `docker run`.
+    pub fn standalone_name(&self) -> Option<&str> {
+        self.name.strip_prefix(STANDALONE_PREFIX)
+    }
+
+    /// `project shop`, or `container notes`.
+    pub fn title(&self) -> String {
+        if self.standalone_name().is_some() { self.name.clone() } else { format!("project {}", self.name) }
+    }
+
+    /// Whether the value `name` of a job's `compose` means this project.
+    pub fn is_named(&self, name: &str) -> bool {
+        let given = Path::new(name).canonicalize().ok().filter(|_| name.contains('/'));
+        let mut paths = self.directory.iter().chain(&self.compose_files);
+        name == self.name || given.is_some() && paths.any(|own| own.canonicalize().ok() == given)
+    }
+
+    /// Whether `container`, of any machine, belongs to the project.
+    pub fn has(&self, container: &Container) -> bool {
+        match self.standalone_name() {
+            Some(name) => container.name == name,
+            None => container.labels.get(PROJECT_LABEL) == Some(&self.name),
+        }
+    }
+
+    /// The project's containers that `runtime` has now.
+    pub fn present_containers(&self, runtime: ContainerRuntime) -> Result<Vec<Container>, String> {
+        let filter = match self.standalone_name() {
+            Some(name) => format!("name={name}"),
+            None => format!("label={PROJECT_LABEL}={}", self.name),
+        };
+        let mut containers = runtime.containers(&["--filter", &filter])?.unwrap_or_default();
+        containers.retain(|one| self.has(one));
+        Ok(containers)
+    }
+
+    /// Whether Docker can create the containers from their recorded settings, and compose on their machine could not.
+    pub fn needs_recreation(&self) -> bool {
+        self.runtime == ContainerRuntime::Docker
+            && (self.compose_files.is_empty() || self.compose_program.is_empty())
+            && self.containers.iter().all(|one| self.inspected.contains_key(&one.name))
+    }
+
+    pub fn endpoints_of(&self, container: &Container) -> Vec<Endpoint> {
+        self.inspected.get(&container.name).map(Inspected::endpoints).unwrap_or_default()
+    }
+
+    /// The network `name`, as far as it is recorded.
+    pub fn saved_network(&self, name: &str) -> Option<SavedNetwork> {
+        let external = || self.networks.iter().find(|network| network.name == name).cloned();
+        let whole = self.all_networks.iter().find(|saved| saved.network.name == name).cloned();
+        whole.or_else(|| Some(SavedNetwork { network: external()?, ..SavedNetwork::default() }))
+    }
+
+    /// The containers that must be up before `container`, each with its condition in the words of `depends_on`.
+    pub fn dependencies_of<'a>(&'a self, container: &'a Container) -> Vec<(&'a Container, &'a str)> {
+        let label = container.labels.get("com.docker.compose.depends_on").map_or("", String::as_str);
+        let references =
+            self.inspected.get(&container.name).map(Inspected::peer_references).unwrap_or_default();
+        let condition = |other: &Container| {
+            let mut entries = label.split(',').map(|entry| entry.split(':'));
+            let listed = entries.find_map(|mut parts| {
+                (parts.next() == Some(other.service())).then(|| parts.next().unwrap_or("service_started"))
+            });
+            let is_peer = references.iter().any(|one| self.peers.get(one) == Some(&other.name));
+            listed.or(is_peer.then_some("service_started"))
+        };
+        self.containers.iter().filter_map(|other| Some((other, condition(other)?))).collect()
+    }
+
+    /// The containers, each after those that it depends on.
+    pub fn in_start_order(&self) -> Vec<&Container> {
+        dependencies_first(self.containers.iter().collect(), |one, other| {
+            self.dependencies_of(one).iter().any(|(needed, _)| needed.name == other.name)
+        })
+    }
+
     /// The first container that mounts `volume`, and the mount point.
     pub fn mounted_by(&self, volume: &ContainerVolume) -> Option<(&Container, &str)> {
         self.containers.iter().find_map(|container| {
@@ -256,7 +355,10 @@ impl ProjectRecord {
     pub fn compose_call(&self, program: &[String]) -> Option<(&Path, Vec<String>)> {
         let (directory, first) = (self.directory.as_deref()?, self.compose_files.first()?);
         let text = |path: &Path| path.display().to_string();
-        let mut call = [program, &["-p".into(), self.name.clone()]].concat();
+        let mut call = program.to_vec();
+        if !self.name.is_empty() {
+            call.extend(["-p".into(), self.name.clone()]);
+        }
         if first.parent() != Some(directory) {
             call.extend(["--project-directory".into(), text(directory)]);
         }
@@ -285,6 +387,18 @@ impl ProjectRecord {
     pub fn is_stopped(&self) -> bool {
         !self.containers.iter().any(|container| container.is_running)
     }
+}
+
+/// Orders `items` so that each follows those that it `needs`. Otherwise, and in a cycle, their order stays.
+pub fn dependencies_first<T>(mut items: Vec<T>, needs: impl Fn(&T, &T) -> bool) -> Vec<T> {
+    let mut ordered = Vec::new();
+    while !items.is_empty() {
+        let is_ready =
+            |at: &usize| (0..items.len()).all(|other| other == *at || !needs(&items[*at], &items[other]));
+        let next = (0..items.len()).find(is_ready).unwrap_or(0);
+        ordered.push(items.remove(next));
+    }
+    ordered
 }
 
 /// Sorts `paths`, and removes those nested in others.

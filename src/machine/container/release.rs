@@ -90,7 +90,8 @@ pub fn images(record: &ProjectRecord, resolved: Option<&str>) -> Vec<SavedImage>
     let (document, mut images) = (parse(resolved.unwrap_or_default()), Vec::<SavedImage>::new());
     for container in &record.containers {
         let id = &container.image_id;
-        if images.iter().any(|known| known.id == *id) {
+        // A project that is down may name an image that this machine does not have.
+        if !id.starts_with("sha256:") || images.iter().any(|known| known.id == *id) {
             continue;
         }
         let inspect_output =

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::container::inspected::Inspected;
 use crate::model::SensitiveString;
 
 /// The containers and everything needed to recreate them.
@@ -66,6 +67,9 @@ pub struct Container {
     pub capabilities_added: Vec<String>,
     pub capabilities_dropped: Vec<String>,
     pub devices: Vec<String>,
+    /// All that the runtime says of it. Stored only by a project's record, beside the container.
+    #[serde(skip)]
+    pub inspected: Inspected,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -41,9 +41,10 @@ pub(crate) fn parse_containers(output: &str) -> Option<Vec<Container>> {
 
 fn parse_container(item: &Value) -> Option<Container> {
     let (config, host) = (field(item, "Config"), field(item, "HostConfig"));
-    let environment = json::texts(config, "Env").into_iter().map(|variable| {
-        let (name, value) = variable.split_once('=').unwrap_or((&variable, ""));
-        (name.to_owned(), SensitiveString::new(value))
+    // A name without `=` is unset in the container.
+    let environment = json::texts(config, "Env").into_iter().filter_map(|variable| {
+        let (name, value) = variable.split_once('=')?;
+        Some((name.to_owned(), SensitiveString::new(value)))
     });
     let restart = json::text(field(host, "RestartPolicy"), "Name").unwrap_or_else(|| "no".into());
     let networks = field(field(item, "NetworkSettings"), "Networks").as_object();
@@ -76,6 +77,7 @@ fn parse_container(item: &Value) -> Option<Container> {
         capabilities_added: sorted(json::texts(host, "CapAdd")),
         capabilities_dropped: sorted(json::texts(host, "CapDrop")),
         devices: sorted(devices.collect()),
+        ..Container::default()
     })
 }
 
@@ -261,6 +263,7 @@ mod tests {
         assert_eq!(one.ports, ["127.0.0.1:5432:5432/tcp", "[::1]:1:5432/tcp"]);
         assert_eq!((one.mounts[0].source.as_str(), one.entrypoint.len()), ("data", 1));
         assert_eq!(one.environment["POSTGRES_PASSWORD"].expose(), Some("hush"));
+        assert!(!one.environment.contains_key("EMPTY"));
         assert!(!format!("{one:?}").contains("hush"));
     }
 

@@ -15,7 +15,7 @@ pub(crate) mod efi;
 pub(crate) mod ext;
 pub(crate) mod fat;
 pub(crate) mod ip;
-mod json;
+pub(crate) mod json;
 pub mod lsblk;
 pub(crate) mod luks;
 pub(crate) mod lvm;

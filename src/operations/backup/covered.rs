@@ -70,13 +70,13 @@ fn other_projects((name, job): NamedJob<'_>, context: &Context) -> Result<Vec<Pr
     let own_runs = records.load("backup", name);
     let saved_project = |(name, other): (&String, &JobSettings)| {
         let is_sibling_job =
-            settings.repository_of(other) == settings.repository_of(job) && other.compose != job.compose;
-        let compose = other.compose.as_ref().filter(|_| is_sibling_job)?;
+            settings.repository_of(other) == settings.repository_of(job) && other.project() != job.project();
+        let project = other.project().filter(|_| is_sibling_job)?;
         if is_lagging(records.load("backup", name).as_ref(), other.schedule.as_deref(), own_runs.as_ref()) {
             return None;
         }
         let rules = other.exclude_rules(&context.environment.home()).ok()?;
-        Some(ComposeProject::find(compose).ok()?.scan(&rules).ok()?.record)
+        Some(ComposeProject::find(&project).ok()?.scan(&rules).ok()?.record)
     };
     Ok(settings.job.iter().filter_map(saved_project).collect())
 }

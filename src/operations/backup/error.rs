@@ -82,8 +82,7 @@ impl From<JobError> for Failure {
                 failure.hint("nothing was backed up")
             }
             JobError::Project(_) => {
-                failure.hint("`compose` needs the project's containers; `docker compose create` creates them. If the project was \
-                 permanently removed, delete its job from the configuration, and run `lifeboat schedule install`")
+                failure.hint("start its containers. If they were permanently removed, delete its job from the configuration, and run `lifeboat schedule install`")
             }
             _ => failure,
         }

@@ -12,7 +12,7 @@ mod error;
 mod hooks;
 mod pause;
 mod post_backup;
-mod project;
+pub mod project;
 mod quiesce;
 pub mod request;
 pub mod run;

@@ -8,7 +8,6 @@ use engine::backup::guard::QuiesceHook;
 use engine::base::error_kind::chain;
 use engine::base::monitor::Interrupt;
 use engine::text::format;
-use machine::container::compose::ComposeProject;
 use machine::container::pause::WriterContainers;
 use machine::container::record::ProjectRecord;
 use machine::freeze::{FreezeError, FreezeGuard, FreezeSpec, freeze};
@@ -16,7 +15,6 @@ use machine::freeze::{FreezeError, FreezeGuard, FreezeSpec, freeze};
 use crate::backup::spec::BackupSpec;
 
 pub(super) struct ProjectPause {
-    project: String,
     record: ProjectRecord,
     timeout: Duration,
     could_stay_paused: bool,
@@ -31,9 +29,8 @@ impl ProjectPause {
     pub(crate) fn for_backup(backup_spec: &BackupSpec, interrupt: &Interrupt) -> Option<Self> {
         let (spec, record) =
             (backup_spec.project.as_ref()?, backup_spec.project_record.as_ref()?.record.clone());
-        let (project, script, interrupt) = (spec.name.clone(), spec.script.clone(), interrupt.clone());
+        let (script, interrupt) = (spec.script.clone(), interrupt.clone());
         Some(Self {
-            project,
             record,
             timeout: spec.pause?,
             could_stay_paused: spec.could_stay_paused,
@@ -45,7 +42,7 @@ impl ProjectPause {
 
     /// The containers are listed again, because the backup may have begun hours ago.
     pub(crate) fn prepare(&self) -> Result<(WriterContainers, FreezeSpec), String> {
-        let writers = ComposeProject::find(&self.project).map_err(|error| error.0)?.writers(&self.record);
+        let writers = WriterContainers::of(&self.record)?;
         if self.could_stay_paused && !writers.containers.is_empty() {
             return Err(
                 "it would stay paused if Lifeboat's own container were killed; run this job on the host"

@@ -1,8 +1,9 @@
-//! Adds the files, volumes and bind mounts of a job's compose project to its backup.
+//! Adds the files, volumes and bind mounts of a job's project to its backup.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use config::database::DatabaseSettings;
+use config::model::JobSettings;
 use context::Context;
 use context::exit::Failure;
 use engine::backup::options::{BackupOptions, BackupSource};
@@ -10,15 +11,17 @@ use engine::base::warnings;
 use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::repo::tree::live_servers::ServerFamily;
 use engine::restore::options::literal_pattern;
-use engine::sys::file::{atomic_write, create_private_dir, read_text};
-use machine::container::compose::ComposeProject;
+use engine::sys::file::{atomic_write, create_private_dir, read_text, write_json};
+use engine::sys::process;
+use machine::container::compose::{ComposeProject, ProjectName};
 use machine::container::contribute::ProjectContributor;
 use machine::container::record::{ProjectRecord, RootDirectory};
-use machine::container::release;
+use machine::container::{down, release, rootless};
 
 use crate::backup::error::JobError;
 use crate::backup::spec::ProjectSpec;
 use crate::backup::task;
+use crate::inventory::read_last_record;
 
 const PATH_MAX_BYTES: u64 = 4096;
 
@@ -28,10 +31,10 @@ pub(super) fn add_project_sources(
     options: &mut BackupOptions,
     context: &Context,
 ) -> Result<ProjectContributor, Failure> {
-    let project = ComposeProject::find(&spec.name).map_err(JobError::Project)?;
+    let project = find(spec)?;
     let scan = project.scan(&task::exclude_rules(&options.filter)?).map_err(JobError::Project)?;
     let (mut record, mut warnings, mut omissions) = (scan.record, scan.warnings, scan.omissions);
-    omissions.extend(missing_compose_file(&record, spec));
+    let missing_file = missing_compose_file(&record, spec);
     record.compose_program = record.runtime.compose_command().unwrap_or_default();
     let resolved = release::resolved_config(&record).unwrap_or_else(|why| {
         warnings.push(format!("a rescue may be unable to start {}: `compose config` {why}", record.name));
@@ -41,6 +44,16 @@ pub(super) fn add_project_sources(
         resolved.as_deref().and_then(|resolved| release::unapplied_variables_warning(&record, resolved)),
     );
     record.images = release::images(&record, resolved.as_deref());
+    match missing_file {
+        Some(why) => omissions.push(why),
+        None => {
+            let written = spec.last_record.parent().map_or(Ok(()), create_private_dir);
+            warnings::record(
+                written.and_then(|()| write_json(&spec.last_record, &record)),
+                "a backup may fail while the project has no containers",
+            );
+        }
+    }
     let (mut excluded, mut paused_dumps) = (Vec::new(), Vec::new());
     for database in &spec.databases {
         let data_dir = data_dir_of(&project, database);
@@ -68,7 +81,61 @@ pub(super) fn add_project_sources(
     options.filter.exclude.extend(excluded.iter().filter(is_below_source).map(literal_pattern));
     options.source = if paths.is_empty() { BackupSource::Attachments } else { BackupSource::Paths(paths) };
     let (paused_dumps, interrupt) = (spec.pause.map(|_| paused_dumps), context.interrupt()?.clone());
-    Ok(ProjectContributor { record, resolved_config: resolved, paused_dumps, warnings, omissions, interrupt })
+    let stack_files = scan.stack_files;
+    Ok(ProjectContributor {
+        record,
+        resolved_config: resolved,
+        stack_files,
+        paused_dumps,
+        warnings,
+        omissions,
+        interrupt,
+    })
+}
+
+/// The project of `spec`, also if it is down.
+fn find(spec: &ProjectSpec) -> Result<ComposeProject, JobError> {
+    ComposeProject::find(&spec.name).or_else(|error| {
+        let ProjectName::Compose(name) = &spec.name else { return Err(JobError::Project(error)) };
+        let last = read_last_record(&spec.last_record);
+        let directory = name.contains('/').then(|| Path::new(name));
+        let known = match last {
+            Some(last) if last.is_named(name) => Some(last),
+            _ if directory.is_some() => directory.and_then(|path| {
+                if path.is_file() {
+                    down::locate(path.parent()?, Some(path.into()))
+                } else {
+                    down::locate(path, None)
+                }
+            }),
+            // The job has got another project since.
+            Some(_) => None,
+            // Earlier releases kept only the path of the compose file.
+            None => read_text(&spec.compose_file_record, PATH_MAX_BYTES).ok().map(PathBuf::from).and_then(
+                |file| {
+                    Some(ProjectRecord {
+                        name: name.clone(),
+                        ..down::locate(file.parent()?, Some(file.clone()))?
+                    })
+                },
+            ),
+        };
+        known.as_ref().and_then(down::project).ok_or(JobError::Project(error))
+    })
+}
+
+/// The words that must precede Lifeboat's command line for the job `name` to read the files of a rootless project, if any.
+pub fn rootless_prefix((name, job): (&str, &JobSettings), context: &Context) -> Option<Vec<String>> {
+    if process::is_root() {
+        return None;
+    }
+    // The backup itself reports what goes wrong here.
+    let project = find(&task::project((name, job), context).ok()??).ok()?;
+    let record = project.scan(&job.exclude_rules(&context.environment.home()).ok()?).ok()?.record;
+    rootless::backup_prefix(
+        record.runtime,
+        record.mounted_paths().filter(|path| record.saves(path)).collect(),
+    )
 }
 
 /// A message that the compose file is missing, if the job has saved one before. Some projects never have one here, as with

@@ -100,7 +100,7 @@ impl<'a> JobRun<'a> {
 
     /// Creates the snapshot, and runs the post-backup steps.
     pub(crate) fn back_up(&self, show: ShowResult<'_>) -> Result<JobOutcome, Failure> {
-        if let Some((name, _)) = self.job.filter(|(_, job)| job.compose.is_some())
+        if let Some((name, _)) = self.job.filter(|(_, job)| job.project().is_some())
             && resume_leftovers(&script_path(&self.context.state_dir()?, name))
         {
             self.context

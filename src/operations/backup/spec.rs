@@ -10,6 +10,7 @@ use engine::repo::open::{LocalPaths, Repository};
 use engine::repo::snapshot::engine::DatabaseEngine;
 use machine::capture;
 use machine::capture::contribute::BootTestSpec;
+use machine::container::compose::ProjectName;
 use machine::container::contribute::ProjectContributor;
 use machine::freeze::FreezeSpec;
 use machine::volume::SnapshotMethod;
@@ -33,10 +34,10 @@ pub(crate) struct BackupSpec {
     pub all_dumps: Vec<(DatabaseEngine, Option<String>)>,
 }
 
-/// A compose project.
+/// A compose project, or a container.
 #[derive(Clone, Debug)]
 pub(crate) struct ProjectSpec {
-    pub name: String,
+    pub name: ProjectName,
     /// The job's databases, in the project or not.
     pub databases: Vec<DatabaseSettings>,
     /// The maximum pause, if the project is paused.
@@ -47,6 +48,8 @@ pub(crate) struct ProjectSpec {
     pub script: PathBuf,
     /// Holds the path of the compose file that the job has last saved.
     pub compose_file_record: PathBuf,
+    /// Holds the record that the job has last saved.
+    pub last_record: PathBuf,
 }
 
 /// Where the snapshot goes.

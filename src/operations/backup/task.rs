@@ -33,6 +33,7 @@ use support::schema::diagnostic::closest_match;
 
 use crate::backup::request::BackupRequest;
 use crate::backup::spec;
+use crate::inventory::last_record_path;
 
 /// Default time limit for a freeze or a pause.
 const FREEZE_DEADLINE: Duration = Duration::from_secs(60);
@@ -124,8 +125,11 @@ pub(crate) fn backup_spec(
     })
 }
 
-fn project((name, job): NamedJob<'_>, context: &Context) -> Result<Option<spec::ProjectSpec>, Failure> {
-    let Some(project) = job.compose.clone() else { return Ok(None) };
+pub(super) fn project(
+    (name, job): NamedJob<'_>,
+    context: &Context,
+) -> Result<Option<spec::ProjectSpec>, Failure> {
+    let Some(project) = job.project() else { return Ok(None) };
     let pause = (job.pause == Some(true)).then(|| job.pause_limit.unwrap_or(FREEZE_DEADLINE));
     let script = script_path(&context.state_dir()?, name);
     let compose_file_record =
@@ -137,6 +141,7 @@ fn project((name, job): NamedJob<'_>, context: &Context) -> Result<Option<spec::
         could_stay_paused: pause.is_some() && would_leave_others_paused(context),
         script,
         compose_file_record,
+        last_record: last_record_path(&context.state_dir()?, name),
     }))
 }
 

@@ -50,7 +50,7 @@ pub(crate) fn run_boot_drills(
             by_host.entry(host_of(job.newest)).or_default().push(job);
             continue;
         }
-        let prepared = prepare_snapshot(rescue_context, job.newest, number)?;
+        let prepared = prepare_snapshot(rescue_context, job.newest, number, None)?;
         prepared.ensure_space()?;
         let (mut recovery, _) = execute(rescue_context, prepared)?;
         if recovery.verdict() < RecoveryVerdict::Damage {

@@ -1,5 +1,6 @@
 //! Restores a drill's subjects under the conditions of its scenario.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 
@@ -20,9 +21,9 @@ use engine::restore::options::FileSample;
 use engine::store::directory_of;
 use engine::sys::file::absolute;
 use engine::text::{escape, format};
-use recovery::drill::error::DrillError;
-use recovery::drill::prepare::{PreparedDrill, prepare_plan, prepare_snapshot};
-use recovery::drill::run::execute;
+use recovery::drill::group::partition;
+use recovery::drill::prepare::{prepare_group, prepare_plan, prepare_snapshot};
+use recovery::drill::run::{execute, execute_together};
 use recovery::drill::tool_less::{self, RESTORE_SCRIPT, ScriptInputs};
 use recovery::rescue;
 use recovery::rescue::components::name_of;
@@ -148,29 +149,47 @@ fn run_with_plans(
     context: &Context,
     subjects: &[DrillSubject],
 ) -> Result<(Vec<JobRecovery>, bool), Failure> {
-    let mut prepared = Vec::new();
-    for (number, subject) in subjects.iter().enumerate() {
-        prepared.push(match subject {
-            DrillSubject::Snapshot(snapshot) => prepare_snapshot(rescue_context, snapshot, number)?,
-            DrillSubject::Plan(file, source) => {
-                prepare_plan(rescue_context, (**file).clone(), source, number)?
-            }
-        });
+    let snapshots = Vec::from_iter(subjects.iter().map(DrillSubject::snapshot));
+    let (mut groups, mut needed_bytes) = (Vec::new(), 0);
+    for numbers in partition(&snapshots) {
+        let members =
+            Vec::from_iter(numbers.iter().filter_map(|number| Some((*number, snapshots[*number]?))));
+        let (group, mut prepared) = (prepare_group(rescue_context, &members)?, Vec::new());
+        for number in numbers {
+            let drill = match &subjects[number] {
+                DrillSubject::Snapshot(snapshot) => {
+                    prepare_snapshot(rescue_context, snapshot, number, group.as_ref())?
+                }
+                DrillSubject::Plan(file, source) => {
+                    prepare_plan(rescue_context, (**file).clone(), source, number)?
+                }
+            };
+            prepared.push((number, drill));
+        }
+        let mut group_bytes = 0;
+        for (_, drill) in &prepared {
+            group_bytes += drill.ensure_space()?;
+        }
+        needed_bytes = needed_bytes.max(group_bytes);
+        groups.push((group, prepared));
     }
-    let needed_bytes =
-        prepared.iter().map(PreparedDrill::ensure_space).collect::<Result<Vec<u64>, DrillError>>()?;
-    let (needed_bytes, scratch_path) =
-        (needed_bytes.into_iter().max().unwrap_or(0), escape::path(rescue_context.scratch));
+    let scratch_path = escape::path(rescue_context.scratch);
     context
         .output
         .detail(&format!("restoring into {scratch_path}, which needs up to {}", format::size(needed_bytes)));
-    let (mut recoveries, mut all_ended) = (Vec::new(), true);
-    for prepared in prepared {
-        let (recovery, has_ended) = execute(rescue_context, prepared)?;
-        recoveries.push(recovery);
-        all_ended &= has_ended;
+    let mut results = BTreeMap::new();
+    for (group, members) in groups {
+        if let Some(group) = &group {
+            let numbers = Vec::from_iter(members.iter().map(|(number, _)| *number));
+            results.extend(numbers.into_iter().zip(execute_together(rescue_context, group, members)?));
+            continue;
+        }
+        for (number, drill) in members {
+            results.insert(number, execute(rescue_context, drill)?);
+        }
     }
-    Ok((recoveries, all_ended))
+    let all_ended = results.values().all(|(_, has_ended)| *has_ended);
+    Ok((results.into_values().map(|(recovery, _)| recovery).collect(), all_ended))
 }
 
 fn run_with_script(

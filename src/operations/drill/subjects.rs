@@ -12,6 +12,7 @@ use engine::repo::open::Repository;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::choose::{SnapshotList, series};
 use engine::sys::process;
+use recovery::drill::group::are_neighbours;
 use recovery::plan::file::model::PlanFile;
 use recovery::rescue::components::{is_selected, name_of};
 use recovery::rescue::record::{FILES_CHECK, JobRecovery, RecoveryVerdict};
@@ -23,6 +24,12 @@ use crate::drill::fleet::FleetDrillJobs;
 pub(super) enum DrillSubject {
     Snapshot(Box<Snapshot>),
     Plan(Box<PlanFile>, String),
+}
+
+impl DrillSubject {
+    pub(super) fn snapshot(&self) -> Option<&Snapshot> {
+        if let DrillSubject::Snapshot(snapshot) = self { Some(snapshot) } else { None }
+    }
 }
 
 /// The names of the subjects that another machine has backed up. The host name alone is not enough, because a backup
@@ -112,6 +119,19 @@ pub(super) fn select_subjects(
     subjects.extend(
         newest.iter().filter(|one| is_wanted(one) && is_due(one)).map(|snapshot| pick_subject(snapshot)),
     );
+    // A project may not start without those on its networks.
+    let starts_projects =
+        request.sample.is_none() && request.keep.is_none() && !request.boot && !request.tool_less;
+    let is_missing_neighbour = |subjects: &[DrillSubject], one: &Snapshot| {
+        let chosen = || subjects.iter().filter_map(DrillSubject::snapshot);
+        chosen().any(|other| are_neighbours(one, other))
+            && chosen().all(|other| series(other) != series(one))
+            && !fleet_jobs.is_inactive(one)
+    };
+    while let Some(one) = newest.iter().find(|one| starts_projects && is_missing_neighbour(&subjects, one)) {
+        context.output.note(&format!("{} is drilled too, because it shares a network", name_of(one)));
+        subjects.push(pick_subject(one));
+    }
     if subjects.is_empty() && newest.is_empty() {
         Err(Failure::usage("there are no snapshots yet, so there is nothing to drill"))
     } else if subjects.is_empty() && missing.is_empty() {

@@ -9,6 +9,7 @@ use engine::repo::snapshot::engine::DatabaseEngine;
 use engine::repo::tree::live_servers::ServerFamily;
 use engine::text::escape;
 use machine::container;
+use machine::container::compose::ProjectName;
 use machine::container::record::ProjectRecord;
 use machine::coverage::{BackupScope, MountCoverage, has_only_stores};
 use machine::model::storage::mounts::{CapturedMount, MountClass};
@@ -19,8 +20,9 @@ use crate::inventory::{DataSource, Inventory};
 pub(crate) struct JobScope {
     pub name: String,
     pub files: BackupScope,
-    /// Its project, by name or directory.
-    pub compose: Option<String>,
+    pub project: Option<ProjectName>,
+    /// The volumes of that project at its last backup. It saves them while the project is stopped or down, too.
+    pub volumes: Vec<String>,
     /// Whether its files are from one point in time.
     pub is_quiesced: bool,
     pub dumps: Vec<DumpedServer>,
@@ -170,7 +172,12 @@ impl JobScopes {
             }
             DataSource::Server(running) => self.server_coverage(running, inventory),
             DataSource::Project(record) => self.project_coverage(record, inventory),
-            DataSource::Volume { path, .. } => self.path_coverage(path, inventory),
+            DataSource::Volume { name, path } => {
+                match self.jobs.iter().find(|job| job.volumes.contains(name)) {
+                    Some(job) => BackupCoverage::Saved(job.name.clone()),
+                    None => self.path_coverage(path, inventory),
+                }
+            }
             DataSource::Container(_) => BackupCoverage::Missing("a rescue does not recreate it".into()),
         }
     }
@@ -227,13 +234,11 @@ impl JobScopes {
     }
 
     fn job_of(&self, record: &ProjectRecord) -> Option<&JobScope> {
-        let canonical = |path: &Path| path.canonicalize().ok();
-        let matches_project = |name: &String| {
-            let mut project_paths = record.directory.iter().chain(&record.compose_files);
-            *name == record.name
-                || name.contains('/') && project_paths.any(|own| canonical(own) == canonical(name.as_ref()))
+        let matches_project = |name: &ProjectName| match name {
+            ProjectName::Compose(name) => record.is_named(name),
+            ProjectName::Container(name) => record.standalone_name() == Some(name),
         };
-        self.jobs.iter().find(|job| job.compose.as_ref().is_some_and(matches_project))
+        self.jobs.iter().find(|job| job.project.as_ref().is_some_and(matches_project))
     }
 
     fn project_coverage(&self, record: &ProjectRecord, inventory: &Inventory) -> BackupCoverage {
@@ -268,9 +273,7 @@ impl JobScopes {
             (Some((_, job)), _) if job.files.rules.excludes_directory(directory, Path::new("/")) => {
                 BackupCoverage::Excluded
             }
-            (Some((record, job)), _) if is_consistent(job) => {
-                BackupCoverage::Alias(format!("project {}", record.name))
-            }
+            (Some((record, job)), _) if is_consistent(job) => BackupCoverage::Alias(record.title()),
             (None, BackupCoverage::Saved(name))
                 if self.jobs.iter().any(|job| job.name == name && is_consistent(job)) =>
             {
@@ -372,8 +375,14 @@ mod tests {
         let sources = sources.iter().map(PathBuf::from).collect();
         let files =
             BackupScope { sources, rules: filter.snapshot_rules().unwrap(), empty_mounts: Vec::new() };
-        let job =
-            JobScope { name: "job".into(), files, compose: None, is_quiesced: false, dumps: Vec::new() };
+        let job = JobScope {
+            name: "job".into(),
+            files,
+            project: None,
+            volumes: Vec::new(),
+            is_quiesced: false,
+            dumps: Vec::new(),
+        };
         let (jobs, inventory) = (JobScopes { jobs: vec![job], stores: Vec::new() }, hypervisor());
         jobs.evaluate(&inventory)
             .iter()

@@ -13,11 +13,13 @@ use database::running::{self, RunningServer};
 use engine::base::check::{CheckRecord, CheckResult};
 use engine::base::monitor::Interrupt;
 use engine::filter::ExcludeRules;
+use engine::sys::file::read_json;
 use engine::sys::process;
 use engine::text::{escape, format};
 use machine::capture;
 use machine::container::ContainerRuntime;
 use machine::container::compose::ComposeProject;
+use machine::container::pause::script_path;
 use machine::container::record::{ProjectRecord, VolumeBacking};
 use machine::model::containers::Container;
 use machine::model::storage::content::DeviceContent;
@@ -29,6 +31,17 @@ const TEMP_DIRS: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 
 /// Where Docker keeps its containers, unless it is configured otherwise.
 const DOCKER_CONTAINERS_DIR: &str = "/var/lib/docker/containers";
+
+const RECORD_MAX_BYTES: u64 = 64 << 20;
+
+/// Where the job `job` keeps the record of its project that it has last saved.
+pub(crate) fn last_record_path(state_dir: &Path, job: &str) -> PathBuf {
+    state_dir.join("project-records").join(script_path(state_dir, job).file_stem().unwrap_or_default())
+}
+
+pub(crate) fn read_last_record(path: &Path) -> Option<ProjectRecord> {
+    read_json(path, RECORD_MAX_BYTES)
+}
 
 /// Something that holds data.
 pub(crate) enum DataSource {
@@ -42,7 +55,7 @@ pub(crate) enum DataSource {
         name: String,
         path: PathBuf,
     },
-    /// A container that belongs to no project.
+    /// A container that belongs to no project, and that a rescue cannot create: one of podman or of an orchestrator.
     Container(String),
 }
 
@@ -221,7 +234,7 @@ impl DataSource {
                     )
                 }
             },
-            DataSource::Project(record) => format!("project {}", record.name),
+            DataSource::Project(record) => record.title(),
             DataSource::Volume { name, .. } => format!("volume {name}"),
             DataSource::Container(name) => format!("container {name}"),
         }

@@ -162,6 +162,7 @@ fn add_site(report: &mut ReportDocument, context: &Context) {
         let sources: Vec<String> = job.sources.iter().map(|path| path.to_string_lossy().into()).collect();
         let databases = job.database.iter().map(|database| format!("database {}", database.name));
         let project = job.compose.iter().map(|name| format!("project {name}"));
+        let project = project.chain(job.container.iter().map(|name| format!("container {name}")));
         let contents = sources.into_iter().chain(project).chain(databases).collect::<Vec<_>>().join(", ");
         vec![name.clone(), contents, job.schedule.clone().unwrap_or_default()]
     };

@@ -184,7 +184,7 @@ fn needs_system(job: &JobSettings) -> bool {
     let hooks = &job.hooks;
     job.system == Some(true)
         || !job.database.is_empty()
-        || job.compose.is_some()
+        || job.project().is_some()
         || job.stream.is_some()
         || job.freeze.is_some()
         || job.snapshot.is_some()

@@ -17,6 +17,7 @@ use engine::restore::options::literal_pattern;
 use engine::text::format;
 use engine::text::table::TextTable;
 use machine::container::record::ProjectRecord;
+use machine::container::rootless;
 use machine::model::storage::mounts::{CapturedMount, MountClass};
 
 use crate::inventory::coverage::{BackupCoverage, JobScopes, project_of};
@@ -125,10 +126,14 @@ impl JobProposer<'_> {
 
     fn lies_in_sources(&self, data_source: &DataSource) -> bool {
         let mut sources = self.jobs.jobs.iter().flat_map(|job| &job.files.sources);
-        sources.any(|source| {
-            source.parent().is_none()
-                || data_source.directory().is_some_and(|place| place.starts_with(source))
-        })
+        let places: Vec<&Path> = match data_source {
+            DataSource::Project(record) if record.directory.is_none() => {
+                record.paths.iter().map(PathBuf::as_path).collect()
+            }
+            _ => data_source.directory().into_iter().collect(),
+        };
+        sources
+            .any(|source| source.parent().is_none() || places.iter().any(|place| place.starts_with(source)))
     }
 
     fn should_include(&self, data_source: &DataSource, question: &str) -> Result<bool, Failure> {
@@ -142,15 +147,20 @@ impl JobProposer<'_> {
     /// A stopped project may have been abandoned, and a rescue would start it.
     fn can_save(&self, record: &ProjectRecord) -> bool {
         let is_readable = |path: &PathBuf| !path.is_dir() && path.exists() || path.read_dir().is_ok();
-        !record.is_stopped() && (self.context.environment.is_root || record.paths.iter().all(is_readable))
+        !record.is_stopped()
+            && (self.context.environment.is_root
+                || record.paths.iter().all(is_readable)
+                || rootless::backup_prefix(record.runtime, record.paths.clone()).is_some())
     }
 
     fn name_for(&self, record: &ProjectRecord, proposal: &JobProposal) -> String {
         let is_taken = |name: &String| {
             proposal.jobs.contains(name) || self.jobs.jobs.iter().any(|job| job.name == *name)
         };
-        let base_name =
-            record.name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
+        let base_name = record
+            .standalone_name()
+            .unwrap_or(&record.name)
+            .replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
         let mut names =
             [base_name.clone()].into_iter().chain((2..).map(|number| format!("{base_name}-{number}")));
         names.find(|name| !is_taken(name)).unwrap_or(base_name)
@@ -181,9 +191,11 @@ impl JobProposer<'_> {
             excludes.exclude.push(literal_pattern(path));
         }
         let rules = rules::exclude_lines(&excludes);
+        let (key, project) =
+            record.standalone_name().map_or(("compose", &*record.name), |name| ("container", name));
         let mut text = format!(
-            "\n[job.{name}]\ncompose = {}\npause = true\n{rules}exclude_covered = true\n{}",
-            quoted(&record.name),
+            "\n[job.{name}]\n{key} = {}\npause = true\n{rules}exclude_covered = true\n{}",
+            quoted(project),
             self.policy_lines
         );
         let mut names = Vec::new();

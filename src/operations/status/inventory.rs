@@ -15,7 +15,7 @@ use monitoring::health::report::HealthProblem;
 use serde::{Deserialize, Serialize};
 
 use crate::inventory::coverage::{DumpedServer, JobScope, JobScopes};
-use crate::inventory::{DataSource, list_coverable};
+use crate::inventory::{DataSource, last_record_path, list_coverable, read_last_record};
 
 const FILE_NAME: &str = "inventory.json";
 const FILE_MAX_BYTES: u64 = 1 << 20;
@@ -55,10 +55,17 @@ pub(crate) fn job_scopes(settings: &Settings, context: &Context) -> JobScopes {
         let sources = BTreeSet::from_iter(sources.flatten()).into_iter().collect();
         // A job with a faulty pattern fails, and says so itself.
         let rules = job.exclude_rules(&context.environment.home()).unwrap_or_default();
+        let state_dir = job.project().and_then(|_| context.state_dir().ok());
+        let last = state_dir.and_then(|state_dir| read_last_record(&last_record_path(&state_dir, name)));
         JobScope {
             name: name.clone(),
             files: BackupScope { sources, rules, empty_mounts: Vec::new() },
-            compose: job.compose.clone(),
+            project: job.project(),
+            volumes: last
+                .into_iter()
+                .flat_map(|record| record.volumes)
+                .map(|saved| saved.volume.name)
+                .collect(),
             is_quiesced: job.pause == Some(true) || job.snapshot.is_some(),
             dumps: job.database.iter().filter_map(dumped_server).collect(),
         }

@@ -11,6 +11,7 @@ pub mod due;
 pub mod error;
 pub mod evidence;
 pub mod failures;
+pub mod group;
 pub mod keep;
 pub mod prepare;
 mod project;

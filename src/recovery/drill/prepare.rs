@@ -11,6 +11,7 @@ use engine::sys::process;
 use machine::container::record::KIND as KIND_PROJECT;
 
 use crate::drill::error::DrillError;
+use crate::drill::group::DrillGroup;
 use crate::drill::project;
 use crate::drill::project::databases::ProjectDatabases;
 use crate::plan::artefact::BuiltPlan;
@@ -51,11 +52,30 @@ impl PreparedDrill {
     }
 }
 
+/// The group in which the projects of `snapshots`, each with its number, are drilled; `None` if they cannot be started.
+pub fn prepare_group(
+    context: &RescueContext<'_>,
+    snapshots: &[(usize, &Snapshot)],
+) -> Result<Option<DrillGroup>, DrillError> {
+    if snapshots.len() < 2 || context.sample.is_some() || !process::is_root() {
+        return Ok(None);
+    }
+    let mut records = Vec::new();
+    for (number, snapshot) in snapshots {
+        // The project's own drill reports a record that cannot be read.
+        let record = rescue::project::read(context, snapshot, &mut JobRecovery::default())?;
+        records.extend(record.map(|record| (*number, record)));
+    }
+    let members = Vec::from_iter(records.iter().map(|(number, record)| (*number, record)));
+    Ok(Some(DrillGroup::new(context, &members)).filter(DrillGroup::is_usable))
+}
+
 /// Prepares the recovery of `snapshot`; `number` makes the name of its directory unique.
 pub fn prepare_snapshot(
     context: &RescueContext<'_>,
     snapshot: &Snapshot,
     number: usize,
+    group: Option<&DrillGroup>,
 ) -> Result<PreparedDrill, DrillError> {
     let mut recovery = empty_result(snapshot);
     report_gaps(snapshot, &mut recovery);
@@ -90,7 +110,8 @@ pub fn prepare_snapshot(
             );
         }
     } else if let Some(record) = rescue::project::read(context, snapshot, &mut recovery)? {
-        databases = Some(project::add_steps(context, &mut file, &record, snapshot, &mut recovery));
+        let group = group.map(|group| (group, number));
+        databases = Some(project::add_steps(context, &mut file, &record, snapshot, group, &mut recovery));
     }
     let plan = match context.plan_best_effort(file, slice::from_mut(&mut recovery)) {
         Ok(plan) => plan,

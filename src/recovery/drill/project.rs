@@ -1,11 +1,13 @@
-//! Starts a copy of a compose project on the files that a drill has restored, using the same steps as a rescue.
+//! Starts a copy of a project on the files that a drill has restored, using the same steps as a rescue.
 //!
-//! Compose gets a file of our own (`isolated`), under another name. The dumps are loaded into the copy's own servers,
+//! Compose gets a file of our own (`isolated`), under another name; without compose, `recreated` describes the copy.
+//! The dumps are loaded into the copy's own servers,
 //! which have the settings and extensions of the original. If the files are a point-in-time copy, the services start on
 //! those first, as in a rescue, and the dumps are tried afterwards.
 
 pub(crate) mod databases;
 mod isolated;
+mod recreated;
 
 use std::path::PathBuf;
 
@@ -17,11 +19,13 @@ use machine::action::CommandLine;
 use machine::action::task::EXIT_STATUS_VARIABLES;
 use machine::container::exec::ContainerExec;
 use machine::container::record::{KIND, ProjectRecord, RESOLVED_NAME, RootDirectory};
+use machine::container::recreate::ContainerTask;
 use machine::container::{ContainerRuntime, release};
 use machine::model::containers::Container;
 
+use crate::drill::group::DrillGroup;
 use crate::drill::project::databases::{ProjectDatabases, component_of};
-use crate::drill::project::isolated::ComposeSandbox;
+use crate::drill::project::isolated::{ComposeSandbox, IsolatedCompose};
 use crate::plan::file::model::{ComponentSpec, PlanFailurePolicy, PlanFile};
 use crate::plan::files::path_under_root;
 use crate::rescue::context::RescueContext;
@@ -30,6 +34,9 @@ use crate::rescue::project::{kind_in, read_attachment_file, report_unstarted};
 use crate::rescue::record::{JobRecovery, RecoveryFinding, RecoveryVerdict};
 
 const CONTAINERS: &str = "containers";
+const IMAGES: &str = "images";
+const READY: &str = "group-ready";
+const JUDGED: &str = "group-judged";
 const STOPPED: &str = "stopped";
 const START: &str = "start";
 /// The destination for dumps of file-based databases that the services must not see.
@@ -38,11 +45,13 @@ const CONTAINER_CHECK_SCRIPT: &str = include_str!("project/examine.sh");
 const HOST_CHECK_SCRIPT: &str = include_str!("project/examine_outside.sh");
 
 /// Adds the steps that start the project `record` of `snapshot` to the drill's `file`. Returns its database checks.
+/// In a group, it has a number.
 pub(crate) fn add_steps(
     context: &RescueContext<'_>,
     file: &mut PlanFile,
     record: &ProjectRecord,
     snapshot: &Snapshot,
+    group: Option<(&DrillGroup, usize)>,
     recovery: &mut JobRecovery,
 ) -> ProjectDatabases {
     let root = file.target.root.clone().unwrap_or_default();
@@ -76,8 +85,13 @@ pub(crate) fn add_steps(
         "-f",
         &format!("{compose_dir}/compose.yml"),
     ]);
-    let commands =
-        ComposeCommands::new(&record, runtime, Some([program, options].concat()), &name_prefix, false);
+    let commands = ComposeCommands::new(
+        &record,
+        runtime,
+        program.clone().map(|program| [program, options].concat()),
+        &name_prefix,
+        false,
+    );
     let copy = ProjectCopy {
         context,
         snapshot,
@@ -86,6 +100,8 @@ pub(crate) fn add_steps(
         commands,
         root: &root,
         compose_dir: &compose_dir,
+        is_recreated: program.is_none(),
+        group,
     };
     let loads = copy.route_loads(file);
     let is_load = |name: &&String| loads.iter().any(|load| load.component == **name);
@@ -93,9 +109,8 @@ pub(crate) fn add_steps(
         |load: &ComponentSpec| load.file.as_ref().is_some_and(|path| path.starts_with(HIDDEN_DUMPS_DIR));
     let prerequisites = file.component.iter().filter(|(name, one)| !is_load(name) && !is_hidden_dump(one));
     let prerequisites = prerequisites.map(|(name, _)| name.clone()).collect();
-    let new_components = [(CONTAINERS.into(), copy.create_step(prerequisites, recovery))]
-        .into_iter()
-        .chain(copy.start_steps(&loads));
+    let new_components =
+        copy.create_steps(prerequisites, recovery).into_iter().chain(copy.start_steps(&loads));
     for (name, component) in new_components {
         let (snapshot, on_failure) = (Some(snapshot.id.to_string()), Some(PlanFailurePolicy::Continue));
         file.component.insert(name, ComponentSpec { snapshot, on_failure, ..component });
@@ -103,8 +118,8 @@ pub(crate) fn add_steps(
     databases
 }
 
-/// The container runtime and compose command that start the copy, or why they are unavailable.
-fn find_compose_tools(record: &ProjectRecord) -> Result<(ContainerRuntime, Vec<String>), String> {
+/// The container runtime that starts the copy, and the compose command if it needs one; or why they are unavailable.
+fn find_compose_tools(record: &ProjectRecord) -> Result<(ContainerRuntime, Option<Vec<String>>), String> {
     if !process::is_root() {
         return Err("restoring the file owners that its services need requires root".into());
     }
@@ -113,7 +128,16 @@ fn find_compose_tools(record: &ProjectRecord) -> Result<(ContainerRuntime, Vec<S
         .chain(ContainerRuntime::ALL)
         .find(|one| one.volume_directory().is_some());
     let runtime = runtime.ok_or_else(|| format!("{} is not responding", record.runtime.program()))?;
-    Ok((runtime, runtime.compose_command().ok_or("compose is not installed")?))
+    if record.needs_recreation() && !runtime.is_podman() {
+        return Ok((runtime, None));
+    }
+    Ok((runtime, Some(runtime.compose_command().ok_or("compose is not installed")?)))
+}
+
+/// Makes `component` wait for the end of the steps or components `earlier`, whatever their results.
+fn run_after(mut component: ComponentSpec, earlier: Vec<String>) -> ComponentSpec {
+    component.action.iter_mut().for_each(|action| action.after.clone_from(&earlier));
+    component
 }
 
 /// The load of a dump into one of the copy's servers.
@@ -141,11 +165,17 @@ struct ProjectCopy<'a> {
     root: &'a str,
     /// The directory of its compose file, which is also the label of its containers.
     compose_dir: &'a str,
+    is_recreated: bool,
+    group: Option<(&'a DrillGroup, usize)>,
 }
 
 impl<'a> ProjectCopy<'a> {
-    /// The step that writes the compose file and creates the containers, after the components `prerequisites`.
-    fn create_step(&self, prerequisites: Vec<String>, recovery: &mut JobRecovery) -> ComponentSpec {
+    /// The steps that create the containers, after the components `prerequisites`.
+    fn create_steps(
+        &self,
+        prerequisites: Vec<String>,
+        recovery: &mut JobRecovery,
+    ) -> Vec<(String, ComponentSpec)> {
         let Self { context, snapshot, record, commands: ref steps, root, compose_dir, .. } = *self;
         let is_restored = |path: &PathBuf| kind_in(context, snapshot, path).is_some();
         let created_dirs: Vec<&RootDirectory> =
@@ -162,8 +192,14 @@ impl<'a> ProjectCopy<'a> {
             label: compose_dir,
             path_exists: &path_exists,
             is_podman: self.runtime.is_podman(),
+            group: self.group.map(|(group, _)| group),
         };
-        let isolated = isolated::compose(record, &release::parse(&resolved), steps, &sandbox);
+        let mut isolated = IsolatedCompose::default();
+        let recreated =
+            self.is_recreated.then(|| recreated::containers(record, steps, &sandbox, &mut isolated));
+        if recreated.is_none() {
+            isolated = isolated::compose(record, &release::parse(&resolved), steps, &sandbox);
+        }
         recovery.not_compared.extend(isolated.withheld);
         // Passed as input, where other users of this machine cannot read its variables.
         let mut calls = vec![steps.call(["begin_copy", compose_dir]).with_stdin(isolated.text)];
@@ -178,14 +214,30 @@ impl<'a> ProjectCopy<'a> {
         }
         calls.extend(isolated.mounted.iter().map(|path| steps.call(["expect_within", root, path])));
         calls.extend(steps.fetch_images().into_iter().chain(steps.create_containers()));
-        let mut create =
-            steps.component("create", format!("create a copy of {}", record.name), calls, prerequisites);
-        if let Some(action) = &mut create.action {
+        let networks = recreated.iter().flat_map(|(_, networks)| networks);
+        calls.extend(networks.map(|name| steps.call(["isolated_network", name, compose_dir])));
+        let title = format!("create a copy of {}", record.name);
+        let first_title =
+            if recreated.is_some() { format!("get the images of {}", record.name) } else { title.clone() };
+        let mut first = steps.component("create", first_title, calls, prerequisites);
+        if let Some(action) = &mut first.action {
             action.volatile = true;
             action.release =
-                vec![steps.call(["end_copy", compose_dir].into_iter().chain(steps.fetched_images()))];
+                vec![steps.call([to_argv(["end_copy", compose_dir]), steps.fetched_images()].concat())];
         }
-        create
+        let Some((containers, _)) = recreated else { return vec![(CONTAINERS.into(), first)] };
+        let create = steps.component("create", title, ContainerTask::Create(containers), to_argv([IMAGES]));
+        vec![(IMAGES.into(), first), (CONTAINERS.into(), create)]
+    }
+
+    /// The step `name` in which the copy waits for the others of its group, if it has one.
+    fn meeting(&self, name: &str, title: &str, after: Vec<String>) -> Option<(String, ComponentSpec)> {
+        let (group, number) = self.group?;
+        let calls = vec![self.commands.call(group.meet_call(name, number))];
+        Some((
+            name.into(),
+            run_after(self.commands.component("wait", title.into(), calls, Vec::new()), after),
+        ))
     }
 
     /// The steps that start the copy, before or after each of its `loads`, and then check its databases. No database check
@@ -195,12 +247,18 @@ impl<'a> ProjectCopy<'a> {
         let early_loads = || loads.iter().filter(|load| !load.after_services);
         let needs = to_argv([CONTAINERS]).into_iter().chain(early_loads().map(|load| load.component.clone()));
         let title = format!("start the services of {}, isolated", record.name);
-        let mut components =
-            vec![(KIND.to_owned(), steps.component(START, title, steps.start_services(), needs.collect()))];
-        let run_after = |mut component: ComponentSpec, ids: Vec<String>| {
-            component.action.iter_mut().for_each(|action| action.after.clone_from(&ids));
-            component
-        };
+        let (needs, group) = (Vec::from_iter(needs), self.group.map(|(group, _)| group));
+        let is_alone = |name: &str| group.is_none_or(|group| group.shared(name).is_none());
+        let mut calls = steps.start_services();
+        calls.push(steps.await_services(record.networks.iter().any(|network| is_alone(&network.name))));
+        let start = run_after(steps.component(START, title, calls, needs.clone()), to_argv([READY]));
+        let mut components = vec![(KIND.to_owned(), start)];
+        components.extend(self.meeting(READY, "wait until the projects on its networks can start", needs));
+        components.extend(self.meeting(
+            JUDGED,
+            "wait until the projects on its networks have started",
+            to_argv([KIND, READY]),
+        ));
         // A server starts despite a damaged table, and reports the damage only when the table is read. An intact dump
         // proves nothing about the files, because the original may have served it from its cache.
         let has_files = |one: &&Container| {
@@ -219,12 +277,14 @@ impl<'a> ProjectCopy<'a> {
             components.push((component_of(container), run_after(check, earlier_steps[..1].into())));
             earlier_steps.push(format!("{}/{CHECK_DATA_ACTION}", component_of(container)));
         }
+        earlier_steps.push(JUDGED.into());
         if loads.iter().any(|load| load.after_services) {
             let others = record
                 .containers
                 .iter()
                 .filter(|one| loads.iter().all(|load| load.container.name != one.name));
-            let calls = others.map(|one| steps.call(["kill_if_running", &steps.name_of(one)])).collect();
+            let calls: Vec<_> =
+                others.map(|one| steps.call(["kill_if_running", &steps.name_of(one)])).collect();
             let title = format!("stop the services of {}, to load its dumps", record.name);
             components.push((
                 STOPPED.into(),

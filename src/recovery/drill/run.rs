@@ -2,12 +2,16 @@
 //! them.
 
 use std::time::Instant;
+use std::{panic, thread};
 
 use engine::base::error_kind::{ErrorKind, chain};
 use engine::base::monitor::MonitorEvent;
+use engine::base::warnings;
 use engine::sys::process;
+use machine::container::record::KIND;
 
 use crate::drill::error::DrillError;
+use crate::drill::group::DrillGroup;
 use crate::drill::prepare::PreparedDrill;
 use crate::drill::project::databases::ProjectDatabases;
 use crate::plan::apply::commands::RUN_VARIABLE;
@@ -26,12 +30,67 @@ pub fn execute(
     context: &RescueContext<'_>,
     prepared: PreparedDrill,
 ) -> Result<(JobRecovery, bool), DrillError> {
-    let PreparedDrill { mut recovery, plan, mut databases } = prepared;
-    recovery.rpo_seconds = data_age_seconds(&recovery, context.clock.now());
+    finish(context, restore(context, prepared))
+}
+
+/// Like [`execute`], for the numbered `members` of `group`. Their files are restored one after the other, to bound the
+/// memory; the rest of their plans runs at the same time.
+pub fn execute_together(
+    context: &RescueContext<'_>,
+    group: &DrillGroup,
+    members: Vec<(usize, PreparedDrill)>,
+) -> Result<Vec<(JobRecovery, bool)>, DrillError> {
+    let mut members =
+        Vec::from_iter(members.into_iter().map(|(number, one)| (number, restore(context, one))));
+    if let Err(why) = group.begin() {
+        for (_, (prepared, restored)) in &mut members {
+            let why =
+                format!("the project was not started, because its shared networks cannot be created: {why}");
+            prepared.recovery.report(RecoveryVerdict::Partial, KIND, prepared.recovery.name.clone(), why);
+            (prepared.plan, *restored) = (None, None);
+        }
+    }
+    let results = thread::scope(|scope| {
+        let run = |(number, member)| {
+            scope.spawn(move || {
+                let result = panic::catch_unwind(panic::AssertUnwindSafe(|| finish(context, member)));
+                warnings::record(group.leave(number), "the other projects may wait for this one");
+                result
+            })
+        };
+        let threads = Vec::from_iter(members.into_iter().map(run));
+        let joined = threads.into_iter().map(|thread| thread.join().and_then(|result| result));
+        Vec::from_iter(joined.map(|result| result.unwrap_or_else(|payload| panic::resume_unwind(payload))))
+    });
+    group.end();
+    results.into_iter().collect()
+}
+
+/// A drill, with the result of restoring its files if it has a plan.
+type RestoredDrill = (PreparedDrill, Option<Result<PlanProgress, RescueError>>);
+
+enum PlanProgress {
+    Finished(Box<RunRecord>),
+    /// The other steps are to be applied with these options.
+    Pending(Box<ApplyOptions>),
+}
+
+fn restore(context: &RescueContext<'_>, mut prepared: PreparedDrill) -> RestoredDrill {
+    let PreparedDrill { recovery, plan, databases } = &mut prepared;
+    recovery.rpo_seconds = data_age_seconds(recovery, context.clock.now());
+    let progress = plan.as_ref().map(|plan| restore_and_compare(context, plan, databases.as_mut(), recovery));
+    (prepared, progress)
+}
+
+fn finish(
+    context: &RescueContext<'_>,
+    (prepared, progress): RestoredDrill,
+) -> Result<(JobRecovery, bool), DrillError> {
+    let PreparedDrill { mut recovery, plan, databases } = prepared;
     let (mut has_ended, mut run_record) = (true, None);
-    if let Some(plan) = &plan {
+    if let Some((plan, progress)) = plan.as_ref().zip(progress) {
         recovery.target = plan.content.target.root.clone();
-        match apply_and_compare(context, plan, databases.as_mut(), &mut recovery) {
+        match progress.and_then(|progress| apply_rest(context, plan, progress)) {
             Ok(record) => {
                 let env_marker = format!("{RUN_VARIABLE}={}", record.run);
                 has_ended = process::find_by_environment(&[env_marker]).is_empty();
@@ -58,13 +117,13 @@ pub fn execute(
     Ok((recovery, has_ended))
 }
 
-/// Applies the plan in two sessions. In between, it compares the restored files and checks the `databases` among them.
-fn apply_and_compare(
+/// Applies the plan up to its last files, compares them, and checks the `databases` among them.
+fn restore_and_compare(
     context: &RescueContext<'_>,
     plan: &BuiltPlan,
     databases: Option<&mut ProjectDatabases>,
     recovery: &mut JobRecovery,
-) -> Result<RunRecord, RescueError> {
+) -> Result<PlanProgress, RescueError> {
     let steps = &plan.content.steps;
     let last_files_step = steps.iter().rposition(|step| matches!(step.work, StepWork::Files(_)));
     let mut options = ApplyOptions { keep_sandbox: true, ..ApplyOptions::default() };
@@ -90,10 +149,22 @@ fn apply_and_compare(
         recovery.compare_seconds = started.elapsed().as_secs_f64();
         options.until = None;
         if last_files_step + 1 == steps.len() {
-            return Ok(record);
+            return Ok(PlanProgress::Finished(Box::new(record)));
         }
     }
-    let has_dumps = steps.iter().any(|step| step.dump().is_some());
+    Ok(PlanProgress::Pending(Box::new(options)))
+}
+
+fn apply_rest(
+    context: &RescueContext<'_>,
+    plan: &BuiltPlan,
+    progress: PlanProgress,
+) -> Result<RunRecord, RescueError> {
+    let options = match progress {
+        PlanProgress::Finished(record) => return Ok(*record),
+        PlanProgress::Pending(options) => options,
+    };
+    let has_dumps = plan.content.steps.iter().any(|step| step.dump().is_some());
     context.monitor.event(MonitorEvent::Stage(if has_dumps { "loading databases" } else { "running steps" }));
     apply_plan(context, plan, &options)
 }

@@ -307,6 +307,7 @@ fn action_lines(action: &PlanAction, snapshot: &str) -> Vec<String> {
         ActionOperation::Inspect(inspection) => {
             lines.push(format!("check the boot requirements on {}", inspection.nodes.join(", ")));
         }
+        ActionOperation::Containers(task) => lines.push(task.describe()),
         ActionOperation::RestoreDisk { path, node } => {
             lines.push(format!("restore {path} to the device {node}"))
         }

@@ -13,6 +13,7 @@ use engine::restore::options::literal_pattern;
 use engine::restore::plan::owners::has_accounts;
 use engine::restore::repository::{RepositorySource, origin_of};
 use engine::sys::exact_path::ExactPath;
+use machine::container::record::KIND as KIND_PROJECT;
 
 use crate::plan::artefact::BuiltPlan;
 use crate::plan::error::PlanError;
@@ -24,7 +25,8 @@ use crate::rescue::context::RescueContext;
 use crate::rescue::error::RescueError;
 use crate::rescue::evaluate::{NEVER_COMPARED, data_age_seconds};
 use crate::rescue::jobs::JobToRestore;
-use crate::rescue::project::{self, ProjectOptions, ProjectRescue};
+use crate::rescue::project::networks::HostNetworks;
+use crate::rescue::project::{self, ProjectOptions, ProjectRescue, together};
 use crate::rescue::record::{
     FILES_CHECK, FindingCause, FindingSubject, JobRecovery, RecoveryFinding, RecoveryVerdict, dump_check_name,
 };
@@ -79,7 +81,11 @@ pub fn prepare(
     let parts: Vec<(bool, &Snapshot)> = jobs
         .iter()
         .flat_map(|job| job.parts.iter().map(|part| (part.id == job.newest.id, part)))
-        .filter(|(_, part)| has_data(part))
+        // A container without mounts has no files, and is created all the same.
+        .filter(|(_, part)| {
+            has_data(part)
+                || root == Path::new("/") && part.attachments.iter().any(|one| one.kind == KIND_PROJECT)
+        })
         .collect();
     let snapshots: Vec<&Snapshot> = parts.iter().map(|(_, part)| *part).collect();
     let gaps = jobs.iter().flat_map(|job| job.empty_mounts.iter().cloned()).collect();
@@ -93,8 +99,14 @@ pub fn prepare(
         skipped_dumps: BTreeSet::new(),
         restored,
         projects: BTreeMap::new(),
+        networks: HostNetworks::default(),
     };
     input.projects = input.inspect_projects(context, &mut initial_results)?;
+    input.networks = together::plan_networks(&Vec::from_iter(input.projects.values()));
+    for (id, project) in &input.projects {
+        let jobs = initial_results.iter_mut().filter(|job| job.uses_snapshot(*id));
+        jobs.for_each(|job| job.not_compared.extend(input.networks.remarks(project.network_user())));
+    }
     let mut results = initial_results.clone();
     let mut plan = input.plan(context, &[], &[], &mut results)?;
     // The first plan shows what is damaged or in use. If anything is, a second plan works around it.
@@ -187,6 +199,7 @@ struct HostInput<'a> {
     restored: RestoredDatabases,
     /// The compose projects, by their snapshots.
     projects: BTreeMap<SnapshotId, ProjectRescue>,
+    networks: HostNetworks,
 }
 
 impl HostInput<'_> {
@@ -273,6 +286,10 @@ impl HostInput<'_> {
         };
         let mut file = plan_file::compose(&input)?;
         let own_data: Vec<PathBuf> = self.projects.values().flat_map(ProjectRescue::own_data).collect();
+        let others = parts.iter().filter(|(_, part)| !self.projects.contains_key(&part.id));
+        let mut system =
+            Vec::from_iter(others.map(|(suffix, _)| format!("files{suffix}")).chain(["packages".into()]));
+        system.retain(|name| file.component.contains_key(name));
         for (suffix, part) in parts {
             // The older parts of a project's job fill in what its newest snapshot lacks.
             let is_of_project =
@@ -285,7 +302,12 @@ impl HostInput<'_> {
                     if let Some(files) = files {
                         files.exclude.extend(nested_data.iter().map(literal_pattern));
                     }
-                    project.add_components(&mut file, part, suffix, &nested_data);
+                    project.add_components(
+                        &mut file,
+                        part,
+                        (suffix, &system),
+                        (&nested_data, &self.networks),
+                    );
                 }
                 (None, Some(files)) if !is_of_project => {
                     files.exclude.extend(own_data.iter().map(literal_pattern))
@@ -295,6 +317,10 @@ impl HostInput<'_> {
         }
         if !self.projects.is_empty() {
             plan_file::drop_empty_components(&mut file);
+            let projects = parts
+                .iter()
+                .filter_map(|(suffix, part)| Some((suffix.as_str(), self.projects.get(&part.id)?)));
+            together::order(&mut file, projects.collect(), &self.networks);
         }
         Ok(context.plan_best_effort(file, results)?)
     }

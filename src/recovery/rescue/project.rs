@@ -1,14 +1,18 @@
-//! Restores a compose project on the running system, completely or not at all.
+//! Restores a project on the running system, completely or not at all.
 //!
-//! `start` decides what to do from the project's existing containers and data on this machine. `files` creates its
-//! volumes and restores its files. `steps` then has compose create the containers from the recorded images, loads the
-//! dumps that the files do not replace, and starts it. A drill takes those same steps in a sandbox.
+//! `mode` decides what to do from the project's existing containers and data on this machine. `files` creates its
+//! volumes and restores its files. `steps` then creates the containers from the recorded images, by compose or from their
+//! recorded settings, loads the dumps that the files do not replace, and starts it. `together` orders these steps among
+//! the projects of a host. A drill takes the same steps in a sandbox.
 
 mod components;
 mod files;
 mod mode;
+pub(crate) mod networks;
+mod owners;
 mod sharing;
 pub(crate) mod steps;
+pub(crate) mod together;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -21,12 +25,13 @@ use engine::browse::walk::look_up;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::tree::{EntryKind, TreeEntry};
 use engine::sys::exact_path::bytes_of;
-use machine::container::compose::{PROJECT_LABEL, files_in_label};
+use engine::sys::process;
+use machine::container::compose::files_in_label;
 use machine::container::processes::supervisor;
 use machine::container::record::{
     DIRECTORY, FAULTS_KEY, FILE_NAME, KIND, ProjectRecord, RESOLVED_NAME, VolumeBacking,
 };
-use machine::container::{ContainerRuntime, release};
+use machine::container::{ContainerRuntime, release, rootless};
 use machine::model::containers::Container;
 
 use crate::plan::files::new_browse_context;
@@ -34,6 +39,8 @@ use crate::rescue::context::RescueContext;
 use crate::rescue::error::RescueError;
 use crate::rescue::project::files::ProjectLayout;
 use crate::rescue::project::mode::{ProjectMarker, ProjectMode};
+use crate::rescue::project::networks::NetworkUser;
+use crate::rescue::project::owners::SubordinateOwners;
 use crate::rescue::project::steps::to_argv;
 use crate::rescue::record::{FindingCause, JobRecovery, RecoveryFinding, RecoveryVerdict};
 
@@ -146,6 +153,13 @@ pub(crate) struct ProjectRescue {
     is_runtime_pending: bool,
     /// The compose command for this project; `None` if there is none.
     compose: Option<Vec<String>>,
+    /// True if Docker creates the containers from their recorded settings instead.
+    is_recreated: bool,
+    /// The output of `compose config` at the backup; empty if there is none.
+    resolved: String,
+    /// The words that enter the user namespace of a rootless runtime, if the snapshot has the ids of one.
+    namespace: Vec<String>,
+    owners: SubordinateOwners,
     /// The project's containers on this machine.
     existing_containers: Vec<Container>,
     /// The path and text of an override file that pins services to their recorded images, where the project's own files
@@ -185,9 +199,8 @@ impl ProjectRescue {
         };
         let runtime =
             detected.as_ref().map(|(runtime, _)| *runtime).or(is_runtime_pending.then_some(record.runtime));
-        let label = format!("label={PROJECT_LABEL}={}", record.name);
         let existing_containers =
-            detected.as_ref().and_then(|(runtime, _)| runtime.containers(&["--filter", &label]).ok()?);
+            detected.as_ref().and_then(|(runtime, _)| record.present_containers(*runtime).ok());
         let existing_containers = existing_containers.unwrap_or_default();
         // A service that was stopped for the backup, and runs now, must not be left down after the rollback.
         if options.replace_data && !record.is_stopped() {
@@ -208,7 +221,11 @@ impl ProjectRescue {
         let compose = record.compose_call(&program).filter(|_| runtime.is_some());
         let marker = ProjectMarker::of(context.scratch, &record.name, snapshot.id);
         let resolved = read_attachment_file(context, snapshot, RESOLVED_NAME).unwrap_or_default();
-        let pins = release::image_pins(&record, &String::from_utf8_lossy(&resolved));
+        let resolved = String::from_utf8_lossy(&resolved).into_owned();
+        let is_recreated =
+            compose.is_none() && record.needs_recreation() && runtime.is_some_and(|it| !it.is_podman());
+        let namespace = runtime.filter(|_| record.has_namespace_ids).and_then(rootless::namespace_prefix);
+        let pins = release::image_pins(&record, &resolved);
         let image_pins_file = pins.map(|text| (marker.sibling_path(release::PINS_FILE_SUFFIX), text));
         let pin_args =
             image_pins_file.iter().flat_map(|(file, _)| to_argv(["-f", &file.to_string_lossy()])).collect();
@@ -227,7 +244,8 @@ impl ProjectRescue {
             &marker,
             &record,
             &existing_containers,
-            layout.has_data(),
+            // A container that only has the same name may have data inside it.
+            layout.has_data() || record.standalone_name().is_some() && !existing_containers.is_empty(),
             options.replace_data,
         );
         let mut project = Self {
@@ -235,6 +253,10 @@ impl ProjectRescue {
             runtime,
             is_runtime_pending,
             compose,
+            is_recreated,
+            resolved,
+            namespace: namespace.unwrap_or_default(),
+            owners: SubordinateOwners::default(),
             existing_containers,
             image_pins_file,
             overrides: BTreeSet::new(),
@@ -248,7 +270,9 @@ impl ProjectRescue {
             layout = ProjectLayout::find(context, &project.record, snapshot, volume_dir.as_deref(), &reused);
         }
         project.layout = layout;
-        match project.prepare_replacement(context, snapshot, job) {
+        let prepared =
+            project.ensure_names_free().and_then(|()| project.prepare_replacement(context, snapshot, job));
+        match prepared.and_then(|()| project.read_owners(context, snapshot, job)) {
             Ok(()) => project.report(job),
             Err(why) => {
                 project.mode = ProjectMode::Refuse;
@@ -261,6 +285,42 @@ impl ProjectRescue {
             }
         }
         project
+    }
+
+    /// Fails if a container that is not the project's has the name of one that is to be created.
+    fn ensure_names_free(&self) -> Result<(), String> {
+        let runtime = self.runtime.filter(|_| self.is_recreated && !self.is_runtime_pending);
+        let all = runtime.map_or(Ok(None), |runtime| runtime.containers(&[]))?.unwrap_or_default();
+        let is_foreign = |one: &&Container| {
+            !self.record.has(one) && self.record.containers.iter().any(|own| own.name == one.name)
+        };
+        all.iter().find(is_foreign).map_or(Ok(()), |one| {
+            Err(format!("another container has the name {}; rename it, then rerun this command", one.name))
+        })
+    }
+
+    fn read_owners(
+        &mut self,
+        context: &RescueContext<'_>,
+        snapshot: &Snapshot,
+        job: &mut JobRecovery,
+    ) -> Result<(), String> {
+        if !matches!(self.mode, ProjectMode::Restore | ProjectMode::Replace) || !self.record.has_namespace_ids
+        {
+            return Ok(());
+        }
+        if !self.namespace.is_empty() {
+            self.owners = SubordinateOwners::read(context, snapshot, &self.record, &self.layout)?;
+        } else if !process::is_root() {
+            let why = "its files are yours, and not its services', because no user namespace can be entered; see subuid(5)";
+            job.report(RecoveryVerdict::Partial, KIND, &self.record.name, why);
+        }
+        if let Some(path) = &self.owners.unnamed {
+            let why =
+                format!("{path:?} did not get its owner, because of its name; use `podman unshare chown`");
+            job.report(RecoveryVerdict::Partial, KIND, &self.record.name, why);
+        }
+        Ok(())
     }
 
     /// For `--replace`, finds shared paths and anything added since the snapshot, and reports them in `job`. Fails if
@@ -318,7 +378,7 @@ impl ProjectRescue {
                         .with_cause(FindingCause::ProjectExists),
                 );
             }
-            ProjectMode::Keep => job.mark_in_use(format!("the project {}", record.name)),
+            ProjectMode::Keep => job.mark_in_use(format!("the {}", record.title())),
             ProjectMode::Restore | ProjectMode::Replace => {}
         }
         let mut report_partial =
@@ -345,8 +405,13 @@ impl ProjectRescue {
         }
         if !self.can_start() {
             let has_file = record.directory.is_some() && !record.compose_files.is_empty();
-            let why =
-                if has_file { "compose is not installed" } else { "its compose file was not on the machine" };
+            let why = match () {
+                () if has_file => "compose is not installed",
+                () if record.standalone_name().is_some() => {
+                    "only Docker's containers are created again, and only by Docker"
+                }
+                () => "its compose file was not on the machine",
+            };
             report_partial(
                 &record.name,
                 format!(
@@ -362,20 +427,36 @@ impl ProjectRescue {
         report_unstarted(record, job);
     }
 
+    pub(crate) fn network_user(&self) -> NetworkUser<'_> {
+        (&self.record, !self.is_recreated)
+    }
+
+    /// Whether starting it may wait for one of its services to become healthy or to end.
+    fn start_may_wait(&self) -> bool {
+        let labels = self.record.containers.iter().flat_map(|one| one.labels.values());
+        labels
+            .chain([&self.resolved])
+            .any(|text| text.contains("service_healthy") || text.contains("service_completed"))
+    }
+
+    fn can_create(&self) -> bool {
+        self.compose.is_some() || self.is_recreated
+    }
+
     fn can_start(&self) -> bool {
-        self.compose.is_some()
+        self.can_create()
             || self
                 .record
                 .containers_to_start()
                 .all(|one| self.existing_containers.iter().any(|has| has.name == one.name))
     }
 
-    /// Whether the existing container `container` is reused. Others are removed, and compose creates them again.
+    /// Whether the existing container `container` is reused. Others are removed, and created again.
     fn reuses(&self, container: &Container) -> bool {
         let has_other_image =
             |own: &Container| own.name == container.name && own.image_id != container.image_id;
         match self.mode {
-            _ if self.compose.is_none() => true,
+            _ if !self.can_create() => true,
             ProjectMode::Replace => false,
             ProjectMode::Restore => {
                 container.is_running || !self.record.containers.iter().any(has_other_image)

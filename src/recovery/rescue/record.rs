@@ -433,7 +433,11 @@ impl JobRecovery {
         let ComparedTotals { files, databases, .. } = self.compared;
         let nothing_compared =
             files == 0 && databases == 0 && self.in_use.is_empty() && self.survived.is_empty();
-        if nothing_compared && self.verdict() < RecoveryVerdict::Partial {
+        // A container may have no files; then its start is what was checked.
+        let has_started = self.checks.iter().any(|check| {
+            check.starts_with("project") && ["/up", "/start"].iter().any(|action| check.ends_with(action))
+        });
+        if nothing_compared && !has_started && self.verdict() < RecoveryVerdict::Partial {
             let why = if self.is_sample {
                 "nothing was compared: the sample has no files; use a larger one"
             } else {

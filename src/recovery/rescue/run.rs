@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use machine::action::task::LoadTask;
+use machine::container::record::KIND as KIND_PROJECT;
 
 use crate::plan::apply::context::ApplyOptions;
 use crate::plan::apply::record::{PlanStepState, RunRecord, StepRecord};
@@ -28,7 +29,7 @@ pub fn execute(
     let mut options = ApplyOptions { confirmed: confirmed.to_vec(), ..ApplyOptions::default() };
     let (steps, mut record) = (&plan.content.steps, None);
     let is_load = |step: &PlanStep| step.dump().is_some();
-    let deferred = deferred_steps(steps);
+    let deferred = deferred_steps(plan);
     for step in steps {
         if !deferred.contains(step.id.as_str()) {
             options.only.push(step.id.clone());
@@ -51,11 +52,11 @@ pub fn execute(
             steps.iter().filter(|step| step.performs(&LoadTask::Preflight)).collect();
         while let Some(inspection) = pending.pop() {
             options.only.push(inspection.id.clone());
-            pending.extend(
-                steps
-                    .iter()
-                    .filter(|step| inspection.needs.contains(&step.id) && !options.only.contains(&step.id)),
-            );
+            let is_earlier = |step: &&PlanStep| {
+                inspection.needs.iter().chain(&inspection.after).any(|id| *id == step.id)
+                    && !options.only.contains(&step.id)
+            };
+            pending.extend(steps.iter().filter(is_earlier));
         }
         let preflight_record = if options.only.is_empty() {
             None
@@ -76,11 +77,23 @@ pub fn execute(
     resume::reconcile_loads(context, (plan, &record), &host.restored, &mut host.jobs).map(Some)
 }
 
-/// The steps that load a dump, or wait for one that does. They run after all files were compared.
-fn deferred_steps(steps: &[PlanStep]) -> BTreeSet<&str> {
+/// The steps that load a dump or follow those of other projects, and the steps that need them. They run after all files
+/// were compared.
+fn deferred_steps(plan: &BuiltPlan) -> BTreeSet<&str> {
     let mut deferred = BTreeSet::new();
-    for step in steps {
-        if step.dump().is_some() || step.needs.iter().any(|need| deferred.contains(need.as_str())) {
+    let follows_projects = |step: &PlanStep| {
+        !step.after.is_empty()
+            && plan
+                .content
+                .components
+                .iter()
+                .any(|one| one.name == step.component && one.kind == KIND_PROJECT)
+    };
+    for step in &plan.content.steps {
+        if step.dump().is_some()
+            || follows_projects(step)
+            || step.needs.iter().any(|need| deferred.contains(need.as_str()))
+        {
             deferred.insert(step.id.as_str());
         }
     }

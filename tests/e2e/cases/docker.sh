@@ -3,6 +3,8 @@
 
 packages=(docker.io)
 nspawn_options=(--capability=all '--system-call-filter=@keyring bpf')
+# Docker turns on forwarding in the machine's own network namespace.
+export SYSTEMD_NSPAWN_API_VFS_WRITABLE=network
 # Docker's own overlays cannot lie on an overlay.
 root_is_overlay=false
 
@@ -45,10 +47,6 @@ volumes:
 END
   on 'cd /srv/shop; docker-compose up --detach --wait --pull never
     docker exec shop-web-1 sh -c "echo Shop >/www/index.html; head -c 2000000 /dev/urandom >/www/photo.jpg"'
-  run_notes
-}
-
-run_notes() {
   on 'docker import --change "ENV PATH=/bin" - notes:1' <"$work/image.tar"
   on 'docker run --detach --init --name notes --restart unless-stopped --volume notes:/notes --publish 127.0.0.1:8081:80 notes:1 \
     httpd -f -p 80 -h /notes'
@@ -67,9 +65,6 @@ write_once() { sleep 0.2; }
 is_healthy() { [ "$(on "docker inspect --format '{{.State.Status}} {{.State.Health.Status}}' shop-web-1")" = 'running healthy' ]; }
 
 after_restart() {
-  # Only a project is created again. The other container must be named, and find its volume.
-  grep -q 'NOT restored, because no job backed it up.*container notes' "$work/output" || fail "the rescue has not named the container from \`docker run\`"
-  run_notes
   wait_for "the notes" get :8081/
   wait_for "the shop to be healthy" is_healthy
 }
@@ -97,5 +92,5 @@ show() {
   get :8080/photo.jpg | sha256sum
   get :8081/
   sql 'PRAGMA integrity_check; SELECT * FROM orders; SELECT count(*) > 0, sum(n) FROM visits'
-  on "docker inspect --format '{{.Name}} {{.Image}}' shop-web-1"
+  on "docker inspect --format '{{.Name}} {{.Image}}' shop-web-1 notes"
 }

@@ -33,6 +33,22 @@ release() {
   "$runtime" rm draft > /dev/null
 }
 
+# small_image: makes the image `small` from this machine's busybox.
+small_image() {
+  mkdir -p small/bin
+  cp "$(command -v busybox)" small/bin
+  ldd small/bin/busybox | grep -o '/[^ ]*' | xargs -r cp -L --parents -t small
+  chroot small /bin/busybox --install -s /bin
+  tar -C small -c . | $runtime import --change 'ENV PATH=/bin' - small
+}
+
+# lose PATH…: the machine is gone, with these files and its bridges.
+lose() {
+  stop
+  rm -r "$@"
+  ip -o link | grep -o 'br-[0-9a-f]*' | sort -u | xargs -rn1 ip link delete
+}
+
 # set_up ARGUMENT…: the first setup, which makes the repository.
 set_up() {
   rm -rf "$LIFEBOAT_REPO"

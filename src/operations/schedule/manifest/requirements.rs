@@ -145,7 +145,7 @@ impl Requirements {
             ("compose", job.compose.is_some()),
             ("snapshot", job.snapshot.is_some()),
             ("freeze", job.freeze.is_some()),
-            ("container", has_database(|one| one.container.is_some())),
+            ("container", job.container.is_some() || has_database(|one| one.container.is_some())),
             ("run_as", has_database(|one| one.run_as.is_some())),
             ("point_in_time", has_database(|one| one.point_in_time.is_some())),
         ];

@@ -8,11 +8,13 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use machine::container::compose::{SANDBOX_LABEL, holds_data};
+use machine::container::inspected::Endpoint;
 use machine::container::record::ProjectRecord;
 use machine::model::containers::Container;
 use serde_json::{Map, Value, json};
 use yaml_rust2::Yaml;
 
+use crate::drill::group::DrillGroup;
 use crate::plan::files::path_under_root;
 use crate::rescue::project::steps::ComposeCommands;
 
@@ -65,6 +67,7 @@ pub(crate) struct ComposeSandbox<'a> {
     /// Whether the sandbox has this path of the original.
     pub path_exists: &'a dyn Fn(&PathBuf) -> bool,
     pub is_podman: bool,
+    pub group: Option<&'a DrillGroup>,
 }
 
 #[derive(Default)]
@@ -115,13 +118,34 @@ pub(crate) fn compose(
             service.extend((!inline.is_empty()).then(|| (kind.into(), json!(inline))));
         }
         add_mounts(&mut service, container, record, sandbox, &mut isolated);
-        match shared_network(container, record) {
-            Some(mode) => service.extend([("network_mode".into(), json!(mode))]),
+        match network_owner(container, record) {
+            Some(owner) => {
+                let mode = owner.map_or("none".into(), |owner| format!("service:{}", owner.service()));
+                service.insert("network_mode".into(), json!(mode));
+            }
             None => {
-                let attached_networks = service_networks(&resolved["services"], container, record);
-                networks
-                    .extend(attached_networks.keys().map(|name| (name.clone(), network(&labels, sandbox))));
-                service.insert("networks".into(), attached_networks.into());
+                let mut attached = service_networks(&resolved["services"], container, record);
+                let shared = shared_endpoints(container, record, sandbox);
+                let aliases_on = |name: &String| {
+                    let key =
+                        attached.keys().find(|key| resolved["networks"][key]["name"] == **name).cloned();
+                    key.and_then(|key| attached.remove(&key)).unwrap_or_default()["aliases"].clone()
+                };
+                let aliases = Vec::from_iter(shared.iter().map(|(name, _)| name).map(aliases_on));
+                networks.extend(attached.keys().map(|name| (name.clone(), network(&labels, sandbox))));
+                for ((_, endpoint), aliases) in shared.iter().zip(&aliases) {
+                    let aliases = aliases.as_array().into_iter().flatten().filter_map(Value::as_str);
+                    let aliases =
+                        BTreeSet::from_iter(aliases.chain(endpoint.aliases.iter().map(String::as_str)));
+                    let mut settings = json!({ "aliases": aliases });
+                    endpoint.fixed_ipv4.iter().for_each(|address| settings["ipv4_address"] = json!(address));
+                    attached.insert(endpoint.network.clone(), settings);
+                    networks.insert(
+                        endpoint.network.clone(),
+                        json!({ "external": true, "name": endpoint.network }),
+                    );
+                }
+                service.insert("networks".into(), attached.into());
             }
         }
         services.insert(container.service().into(), service.into());
@@ -190,33 +214,48 @@ fn add_mounts(
     sandbox: &ComposeSandbox<'_>,
     isolated: &mut IsolatedCompose,
 ) {
-    let (mut volumes, mut withheld) = (Vec::new(), Vec::new());
+    let (binds, targets) = copy_mounts(container, record, sandbox, isolated);
     let mut tmpfs_mounts = match service.remove("tmpfs") {
         Some(Value::Array(all)) => all,
         one => Vec::from_iter(one),
     };
+    for target in targets.iter().map(|target| escape_interpolation(target)) {
+        if tmpfs_mounts
+            .iter()
+            .all(|known| known.as_str().and_then(|known| known.split(':').next()) != Some(&target))
+        {
+            tmpfs_mounts.push(json!(target));
+        }
+    }
+    let volumes = Vec::from_iter(binds.iter().map(|bind| escape_interpolation(bind)));
+    service.extend([("volumes".into(), json!(volumes)), ("tmpfs".into(), json!(tmpfs_mounts))]);
+}
+
+/// The bind mounts of the copy of `container`, and the targets of its mounts in memory. `isolated` gets what it lacks.
+pub(super) fn copy_mounts(
+    container: &Container,
+    record: &ProjectRecord,
+    sandbox: &ComposeSandbox<'_>,
+    isolated: &mut IsolatedCompose,
+) -> (Vec<String>, Vec<String>) {
+    let (mut binds, mut tmpfs, mut withheld) = (Vec::new(), Vec::new(), Vec::new());
     for mount in &container.mounts {
-        let (target, mode) =
-            (escape_interpolation(&mount.target), if mount.is_writable { "z" } else { "ro,z" });
+        let (target, mode) = (&mount.target, if mount.is_writable { "z" } else { "ro,z" });
         match record.path_of(mount) {
             _ if TIME_ZONE_FILES.contains(&mount.source.as_str()) => {
-                volumes.extend(
+                binds.extend(
                     PathBuf::from(&mount.source).exists().then(|| format!("{}:{target}:ro", mount.source)),
                 );
             }
             Some(path) if holds_data(&path) && (sandbox.path_exists)(&path) => {
                 let path = path_under_root(sandbox.root, path).display().to_string();
-                volumes.push(format!("{}:{target}:{mode}", escape_interpolation(&path)));
+                binds.push(format!("{path}:{target}:{mode}"));
                 isolated.mounted.insert(path);
             }
             Some(_) => withheld.push(mount.source.clone()),
-            None if tmpfs_mounts
-                .iter()
-                .any(|known| known.as_str().and_then(|known| known.split(':').next()) == Some(&target)) => {}
-            None => tmpfs_mounts.push(json!(target)),
+            None => tmpfs.push(target.clone()),
         }
     }
-    service.extend([("volumes".into(), json!(volumes)), ("tmpfs".into(), json!(tmpfs_mounts))]);
     let added_capabilities = container.capabilities_added.iter().map(|name| name.trim_start_matches("CAP_"));
     withheld.extend(
         added_capabilities
@@ -227,7 +266,12 @@ fn add_mounts(
         container.devices.iter().cloned().chain(container.is_privileged.then(|| "its privileges".into())),
     );
     let outside = record.networks.iter().filter(|network| container.networks.contains(&network.name));
+    let shared = |name: &str| sandbox.group.and_then(|group| group.shared(name));
+    let outside = outside.filter(|network| shared(&network.name).is_none());
     withheld.extend(outside.map(|network| format!("other projects on the network {}", network.name)));
+    let mut endpoints = record.endpoints_of(container);
+    endpoints.retain(|one| shared(&one.network).is_none_or(|copy| copy.address_options.is_empty()));
+    withheld.extend(endpoints.iter().filter_map(|one| Some(format!("its address {}", one.fixed_ipv4?))));
     if !withheld.is_empty() {
         isolated.withheld.push(format!(
             "the behaviour of service {} with {}",
@@ -235,23 +279,46 @@ fn add_mounts(
             withheld.join(", ")
         ));
     }
+    (binds, tmpfs)
 }
 
-/// The `network_mode` of a service that has no network of its own. Services that used host networking share the network
-/// of the first such service.
-fn shared_network(container: &Container, record: &ProjectRecord) -> Option<String> {
-    let find_container =
-        |predicate: &dyn Fn(&Container) -> bool| record.containers.iter().find(|one| predicate(one));
-    let owner = match (container.network_mode.as_str(), container.network_mode.strip_prefix("container:")) {
-        ("none", _) => None,
-        ("host", _) => Some(
-            find_container(&|one| one.network_mode == "host" && one.is_running)
-                .filter(|one| one.id != container.id)?,
-        ),
-        (_, Some(other)) => find_container(&|one| one.id == other || one.name == other),
-        _ => return None,
+/// For a container without a network of its own: the container whose network it uses, if any. Those that used host
+/// networking share the network of the first one.
+pub(super) fn network_owner<'r>(
+    container: &Container,
+    record: &'r ProjectRecord,
+) -> Option<Option<&'r Container>> {
+    let find_container = |predicate: &dyn Fn(&Container) -> bool| {
+        record.in_start_order().into_iter().find(|one| predicate(one))
     };
-    Some(owner.map_or("none".into(), |owner| format!("service:{}", owner.service())))
+    match (container.network_mode.as_str(), container.network_mode.strip_prefix("container:")) {
+        ("none", _) => Some(None),
+        ("host", _) => find_container(&|one| one.network_mode == "host" && one.is_running)
+            .filter(|one| one.id != container.id)
+            .map(Some),
+        (_, Some(other)) => Some(find_container(&|one| one.id == other || one.name == other)),
+        _ => None,
+    }
+}
+
+/// The connections of the copy of `container` to the networks that it shares with other projects of the drill, each with
+/// the name of the original network.
+pub(super) fn shared_endpoints(
+    container: &Container,
+    record: &ProjectRecord,
+    sandbox: &ComposeSandbox<'_>,
+) -> Vec<(String, Endpoint)> {
+    let endpoint = |name: &String| {
+        let shared = sandbox.group?.shared(name)?;
+        let old =
+            record.endpoints_of(container).into_iter().find(|one| one.network == *name).unwrap_or_default();
+        let aliases = BTreeSet::from_iter(old.aliases.into_iter().chain([container.name.clone()]));
+        // With its old address, it cannot take one that another has fixed.
+        let fixed_ipv4 = old.fixed_ipv4.or(old.address).filter(|_| !shared.address_options.is_empty());
+        let (network, aliases) = (shared.name.clone(), Vec::from_iter(aliases));
+        Some((name.clone(), Endpoint { network, aliases, fixed_ipv4, ..Endpoint::default() }))
+    };
+    container.networks.iter().filter_map(endpoint).collect()
 }
 
 /// The service's networks. On each, its aliases include the original container's name and the link names that other

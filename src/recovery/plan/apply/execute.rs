@@ -5,6 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use engine::base::error_kind::chain;
+use engine::browse::cat::cat;
+use engine::browse::path::SnapPath;
 use engine::restore::error::RestoreError;
 use engine::restore::execute::execute;
 use engine::restore::guard::RestoreGuards;
@@ -22,6 +24,8 @@ use machine::action::task::FailureCause;
 use machine::action::{
     ActionOperation, CommandLine, DiskLocation, DoneCheck, PlanAction, RestoreStage, TargetDisk,
 };
+use machine::container::record;
+use machine::container::recreate::ContainerTask;
 
 use crate::plan::apply::commands::{self, StepRunner};
 use crate::plan::apply::log::{Completion, RunEvent};
@@ -142,6 +146,7 @@ impl StepContext<'_> {
             }
             ActionOperation::Inspect(inspection) => self
                 .record_problems(step, &rebuild_steps::inspect(&self.host_runner(Some(step)), inspection)?)?,
+            ActionOperation::Containers(task) => self.run_container_task(step, task)?,
             ActionOperation::RestoreDisk { path, node } => self.record_problems(
                 step,
                 &rebuild_steps::restore_disk(&self.host_runner(Some(step)), path, node)?,
@@ -160,6 +165,16 @@ impl StepContext<'_> {
             }
         }
         Ok(Completion::Now)
+    }
+
+    fn run_container_task(&self, step: &PlanStep, task: &ContainerTask) -> Result<(), StepError> {
+        let browse_context = files::new_browse_context(self.context.indexed, self.context.interrupt);
+        let path = SnapPath::parse(format!("{}/{}", record::DIRECTORY, record::FILE_NAME).as_bytes())?;
+        let mut bytes = Vec::new();
+        cat(&browse_context, &self.host_runner(Some(step)).snapshot()?, &path, &mut bytes)?;
+        let project =
+            serde_json::from_slice(&bytes).map_err(|error| format!("its record cannot be read: {error}"));
+        project.and_then(|project| task.run(&project)).map_err(StepError::failed)
     }
 
     /// Reports `problems` and records `step` as incomplete, if there are any.

@@ -82,6 +82,16 @@ pub(crate) fn prerequisite_steps(
     prerequisites
 }
 
+/// Replaces each name of a component in `after` by the ids of its steps.
+pub(crate) fn expand_after(steps: &mut [PlanStep]) {
+    let mut ids: HashMap<String, Vec<String>> = HashMap::new();
+    steps.iter().for_each(|step| ids.entry(step.component.clone()).or_default().push(step.id.clone()));
+    for step in steps {
+        step.after =
+            step.after.drain(..).flat_map(|name| ids.get(&name).cloned().unwrap_or(vec![name])).collect();
+    }
+}
+
 /// Sorts `steps` into dependency order, otherwise preserving their order.
 pub(crate) fn sort(steps: Vec<PlanStep>) -> Result<Vec<PlanStep>, PlanError> {
     let ids: BTreeSet<&str> = steps.iter().map(|step| step.id.as_str()).collect();

@@ -146,6 +146,7 @@ pub fn build(context: &BuildContext<'_>) -> Result<BuiltPlan, PlanError> {
     machine.ensure_runnable(&mut steps)?;
     machine.add_bind_dependencies(&mut steps);
     let empty_file_systems = unfilled::mark_empty(context, &machine, &snapshots, &mut steps)?;
+    graph::expand_after(&mut steps);
     let steps = graph::sort(steps)?;
     let tools = environment::tool_hashes(&steps);
     let content = PlanContent {

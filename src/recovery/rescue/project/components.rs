@@ -6,30 +6,34 @@ use engine::crypto::digest::sha256;
 use engine::repo::snapshot::Snapshot;
 use machine::action::CommandLine;
 use machine::container::record::{DIRECTORY, FILE_NAME};
-use machine::model::containers::{Container, ContainerNetwork};
+use machine::container::recreate::ContainerTask;
+use machine::model::containers::Container;
 
 use crate::plan::file::model::{ComponentSpec, PlanFile};
 use crate::rescue::project::mode::ProjectMode;
+use crate::rescue::project::networks::HostNetworks;
 use crate::rescue::project::steps::{ComposeCommands, to_argv};
+use crate::rescue::project::together::{CONTAINERS, IMAGES, NETWORKS, RECREATE, SERVERS, START, WAIT};
 use crate::rescue::project::{ProjectRescue, STOP};
 
 impl ProjectRescue {
     /// Adds the project to `file`, in which the components of its snapshot `snapshot` end with `suffix`. `nested_data` are the data
-    /// of other projects in its folders.
+    /// of other projects in its folders. The components `system` bring the runtime and its settings.
     pub(crate) fn add_components(
         &self,
         file: &mut PlanFile,
         snapshot: &Snapshot,
-        suffix: &str,
-        nested_data: &[PathBuf],
+        (suffix, system): (&str, &[String]),
+        (nested_data, networks): (&[PathBuf], &HostNetworks),
     ) {
         let runtime = self.runtime.unwrap_or(self.record.runtime);
         let commands =
-            ComposeCommands::new(&self.record, runtime, self.compose.clone(), "", self.is_runtime_pending);
+            ComposeCommands::new(&self.record, runtime, self.compose.clone(), "", self.is_runtime_pending)
+                .in_namespace(&self.namespace);
         let mut components = Vec::new();
         let last_components = if matches!(self.mode, ProjectMode::Restore | ProjectMode::Replace) {
             let (name, others) = (format!("volumes{suffix}"), file.component.get(&format!("files{suffix}")));
-            let mut needs = others.map(|files| files.needs.clone()).unwrap_or_default();
+            let mut needs = others.map_or(system, |files| &files.needs).to_vec();
             needs.extend(self.add_runtime_start(&commands, file, snapshot, &needs));
             let title = self.prepare_title();
             let id = if self.is_stopped() { STOP } else { "create" };
@@ -39,14 +43,19 @@ impl ProjectRescue {
         } else {
             self.layout.exclude_project(file, suffix)
         };
-        let (servers, loads, last_components) = self.route_dumps(file, snapshot, suffix, last_components);
+        let (servers, loads, mut last) = self.route_dumps(file, snapshot, suffix, last_components);
+        let mut chain = ComponentChain { suffix, last: &mut last, components: &mut components };
+        chain.add_calls(
+            &commands,
+            ("owners", "chown"),
+            "give the files to their owners",
+            self.owners.give_calls(&commands),
+        );
         if self.runtime.is_some() && self.can_start() && self.mode != ProjectMode::Refuse {
-            self.add_start(
-                &commands,
-                (suffix, nested_data),
-                (servers, loads, last_components),
-                &mut components,
-            );
+            if self.mode != ProjectMode::Keep {
+                self.add_creation(&commands, (nested_data, networks), &mut chain);
+            }
+            self.add_start(&commands, (servers, loads), &mut chain);
         }
         for (name, component) in components {
             file.component
@@ -90,19 +99,23 @@ impl ProjectRescue {
                 calls.push(commands.call(["stop", &container.id]));
             }
         }
+        calls.extend(self.owners.take_back_calls(commands));
+        let cleared = self.layout.cleared(&self.record).into_iter().filter(|_| !self.namespace.is_empty());
+        calls.extend(cleared.map(|path| commands.call_on_files(["take_back", &path.to_string_lossy()])));
         calls.extend(
             self.layout.create_volume_calls(&self.record).into_iter().map(|call| commands.call(call)),
         );
         calls.extend(self.overrides.iter().map(|file| commands.call(["retire", &file.to_string_lossy()])));
         let replaced = self.replaced_servers();
-        calls.extend(replaced.iter().map(|place| commands.call(["set_aside", place])));
+        calls.extend(replaced.iter().map(|place| commands.call_on_files(["set_aside", place])));
         calls
     }
 
     /// What `prepare_commands` does. Whoever approves the plan reads this instead of the script.
     fn prepare_title(&self) -> String {
         let (name, set_aside) = (&self.record.name, self.replaced_servers().join(", "));
-        let mut parts = Vec::from_iter(self.is_stopped().then(|| format!("stop the project {name}")));
+        let mut parts =
+            Vec::from_iter(self.is_stopped().then(|| format!("stop the {}", self.record.title())));
         let removes = self.existing_containers.iter().any(|container| !self.reuses(container));
         parts.extend(removes.then(|| "remove the containers that cannot be reused".to_owned()));
         parts.extend((!set_aside.is_empty()).then(|| format!("move {set_aside} aside")));
@@ -157,7 +170,7 @@ impl ProjectRescue {
             }
             if let Some(container) = container.filter(|_| self.runtime.is_some() && self.can_start()) {
                 servers.push((container, engine.name()));
-                load.needs.push(format!("servers{suffix}"));
+                load.needs.push(format!("{SERVERS}{suffix}"));
                 // The standard images create an empty database on first start.
                 if self.mode == ProjectMode::Replace || self.layout.starts_empty(&self.record, container) {
                     (load.method, load.restored) = (Some("replace".into()), Vec::new());
@@ -169,56 +182,85 @@ impl ProjectRescue {
         (servers, loads, last_components)
     }
 
-    /// Adds the steps that create the containers, start the database `servers`, and start the rest after the `loads`.
+    /// Adds the steps that create the networks and the containers.
+    fn add_creation(
+        &self,
+        commands: &ComposeCommands<'_>,
+        (nested_data, networks): (&[PathBuf], &HostNetworks),
+        chain: &mut ComponentChain<'_>,
+    ) {
+        let (record, name) = (&self.record, &self.record.name);
+        let network_calls = |early| {
+            networks.create_calls(self.network_user(), early).into_iter().map(|call| commands.call(call))
+        };
+        let title = format!("create the networks of {name}");
+        chain.add_calls(commands, (NETWORKS, "create"), &title, network_calls(true).collect());
+        // `--replace` has fetched the images before it stopped anything.
+        let mut calls = if self.is_stopped() { Vec::new() } else { commands.fetch_images() };
+        calls.extend(commands.tag_images().into_iter().chain(network_calls(false)));
+        let mut title = format!("create the containers of {name}");
+        if self.is_recreated {
+            let first_title = format!("get the images of {name}");
+            chain.add_calls(commands, (IMAGES, "fetch"), &first_title, std::mem::take(&mut calls));
+            chain.add(RECREATE, commands.component("create", title, commands.recreation(), Vec::new()));
+            title = format!("prepare the containers of {name}");
+        }
+        calls.extend(
+            self.image_pins_file
+                .iter()
+                .map(|(file, text)| commands.call(["mark", &file.to_string_lossy(), text])),
+        );
+        calls.extend(commands.create_containers());
+        calls.extend(
+            self.layout.post_create_calls(record).into_iter().map(|call| commands.call_on_files(call)),
+        );
+        calls.extend(self.layout.restore_owner_call(record, nested_data).map(|call| commands.call(call)));
+        if self.can_create() && self.runtime.is_some_and(|runtime| !runtime.is_podman()) {
+            let connections = record.containers.iter().flat_map(|one| networks.connect_calls(record, one));
+            calls.extend(connections.map(|call| commands.call(call)));
+        }
+        chain.add_calls(commands, (CONTAINERS, "create"), &title, calls);
+    }
+
+    /// Adds the steps that start the database `servers`, start the rest after the `loads`, and wait for them.
     fn add_start(
         &self,
         commands: &ComposeCommands<'_>,
-        (suffix, inner): (&str, &[PathBuf]),
-        (servers, mut loads, mut last): (Vec<(&Container, &str)>, Vec<String>, Vec<String>),
-        components: &mut Vec<(String, ComponentSpec)>,
+        (servers, loads): (Vec<(&Container, &str)>, Vec<String>),
+        chain: &mut ComponentChain<'_>,
     ) {
         let (record, is_new) = (&self.record, self.mode != ProjectMode::Keep);
         // A rescue goes on after a failed step, so each step that starts a container verifies it first.
         let verify_calls = |one: &Container| if is_new { commands.verify_container(one) } else { Vec::new() };
-        if is_new {
-            // `--replace` has fetched the images before it stopped anything.
-            let mut calls = if self.is_stopped() { Vec::new() } else { commands.fetch_images() };
-            calls.extend(commands.tag_images());
-            calls.extend(record.networks.iter().map(|network| commands.call(create_network_call(network))));
-            calls.extend(
-                self.image_pins_file
-                    .iter()
-                    .map(|(file, text)| commands.call(["mark", &file.to_string_lossy(), text])),
-            );
-            calls.extend(commands.create_containers());
-            calls.extend(self.layout.post_create_calls(record).into_iter().map(|call| commands.call(call)));
-            calls.extend(self.layout.restore_owner_call(record, inner).map(|call| commands.call(call)));
-            let (name, title) =
-                (format!("containers{suffix}"), format!("create the containers of {}", record.name));
-            components.push((
-                name.clone(),
-                commands.component("create", title, calls, std::mem::replace(&mut last, vec![name])),
-            ));
-        }
-        if !servers.is_empty() {
-            let calls = servers
-                .iter()
-                .flat_map(|(one, engine)| [verify_calls(one), vec![commands.start_server(one, engine)]]);
-            let (name, title) =
-                (format!("servers{suffix}"), format!("start the database servers of {}", record.name));
-            let needs = std::mem::replace(&mut last, vec![name.clone()]);
-            components.push((name, commands.component("start", title, calls.flatten().collect(), needs)));
+        let calls = servers
+            .iter()
+            .flat_map(|(one, engine)| [verify_calls(one), vec![commands.start_server(one, engine)]]);
+        let title = format!("start the database servers of {}", record.name);
+        chain.add_calls(commands, (SERVERS, "start"), &title, calls.flatten().collect());
+        if self.is_recreated {
+            // Nothing needs it: a container that differs is named, and started all the same.
+            let title = format!("compare the {} with its original", record.title());
+            let compare = commands.component("inspect", title, ContainerTask::Compare, chain.last.clone());
+            chain.components.push((format!("compare{}", chain.suffix), compare));
         }
         let mut calls: Vec<_> = record.containers_to_start().flat_map(verify_calls).collect();
         calls.push(commands.call(self.marker.write_call(ProjectMode::Keep)));
-        calls.extend(commands.start_services());
+        calls.extend(commands.start_services().into_iter().chain(commands.drop_aliases()));
+        chain.last.extend(loads);
+        chain.add_calls(commands, (START, "start"), &format!("start the {}", record.title()), calls);
+        let mut calls = vec![commands.await_services(false)];
         calls.extend(
             record.containers.iter().filter_map(|one| Some(commands.call(self.check_variables_call(one)?))),
         );
-        calls.extend(self.replaced_servers().iter().map(|place| commands.call(["drop_aside", place])));
-        loads.extend(last);
-        let title = format!("start the project {}", record.name);
-        components.push((format!("project{suffix}"), commands.component("up", title, calls, loads)));
+        calls.extend(
+            self.replaced_servers().iter().map(|place| commands.call_on_files(["drop_aside", place])),
+        );
+        chain.add_calls(
+            commands,
+            (WAIT, "up"),
+            &format!("wait until the {} is healthy", record.title()),
+            calls,
+        );
     }
 
     /// The call that compares the variables that the compose file leaves open in `container` with their recorded
@@ -237,19 +279,31 @@ impl ProjectRescue {
     }
 }
 
-/// The call that creates `network` if it is missing.
-fn create_network_call(network: &ContainerNetwork) -> Vec<String> {
-    let mut call = to_argv(["network", &network.name, &format!("--driver={}", network.driver)]);
-    for subnet in &network.subnets {
-        call.extend(
-            ["--subnet", "--gateway"]
-                .iter()
-                .zip(subnet.split(" via "))
-                .map(|(option, value)| format!("{option}={value}")),
-        );
+/// A project's components, each of which needs the one before.
+struct ComponentChain<'a> {
+    suffix: &'a str,
+    /// What the next component needs.
+    last: &'a mut Vec<String>,
+    components: &'a mut Vec<(String, ComponentSpec)>,
+}
+
+impl ComponentChain<'_> {
+    fn add(&mut self, kind: &str, component: ComponentSpec) {
+        let name = format!("{kind}{}", self.suffix);
+        let needs = std::mem::replace(self.last, vec![name.clone()]);
+        self.components.push((name, ComponentSpec { needs, ..component }));
     }
-    call.extend(network.subnets.iter().any(|subnet| subnet.contains(':')).then(|| "--ipv6".to_owned()));
-    call.extend(network.is_internal.then(|| "--internal".to_owned()));
-    call.extend(network.options.iter().map(|(name, value)| format!("--opt={name}={value}")));
-    call
+
+    /// Adds nothing if there are no `calls`.
+    fn add_calls(
+        &mut self,
+        commands: &ComposeCommands<'_>,
+        (kind, id): (&str, &str),
+        title: &str,
+        calls: Vec<CommandLine>,
+    ) {
+        if !calls.is_empty() {
+            self.add(kind, commands.component(id, title.to_owned(), calls, Vec::new()));
+        }
+    }
 }

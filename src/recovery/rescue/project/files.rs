@@ -139,6 +139,16 @@ impl ProjectLayout {
         roots.iter().filter_map(in_snapshot).any(|path| !self.replace_scope.preserves(&path))
     }
 
+    /// Whether `--replace` leaves the snapshot's `path` unchanged.
+    pub(crate) fn preserves(&self, path: &Path) -> bool {
+        self.replace_scope.preserves(path)
+    }
+
+    /// The folders that `--replace` makes identical to the snapshot, on this machine.
+    pub(crate) fn cleared(&self, record: &ProjectRecord) -> Vec<PathBuf> {
+        self.replace_scope.cleared.iter().map(|path| self.destination_of(record, path)).collect()
+    }
+
     pub(crate) fn has_data(&self) -> bool {
         self.has_data
     }

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use machine::container::compose::{PROJECT_LABEL, directory, holds_data};
-use machine::container::record::{ProjectRecord, VolumeBacking};
+use machine::container::compose::{directory, holds_data};
+use machine::container::record::{PROJECT_LABEL, ProjectRecord, VolumeBacking};
 use machine::model::containers::Container;
 
 /// What `--replace` does with the paths of a project, as its snapshot names them.
@@ -31,7 +31,8 @@ impl<'c> OtherContainers<'c> {
     fn collect(containers: &'c [Container], record: &ProjectRecord) -> Self {
         // Ignore containers that were run manually, for example to inspect a volume, and have exited.
         let is_other = |one: &&Container| match one.labels.get(PROJECT_LABEL) {
-            Some(name) => *name != record.name,
+            _ if record.has(one) => false,
+            Some(_) => true,
             None => one.is_running || !["", "no"].contains(&one.restart.as_str()),
         };
         let canonicalize = |path: PathBuf| path.canonicalize().unwrap_or(path);

@@ -4,9 +4,10 @@
 
 use std::collections::BTreeSet;
 
-use machine::action::{CommandLine, PlanAction, RestoreStage, StdinSource};
+use machine::action::{ActionOperation, CommandLine, PlanAction, RestoreStage, StdinSource};
 use machine::container::ContainerRuntime;
 use machine::container::record::{DIRECTORY, KIND, ProjectRecord, SavedImage};
+use machine::container::recreate::{ContainerTask, NewContainer};
 use machine::model::containers::Container;
 
 use crate::plan::file::model::ComponentSpec;
@@ -19,7 +20,7 @@ pub(crate) const CHECK_DATA_ACTION: &str = "examine";
 #[derive(PartialEq, Eq)]
 enum ImageSource {
     Local,
-    /// From this file of the snapshot.
+    /// From this file of the snapshot. Each of Docker's image stores gives it another id, so it is known by an alias.
     Load(String),
     Pull,
     /// No digest was recorded, so compose uses any image with that name.
@@ -41,6 +42,8 @@ pub(crate) struct ComposeCommands<'r> {
     /// What precedes the name of each container.
     name_prefix: &'r str,
     images: Vec<RequiredImage<'r>>,
+    /// The words that precede a call which changes the files of a rootless project.
+    namespace: &'r [String],
 }
 
 impl<'r> ComposeCommands<'r> {
@@ -58,7 +61,7 @@ impl<'r> ComposeCommands<'r> {
             let (name, source) = match saved {
                 _ if has_image(id) => (owned_id, ImageSource::Local),
                 Some(SavedImage { file: Some(file), .. }) => {
-                    (owned_id, ImageSource::Load(format!("{DIRECTORY}/{file}")))
+                    (alias(record, name_prefix, id), ImageSource::Load(format!("{DIRECTORY}/{file}")))
                 }
                 Some(saved) if !saved.digests.is_empty() => {
                     let digest = digest_for(saved);
@@ -72,32 +75,51 @@ impl<'r> ComposeCommands<'r> {
             RequiredImage { id, name, source }
         };
         let ids: BTreeSet<&str> = record.containers.iter().map(|one| one.image_id.as_str()).collect();
-        Self { record, runtime, compose, name_prefix, images: ids.into_iter().map(image).collect() }
+        Self {
+            record,
+            runtime,
+            compose,
+            name_prefix,
+            images: ids.into_iter().map(image).collect(),
+            namespace: &[],
+        }
+    }
+
+    pub(crate) fn in_namespace(self, namespace: &'r [String]) -> Self {
+        Self { namespace, ..self }
     }
 
     /// A call of one function of the script.
     pub(crate) fn call<W: AsRef<str>>(&self, call: impl IntoIterator<Item = W>) -> CommandLine {
-        let prefix = to_argv(["sh", "-c", SCRIPT, "sh", self.runtime.program()]);
-        let call = call.into_iter().map(|word| word.as_ref().to_owned());
-        CommandLine { unconfined: true, ..CommandLine::new(prefix.into_iter().chain(call)) }
+        script_call(self.runtime, call)
+    }
+
+    /// Like `call`, for a function that changes the project's files or their owners.
+    pub(crate) fn call_on_files<W: AsRef<str>>(&self, call: impl IntoIterator<Item = W>) -> CommandLine {
+        let command = self.call(call);
+        CommandLine { argv: [self.namespace, &command.argv].concat(), ..command }
     }
 
     pub(crate) fn component(
         &self,
         id: &str,
         title: String,
-        calls: Vec<CommandLine>,
+        operation: impl Into<ActionOperation>,
         needs: Vec<String>,
     ) -> ComponentSpec {
         ComponentSpec {
-            action: Some(PlanAction::new(id, title, RestoreStage::Services, calls)),
+            action: Some(PlanAction::new(id, title, RestoreStage::Services, operation)),
             ..ComponentSpec::new(KIND, needs)
         }
     }
 
     /// The name of `container` on this machine.
     pub(crate) fn name_of(&self, container: &Container) -> String {
-        format!("{}{}", self.name_prefix, container.name)
+        self.prefixed(&container.name)
+    }
+
+    pub(crate) fn prefixed(&self, name: &str) -> String {
+        format!("{}{name}", self.name_prefix)
     }
 
     /// The name under which this machine will have exactly the image of `container`.
@@ -111,20 +133,26 @@ impl<'r> ComposeCommands<'r> {
         self.images.iter().any(|image| image.id == container.image_id && image.source != ImageSource::Unknown)
     }
 
-    /// The images that `fetch_images` adds to this machine.
-    pub(crate) fn fetched_images(&self) -> impl Iterator<Item = &str> {
-        let fetched = self
-            .images
-            .iter()
-            .filter(|image| matches!(image.source, ImageSource::Load(_) | ImageSource::Pull));
-        fetched.map(|image| image.name.as_str())
+    /// The images that `fetch_images` adds to this machine, or has added in a drill that was killed.
+    pub(crate) fn fetched_images(&self) -> Vec<String> {
+        let pulled = self.images.iter().filter(|image| image.source == ImageSource::Pull);
+        let saved = self.record.images.iter().filter(|saved| saved.file.is_some());
+        let aliases = saved.map(|saved| alias(self.record, self.name_prefix, &saved.id));
+        pulled.map(|image| image.name.clone()).chain(aliases).collect()
+    }
+
+    /// Removes the aliases of the images that have got their own names.
+    pub(crate) fn drop_aliases(&self) -> Vec<CommandLine> {
+        let loaded = self.images.iter().filter(|image| matches!(image.source, ImageSource::Load(_)));
+        loaded.map(|image| self.call(["drop_alias", &image.name])).collect()
     }
 
     pub(crate) fn fetch_images(&self) -> Vec<CommandLine> {
         let fetch = |image: &RequiredImage<'_>| match &image.source {
-            ImageSource::Load(file) => {
-                Some(CommandLine { stdin: StdinSource::Entry(file.clone()), ..self.call(["load_image"]) })
-            }
+            ImageSource::Load(file) => Some(CommandLine {
+                stdin: StdinSource::Entry(file.clone()),
+                ..self.call(["load_image", &image.name])
+            }),
             ImageSource::Pull => Some(self.call(["pull_image", &image.name])),
             ImageSource::Local | ImageSource::Unknown => None,
         };
@@ -133,9 +161,8 @@ impl<'r> ComposeCommands<'r> {
 
     /// Gives each image the name that the compose file has for it, so that a later `compose up` keeps it too.
     pub(crate) fn tag_images(&self) -> Vec<CommandLine> {
-        let is_tag = |one: &&Container| !one.image.contains('@') && !one.image_id.contains(&one.image);
         let containers =
-            self.record.containers.iter().filter(|one| self.is_image_available(one)).filter(is_tag);
+            self.record.containers.iter().filter(|one| self.is_image_available(one) && has_tag(one));
         containers.map(|one| self.call(["name_image", self.image_of(one), &one.image])).collect()
     }
 
@@ -159,6 +186,15 @@ impl<'r> ComposeCommands<'r> {
 
     pub(crate) fn create_containers(&self) -> Option<CommandLine> {
         self.compose_up("--no-start", self.record.containers.iter())
+    }
+
+    /// Creates the containers without compose.
+    pub(crate) fn recreation(&self) -> ContainerTask {
+        let new = |one: &Container| {
+            let image = if has_tag(one) { &one.image } else { self.image_of(one) };
+            NewContainer { name: one.name.clone(), image: image.to_owned(), copy: None }
+        };
+        ContainerTask::Create(self.record.in_start_order().into_iter().map(new).collect())
     }
 
     /// The calls that fail unless the new `container` has the image and the mounts that the old one had.
@@ -187,21 +223,59 @@ impl<'r> ComposeCommands<'r> {
         self.call(["serve", &self.name_of(container), engine])
     }
 
-    /// Starts the containers that ran at backup time, and waits until they are stable and healthy.
+    /// Starts the containers that ran at backup time. It waits only where one depends on the health or the end of another.
     pub(crate) fn start_services(&self) -> Vec<CommandLine> {
-        let names = || self.record.containers_to_start().map(|one| self.name_of(one));
-        let start = self.compose_up("-d", self.record.containers_to_start());
-        let start = start.unwrap_or_else(|| self.call(to_argv(["start"]).into_iter().chain(names())));
+        if let Some(call) = self.compose_up("-d", self.record.containers_to_start()) {
+            return vec![call];
+        }
+        let is_started = |one: &Container| self.record.containers_to_start().any(|own| own.name == one.name);
+        let mut calls = Vec::new();
+        for container in self.record.in_start_order().into_iter().filter(|one| is_started(one)) {
+            for (other, condition) in self.record.dependencies_of(container) {
+                let awaits = is_started(other) && condition != "service_started";
+                calls
+                    .extend(awaits.then(|| self.call(["await_dependency", &self.name_of(other), condition])));
+            }
+            calls.push(self.call(["start", &self.name_of(container)]));
+        }
+        calls
+    }
+
+    /// Waits until those containers are stable and healthy. A copy that `lacks_neighbours` cannot reach other projects on a
+    /// shared network, and a service may retry for a long time before it exits.
+    pub(crate) fn await_services(&self, lacks_neighbours: bool) -> CommandLine {
         // A container that was not running may be a one-shot task.
         let marked = self
             .record
             .containers_to_start()
             .map(|one| format!("{}{}", if one.is_running { "" } else { "?" }, self.name_of(one)));
-        // A drill's copy cannot reach other projects on a shared network, and a service may retry for a long time
-        // before it exits.
-        let seconds = if self.name_prefix.is_empty() || self.record.networks.is_empty() { "5" } else { "30" };
-        vec![start, self.call(to_argv(["stay_up", seconds]).into_iter().chain(marked))]
+        self.call(to_argv(["stay_up", if lacks_neighbours { "30" } else { "5" }]).into_iter().chain(marked))
     }
+}
+
+/// A call of one function of the script.
+pub(crate) fn script_call<W: AsRef<str>>(
+    runtime: ContainerRuntime,
+    call: impl IntoIterator<Item = W>,
+) -> CommandLine {
+    let prefix = to_argv(["sh", "-c", SCRIPT, "sh", runtime.program()]);
+    let call = call.into_iter().map(|word| word.as_ref().to_owned());
+    CommandLine { unconfined: true, ..CommandLine::new(prefix.into_iter().chain(call)) }
+}
+
+/// Whether `container` names its image by a tag, and not by a digest or an id.
+fn has_tag(container: &Container) -> bool {
+    let hex = |text: &str| text.trim_start_matches("sha256:").to_owned();
+    !container.image.contains('@') && !hex(&container.image_id).starts_with(&hex(&container.image))
+}
+
+/// The name that the image `id` gets when it is loaded. Each project and each drill has its own, and may remove it.
+fn alias(record: &ProjectRecord, name_prefix: &str, id: &str) -> String {
+    let kind = if name_prefix.is_empty() { "rescue" } else { "drill" };
+    format!(
+        "localhost/lifeboat-{kind}:{}",
+        &blake3::hash(format!("{} {id}", record.name).as_bytes()).to_hex()[..32]
+    )
 }
 
 /// The digest of `image` from the registry in its name; it may have digests from several.

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2016
-# The steps that bring a compose project up with the runtime $1. The further arguments call one of them.
+# The steps that bring a project up with the runtime $1. The further arguments call one of them.
 set -eu
 runtime=$1
 shift
@@ -19,7 +19,17 @@ restart_runtime() {
   fail "$runtime does not answer; install and start it, and repeat this"
 }
 
-load_image() { "$runtime" load -q > /dev/null; }
+# load_image ALIAS: only the runtime knows which id the image gets in its store.
+load_image() {
+  said=$("$runtime" load -q)
+  id=$(printf '%s\n' "$said" | sed -n 's/^Loaded image[^:]*: *//p' | tail -n 1)
+  [ -n "$id" ] || fail "$runtime has not loaded the image: $said"
+  "$runtime" image tag "$id" "$1"
+}
+drop_alias() {
+  names=$("$runtime" image inspect --format '{{len .RepoTags}}' "$1" 2> /dev/null) || return 0
+  [ "$names" -lt 2 ] || "$runtime" rmi "$1" > /dev/null
+}
 pull_image() { "$runtime" image inspect "$1" > /dev/null 2>&1 || "$runtime" pull -q "$1" > /dev/null; }
 name_image() { "$runtime" tag "$1" "$2"; }
 
@@ -83,6 +93,45 @@ network() {
   "$runtime" network inspect "$name" > /dev/null 2>&1 || "$runtime" network create "$@" "$name" > /dev/null
 }
 
+# isolated_network NAME LABEL OPTION...: a network of a drill. Docker would give this machine an address there, at which
+# the copy could reach the original's ports.
+isolated_network() {
+  name=$1 label=$2
+  shift 2
+  is_podman || set -- --opt=com.docker.network.bridge.inhibit_ipv4=true "$@"
+  network "$name" --internal "--label=lifeboat.sandbox=$label" "$@"
+}
+
+is_connected() {
+  "$runtime" inspect --format '{{range $name, $_ := .NetworkSettings.Networks}}{{println $name}}{{end}}' "$1" | grep -qxF -- "$2"
+}
+
+# connect CONTAINER NETWORK OPTION...: unless it is connected.
+connect() {
+  name=$1 network=$2
+  shift 2
+  is_connected "$name" "$network" || "$runtime" network connect "$@" "$network" "$name"
+}
+
+# pin CONTAINER NETWORK OPTION...: like connect, but a connection without a fixed address is made again.
+pin() {
+  fixed="{{with index .NetworkSettings.Networks \"$2\"}}{{with .IPAMConfig}}{{.IPv4Address}}{{end}}{{end}}"
+  if is_connected "$1" "$2" && ! "$runtime" inspect --format "$fixed" "$1" | grep -q '[0-9]'; then
+    "$runtime" network disconnect "$2" "$1"
+  fi
+  connect "$@"
+}
+
+# own_listed OWNER: of those paths on the input that exist.
+own_listed() {
+  while IFS= read -r path; do
+    if [ -e "$path" ] || [ -L "$path" ]; then printf '%s\0' "$path"; fi
+  done | xargs -0 -r chown -h -- "$1"
+}
+set_mode() { [ ! -e "$2" ] || chmod -- "$1" "$2"; }
+# take_back DIRECTORY: in a user namespace, gives it to the account that has entered that.
+take_back() { [ ! -e "$1" ] || chown -hR 0:0 -- "$1"; }
+
 # own DIRECTORY OWNER MODE
 own() { mkdir -p -- "$1" && chown -- "$2" "$1" && chmod -- "$3" "$1"; }
 # own_if_empty DIRECTORY OWNER MODE: the files of an excluded mount may have survived.
@@ -137,10 +186,9 @@ expect_variables() {
   shift 3
   has=$("$runtime" inspect --format '{{range .Config.Env}}{{println .}}{{end}}' "$name")
   for one; do
-    digest=$({
-      printf %s "$salt"
-      printf '%s\n' "$has" | while IFS= read -r line; do case $line in "${one%=*}="*) printf '%s\n' "$line" ;; esac; done
-    } | sha256sum)
+    value=$(printf '%s\n' "$has" | while IFS= read -r line; do case $line in "${one%=*}="*) printf '%s\n' "$line" ;; esac; done)
+    # Earlier releases recorded an unset variable as an empty one.
+    digest=$(printf '%s%s\n' "$salt" "${value:-${one%=*}=}" | sha256sum)
     [ "${digest%% *}" = "${one##*=}" ] || others="$others ${one%=*}"
   done
   [ -z "$others" ] ||
@@ -198,6 +246,7 @@ look_at() {
   state=$("$runtime" inspect --format '{{.State.Status}} {{.State.ExitCode}} {{.RestartCount}}' "$name")
   case "$1 $state" in
     \?*" exited 0 "*) return 0 ;;
+    *" created "*) fail "the container ${name#lifeboat-*-} was not started" ;;
     *" running "* | *" restarting "*) [ "${state##* }" -lt 8 ] ;;
     *) false ;;
   esac || fail "the container ${name#lifeboat-*-} does not stay up: $(said_by "$name")"
@@ -228,6 +277,27 @@ stay_up() {
   done
 }
 
+# await_dependency CONTAINER CONDITION: as compose does for `depends_on`.
+await_dependency() {
+  case $2 in
+    service_healthy) stay_up -1 "$1" ;;
+    *) [ "$(timeout 600 "$runtime" wait "$1")" = 0 ] || fail "the container ${1#lifeboat-*-} did not complete: $(said_by "$1")" ;;
+  esac
+}
+
+# meet DIRECTORY POINT OWN MEMBER...: waits until each drill of a group has reached that point, or has ended.
+meet() {
+  directory=$1 point=$2
+  : > "$directory/$point.$3"
+  shift 3
+  for member; do
+    until [ -e "$directory/$point.$member" ] || [ -e "$directory/ended.$member" ]; do
+      [ -d "$directory" ] || exit 1
+      sleep 0.2
+    done
+  done
+}
+
 # expect_within ROOT PATH: a link in the snapshot could lead to this machine's own files.
 expect_within() {
   case $(readlink -m -- "$2") in "$(readlink -e -- "$1")"/*) ;; *) fail "${2#"$1"} leads out of the restored files" ;; esac
@@ -251,6 +321,7 @@ end_copy() {
 # begin_copy DIRECTORY: the input is the copy's compose file.
 begin_copy() {
   rm -rf -- "$1"
+  mkdir -p -- "${1%/*}"
   mkdir -m 700 -- "$1"
   cat > "$1/compose.yml"
   end_copy "$1"
