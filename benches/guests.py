@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-ADDRESS = "10.0.2.50"
+OLD_NETWORK, NEW_NETWORK = "10.0.2", "10.0.3"
 OLD_CARD, NEW_CARD = "52:54:00:0d:15:a5", "52:54:00:0e:e0:01"
 LIMIT_SECONDS = 7200
 STUCK = ["(initramfs)", "Kernel panic", "emergency mode", "KVM internal error", "No bootable", "UEFI Interactive Shell"]
@@ -42,17 +42,25 @@ class Guest:
     processors: int
     card: str = f"virtio-net-pci,addr=0x10,mac={OLD_CARD}"
     is_closed: bool = True
+    network: str = OLD_NETWORK
+    has_ssh: bool = False
     answer: str = ""
 
     def start(self, name: str, devices: str, answers: Iterable[tuple[str, str]], is_called: bool = False) -> str:
-        """Runs until the machine is off or stuck, and returns its console. With `is_called`, `answer` is what its address says."""
+        """Runs until the machine is off or stuck, and returns its console.
+
+        With `is_called`, `answer` is what the address .50 of its network says: on port 7, or with `has_ssh` after a login.
+        """
         with socket.create_server(("127.0.0.1", 0)) as free:
             port = free.getsockname()[1]
         # Without the processor's help, KVM may start, but runs no ordinary kernel.
         kvm = "-accel kvm" if {"vmx", "svm"} & set(Path("/proc/cpuinfo").read_text().split()) else ""
         words = f"qemu-system-x86_64 -machine q35 {kvm} -accel tcg -cpu Westmere -m 2048 -smp {self.processors} -nodefaults"
         words += f" -display none -no-reboot -serial stdio -device virtio-rng-pci -device {self.card},netdev=n,romfile="
-        words += f" -netdev user,id=n,ipv6=off,restrict={'on' if self.is_closed else 'off'},hostfwd=tcp:127.0.0.1:{port}-{ADDRESS}:7"
+        words += f" -netdev user,id=n,ipv6=off,restrict={'on' if self.is_closed else 'off'},net={self.network}.0/24"
+        words += f",hostfwd=tcp:127.0.0.1:{port}-{self.network}.50:{22 if self.has_ssh else 7}"
+        words += f",dhcpstart={NEW_NETWORK}.50" * (self.network == NEW_NETWORK)
+        words += f" -uuid 00000000-0000-4000-8000-{self.card[-17:].replace(':', '')}"
         if self.firmware != "bios":
             ovmf = "/usr/share/OVMF/OVMF_{}_4M" + (".ms.fd" if self.firmware == "secure" else ".fd")
             shutil.copy(ovmf.format("VARS"), self.work / "variables")
@@ -60,10 +68,15 @@ class Guest:
             words += f" -drive if=pflash,format=raw,file={self.work}/variables"
         console = self.work / f"{name}.console"
         attend(shlex.split(words + devices), console, dict(answers), lambda: self.call(port) if is_called else None)
-        return console.read_text(errors="replace")
+        return console.read_bytes().decode(errors="replace")
 
     def call(self, port: int) -> None:
-        if not self.answer:
+        if not self.answer and self.has_ssh:
+            options = ["BatchMode=yes", "ConnectTimeout=30", "IdentitiesOnly=yes", "StrictHostKeyChecking=yes", "HostKeyAlias=lost"]
+            options += [f"UserKnownHostsFile={self.work}/known_hosts", f"IdentityFile={self.work}/login"]
+            words = ["ssh", "-nF", "none", "-p", str(port), *(f"-o{option}" for option in options), "root@127.0.0.1"]
+            self.answer = subprocess.run([*words, "hostname && : > /run/called"], capture_output=True, text=True, check=False).stdout.strip()
+        elif not self.answer:
             try:
                 with socket.create_connection(("127.0.0.1", port), timeout=10) as line:
                     self.answer = line.recv(100).decode().strip()

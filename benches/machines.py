@@ -6,25 +6,32 @@ its images are kept. In QEMU it gets data, is backed up by `setup --whole-machin
 a machine with another network card and with NVMe disks of another size, and only its questions are answered. The rebuilt
 machine must answer on its old address, and describe itself exactly as the original did.
 
-With --here, this machine installs in images, and `drill --boot` takes the place of the rescue. That needs its own kernel to
-know the layout. All of it needs root; the layout `installer` also needs debian-installer-13-netboot-amd64.
+With --here, this machine installs in images, which needs its own kernel to know the layout. The machine is then backed up
+to MinIO, and rebuilt on another subnet. It must answer there by SSH, and make its next scheduled backup unaided.
+The stage `drill` lets `drill --boot` rebuild it instead.
+
+All of it needs root; the layout `installer` also needs debian-installer-13-netboot-amd64.
 """
 
 import argparse
 import difflib
+import json
 import os
 import random
+import re
 import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
 import time
+from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from guests import NEW_CARD, OLD_CARD, Guest, Wrong, disk, run
+import guest_bucket
+from guests import NEW_CARD, NEW_NETWORK, OLD_CARD, OLD_NETWORK, Guest, Wrong, disk, run
 
 SCRIPTS = Path(__file__).resolve().parent / "machines"
 LAYOUTS = ["installer", "cloud", "dracut", "thin", "mirror", "logical", "plain", "separate", "xfs", "subvolumes", "lvm", "raid", "luks"]
@@ -79,10 +86,12 @@ class Site:
     args: argparse.Namespace
 
     def guest(self, age: str) -> Guest:
-        guest = Guest(self.work, self.machine.firmware, self.args.processors)
+        guest = Guest(self.work, self.machine.firmware, self.args.processors, is_closed=not self.args.here)
         if age == "new":
             # The cloud kernel has no other driver.
             guest.card = f"{'e1000e' if self.machine.layout == 'installer' else 'virtio-net-pci'},addr=0x12,mac={NEW_CARD}"
+            if self.args.here:
+                guest.network, guest.has_ssh = NEW_NETWORK, True
         return guest
 
     def disks(self, age: str) -> str:
@@ -144,10 +153,16 @@ class Site:
 
     def install_here(self, base: Path, image: Path) -> None:
         shutil.copy(SCRIPTS / "stick.sh", self.work / "disk")
+        (self.work / "disk/credentials").write_text(guest_bucket.CREDENTIALS)
+        (self.work / "disk/url").write_text(guest_bucket.URL)
+        (self.work / "known_hosts").write_text(f"lost {(base / 'etc/ssh/ssh_host_ed25519_key.pub').read_text()}")
+        (self.work / "login").unlink(missing_ok=True)
+        run("ssh-keygen", "-qt", "ed25519", "-N", "", "-f", self.work / "login")
+        shutil.copy(self.work / "login.pub", self.work / "disk")
         loop = run("losetup", "--find", "--show", "--partscan", image).strip()
         try:
             script = f"program={self.args.lifeboat.resolve()} work={self.work}/disk\n"
-            run("unshare", "--mount", "sh", "-exc", script + self.machine.installer(str(base), f"{self.work}/new", loop))
+            run("unshare", "--mount", "--uts", "sh", "-exc", script + self.machine.installer(str(base), f"{self.work}/new", loop))
         finally:
             subprocess.run(["partx", "--delete", loop], check=False, capture_output=True)
             run("losetup", "--detach", loop)
@@ -177,59 +192,73 @@ class Site:
             raise Wrong(f"install:\n{console[-3000:]}")
 
     def back_up(self) -> None:
-        shutil.copy(self.args.lifeboat, self.work / "disk/lifeboat")
+        if not self.args.here:
+            shutil.copy(self.args.lifeboat, self.work / "disk/lifeboat")
         shutil.copy(SCRIPTS / "describe.sh", self.work / "disk")
         task = f"seed={self.machine.seed}\n{(SCRIPTS / 'live.sh').read_text()}"
         self.perform(self.guest("old"), "backup", task, self.disks("old"))
 
     def rescue(self) -> None:
-        if self.args.here:
-            self.open_stick()
-            self.drill()
-            return
         new = [image for image in self.machine.disks(self.work, "new") if image.stem.startswith("new")]
         empty(new, self.machine.new_bytes)
         device = "ide-cd" if self.machine.layout in ("cloud", "thin") else "usb-storage"
         medium = " -device qemu-xhci" + disk(self.work / "disk/kit.iso", device) + ",bootindex=0"
         console = self.guest("new").start("rescue", self.disks("new") + self.with_work() + medium, self.answers())
-        if "lost is back" not in console:
-            raise Wrong(f"rescue:\n{console[-6000:]}")
-
-    def open_stick(self) -> None:
-        """Its repository has no whole machine, and is not where it was: so it gets only as far as the rescue's refusal."""
-        run("mkfs.ext4", "-qF", "-d", self.work / "disk/early/repo", self.work / "early.img", "32M")
-        devices = disk(self.work / "early.img") + disk(self.work / "disk/kit.iso") + ",bootindex=0"
-        console = self.guest("new").start("stick", devices, self.answers())
-        if "none of its jobs backs up /" not in console:
-            raise Wrong(f"stick:\n{console[-3000:]}")
+        # What remains on the screen: no colours, and no progress line.
+        lines = [line.rsplit("\r", 1)[-1] for line in re.sub(r"\x1b\[[\d;]*[mK]", "", console).split("\r\n")]
+        shown = "\n".join(lines).partition("This is the rescue system")[2]
+        ending = [f"{NEW_NETWORK}.50/24", "Backups:  resume by themselves"] if self.args.here else []
+        _, verdict, last_lines = shown.partition("lost is back")
+        if not verdict or not all(part in last_lines for part in ending):
+            raise Wrong(f"rescue:\n{shown[-6000:] or console[-6000:]}")
+        if too_wide := [line for line in shown.splitlines() if len(line) > 80 and " " in line.strip()]:
+            raise Wrong("rescue: these lines do not fit the screen:\n" + "\n".join(too_wide))
 
     def answers(self) -> list[tuple[str, str]]:
         answers = [("Press Enter", ""), ("(Enter:", ""), ("that encrypted disk", PASSPHRASE)]
         answers += [(f"Type its name (/dev/nvme{number}n1)", f"nvme{number}n1") for number in range(2)]
         return [*answers, ("Passphrase of the kit", (self.work / "disk/kit.pass").read_text().strip())]
 
-    def drill(self) -> None:
+    def with_kit(self, script: str) -> str:
+        """Opens the kit in an empty home, and runs `script`."""
         home = Path(tempfile.mkdtemp(dir=self.work))
         places = {"LIFEBOAT_CONFIG": "lifeboat.toml", "LIFEBOAT_STATE_DIR": "state", "LIFEBOAT_CACHE_DIR": "cache", "HOME": ""}
         environment = {"PATH": os.environ["PATH"], **{name: str(home / place) for name, place in places.items()}}
-        script = f"""tar xf kit.tar
-            lifeboat-kit/lifeboat kit open --passphrase-file kit.pass --repo "$PWD/repo"
+        opening = f"tar xf {self.work}/disk/kit.tar; lifeboat-kit/lifeboat kit open --passphrase-file {self.work}/disk/kit.pass"
+        return run("sh", "-exc", f"{opening}\n{script}", cwd=home, env={**environment, "AWS_EC2_METADATA_DISABLED": "true"})
+
+    def drill(self) -> None:
+        script = f"""
             lifeboat-kit/lifeboat drill --boot --dir {self.work} --check 'sh /root/.describe.sh | diff /root/.before -'
             lifeboat-kit/lifeboat drill show | grep 'rebuilt by its rescue system'
             lifeboat-kit/lifeboat drill report --format html | grep -c 'data:image/png;base64,iVBOR'
             lifeboat-kit/lifeboat status --refresh | grep booted"""
-        (self.work / "drill.out").write_text(run("sh", "-exc", script, cwd=self.work / "disk", env=environment))
+        (self.work / "drill.out").write_text(self.with_kit(script))
 
     def compare(self) -> None:
-        if self.args.here:
-            return
-        guest = self.guest("new")
-        self.perform(guest, "compare", "sh describe.sh > after; sleep 15", self.disks("new"))
-        before, after = ((self.work / "disk" / name).read_text(errors="replace").splitlines() for name in ("before", "after"))
+        guest, begun = self.guest("new"), time.time()
+        waiting = (SCRIPTS / "resumed.sh").read_text() if self.args.here else "sleep 15"
+        self.perform(guest, "compare", f"sh describe.sh > after\n{waiting}", self.disks("new"))
+        before, after = (self.description(name) for name in ("before", "after"))
         if before != after:
             raise Wrong("it differs:\n" + "\n".join(difflib.unified_diff(before, after, lineterm="", n=0)))
         if guest.answer != "lost":
-            raise Wrong("it does not answer on its old address")
+            raise Wrong(f"it does not answer on {guest.network}.50")
+        if self.args.here:
+            listing = json.loads(self.with_kit("lifeboat-kit/lifeboat snapshots --json").splitlines()[-1])
+            *_, last_old, first_new = sorted(listing["snapshots"], key=lambda one: one["time"])
+            if first_new["time"][0] < begun:
+                raise Wrong("the bucket has no backup of the rebuilt machine")
+            if first_new["machine"]["id"] != last_old["machine"]["id"]:
+                raise Wrong("the rebuilt machine backs up as a second one of its name")
+
+    def description(self, name: str) -> list[str]:
+        """On another subnet, the addresses differ, and so do the files that have them."""
+        text = (self.work / "disk" / name).read_text(errors="replace")
+        if self.args.here:
+            text = re.sub(r"(?m)^\d+ \d+ etc/(network/interfaces|resolv\.conf)$", "", text)
+            text = text.replace(f" {OLD_NETWORK}.", f" {NEW_NETWORK}.") if name == "before" else text
+        return text.splitlines()
 
 
 def main() -> int:
@@ -242,17 +271,26 @@ def main() -> int:
     parser.add_argument("--cache", type=Path, default=Path.home() / ".cache/lifeboat-ci/machine")
     parser.add_argument("--netboot", type=Path, default=NETBOOT, metavar="DIR", help="has the installer's linux and initrd.gz")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the disks and the logs there")
-    parser.add_argument("--stages", nargs="+", choices=STAGES, default=STAGES, help="with --keep, go on from an earlier run")
+    parser.add_argument("--stages", nargs="+", choices=[*STAGES, "drill"], default=STAGES, help="with --keep, go on from an earlier run")
+    parser.add_argument("--minio", type=Path, default=Path("/opt/lifeboat-ci/minio/bin"), metavar="DIR", help="has minio and mc")
     args, wrong = parser.parse_args(), 0
+    if args.here:
+        # Debian's mirror is out of reach afterwards.
+        for layout in args.layouts:
+            run(SCRIPTS / "base.sh", args.cache, *{"cloud", "dracut"} & {layout})
+        guest_bucket.leave_network()
     for layout in args.layouts:
         machine, times = Machine.drawn(layout, args.seed, args.here), []
         work = args.keep.resolve() / layout if args.keep else Path(tempfile.mkdtemp(prefix=f"lifeboat-{layout}-", dir="/var/tmp"))
         try:
-            for stage in args.stages:
-                begun = time.monotonic()
-                getattr(Site(machine, work, args), stage)()
-                times.append(f"{stage} {time.monotonic() - begun:.0f} s")
-            result = "came back" if "compare" in args.stages else "not compared"
+            if "install" in args.stages:
+                shutil.rmtree(work / "minio", ignore_errors=True)
+            with guest_bucket.serving(args.minio, work / "minio") if args.here else nullcontext():
+                for stage in args.stages:
+                    begun = time.monotonic()
+                    getattr(Site(machine, work, args), stage)()
+                    times.append(f"{stage} {time.monotonic() - begun:.0f} s")
+            result = "came back" if {"compare", "drill"} & set(args.stages) else "not compared"
         except Wrong as error:
             result, wrong = f"WRONG: {error}", wrong + 1
         finally:

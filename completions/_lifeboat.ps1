@@ -1177,6 +1177,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('open', 'open', [CompletionResultType]::ParameterValue, 'Start from a kit: open the repository, restore the configuration, and show what to type next')
             [CompletionResult]::new('test', 'test', [CompletionResultType]::ParameterValue, 'Prove that a kit is sufficient: open it in an empty environment, and read a file of each job')
             [CompletionResult]::new('lease', 'lease', [CompletionResultType]::ParameterValue, 'Request an address from a DHCP server, as a bootable kit does')
+            [CompletionResult]::new('reach', 'reach', [CompletionResultType]::ParameterValue, 'Check that a repository''s server accepts connections, as a bootable kit does')
             break
         }
         'lifeboat;kit;create' {
@@ -1280,6 +1281,33 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;kit;lease' {
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
+            [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
+            [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
+            [CompletionResult]::new('--passphrase-file', '--passphrase-file', [CompletionResultType]::ParameterName, 'Read the repository''s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]')
+            [CompletionResult]::new('--passphrase-command', '--passphrase-command', [CompletionResultType]::ParameterName, 'Read the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]')
+            [CompletionResult]::new('--passphrase-fd', '--passphrase-fd', [CompletionResultType]::ParameterName, 'Read the passphrase from the first line of an open file descriptor')
+            [CompletionResult]::new('--cache-dir', '--cache-dir', [CompletionResultType]::ParameterName, 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]')
+            [CompletionResult]::new('--state-dir', '--state-dir', [CompletionResultType]::ParameterName, 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]')
+            [CompletionResult]::new('--memory-limit', '--memory-limit', [CompletionResultType]::ParameterName, 'Limit memory use to this size, such as 128M')
+            [CompletionResult]::new('--limit-upload', '--limit-upload', [CompletionResultType]::ParameterName, 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit')
+            [CompletionResult]::new('--limit-download', '--limit-download', [CompletionResultType]::ParameterName, 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit')
+            [CompletionResult]::new('--connections', '--connections', [CompletionResultType]::ParameterName, 'Send at most this many requests at once to a remote store')
+            [CompletionResult]::new('--as-of', '--as-of', [CompletionResultType]::ParameterName, 'Show the repository as it was at this time, ignoring later deletions and changes')
+            [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colours; NO_COLOR in the environment means never')
+            [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print only a single JSON document on standard output')
+            [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only warnings and errors')
+            [CompletionResult]::new('--quiet', '--quiet', [CompletionResultType]::ParameterName, 'Print only warnings and errors')
+            [CompletionResult]::new('-v', '-v', [CompletionResultType]::ParameterName, 'Print more detail; repeat to increase verbosity')
+            [CompletionResult]::new('--verbose', '--verbose', [CompletionResultType]::ParameterName, 'Print more detail; repeat to increase verbosity')
+            [CompletionResult]::new('--no-progress', '--no-progress', [CompletionResultType]::ParameterName, 'Show no progress, even on a terminal')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'lifeboat;kit;reach' {
             [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')

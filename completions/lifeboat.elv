@@ -1140,6 +1140,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand open 'Start from a kit: open the repository, restore the configuration, and show what to type next'
             cand test 'Prove that a kit is sufficient: open it in an empty environment, and read a file of each job'
             cand lease 'Request an address from a DHCP server, as a bootable kit does'
+            cand reach 'Check that a repository''s server accepts connections, as a bootable kit does'
         }
         &'lifeboat;kit;create'= {
             cand -o 'The archive (default: lifeboat-kit-HOST.tar, in the current directory; with -NAME for a non-default repository)'
@@ -1239,6 +1240,32 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;kit;lease'= {
+            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
+            cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
+            cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
+            cand --passphrase-file 'Read the repository''s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]'
+            cand --passphrase-command 'Read the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]'
+            cand --passphrase-fd 'Read the passphrase from the first line of an open file descriptor'
+            cand --cache-dir 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]'
+            cand --state-dir 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]'
+            cand --memory-limit 'Limit memory use to this size, such as 128M'
+            cand --limit-upload 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit'
+            cand --limit-download 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit'
+            cand --connections 'Send at most this many requests at once to a remote store'
+            cand --as-of 'Show the repository as it was at this time, ignoring later deletions and changes'
+            cand --color 'When to use colours; NO_COLOR in the environment means never'
+            cand --json 'Print only a single JSON document on standard output'
+            cand -q 'Print only warnings and errors'
+            cand --quiet 'Print only warnings and errors'
+            cand -v 'Print more detail; repeat to increase verbosity'
+            cand --verbose 'Print more detail; repeat to increase verbosity'
+            cand --no-progress 'Show no progress, even on a terminal'
+            cand -h 'Print help (see more with ''--help'')'
+            cand --help 'Print help (see more with ''--help'')'
+        }
+        &'lifeboat;kit;reach'= {
             cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'

@@ -945,31 +945,32 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l passphrase-command -d 'Read the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l memory-limit -d 'Limit memory use to this size, such as 128M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l connections -d 'Send at most this many requests at once to a remote store' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l passphrase-command -d 'Read the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l memory-limit -d 'Limit memory use to this size, such as 128M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l connections -d 'Send at most this many requests at once to a remote store' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l json -d 'Print only a single JSON document on standard output'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -f -a "create" -d 'Create a kit: this program, the repository\'s address, the configuration, and a key'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -f -a "open" -d 'Start from a kit: open the repository, restore the configuration, and show what to type next'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -f -a "test" -d 'Prove that a kit is sufficient: open it in an empty environment, and read a file of each job'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease" -f -a "lease" -d 'Request an address from a DHCP server, as a bootable kit does'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l json -d 'Print only a single JSON document on standard output'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -f -a "create" -d 'Create a kit: this program, the repository\'s address, the configuration, and a key'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -f -a "open" -d 'Start from a kit: open the repository, restore the configuration, and show what to type next'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -f -a "test" -d 'Prove that a kit is sufficient: open it in an empty environment, and read a file of each job'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -f -a "lease" -d 'Request an address from a DHCP server, as a bootable kit does'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -f -a "reach" -d 'Check that a repository\'s server accepts connections, as a bootable kit does'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s o -l output -d 'The archive (default: lifeboat-kit-HOST.tar, in the current directory; with -NAME for a non-default repository)' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l program -d 'Include a Lifeboat binary for another CPU architecture; later renewals keep it' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l shares -d 'Print N shares of a new key, any M of which open the repository; each share is printed on its own sheet' -r
@@ -1072,6 +1073,27 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from lease" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from lease" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from lease" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l passphrase-command -d 'Read the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l memory-limit -d 'Limit memory use to this size, such as 128M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l connections -d 'Send at most this many requests at once to a remote store' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l json -d 'Print only a single JSON document on standard output'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l host -d 'Only snapshots of this host; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r

@@ -11,7 +11,7 @@ packages+=,iproute2,fdisk,zstd,cron,kmod,procps,e2fsprogs,xfsprogs,btrfs-progs,d
 codename=$(. /etc/os-release && echo "$VERSION_CODENAME")
 flavour=${2:-plain} release=$codename
 case $flavour in
-  plain) packages+=,initramfs-tools,cryptsetup-initramfs,postgresql,sqlite3,ifupdown,bridge-utils,thin-provisioning-tools ;;
+  plain) packages+=,initramfs-tools,cryptsetup-initramfs,postgresql,sqlite3,ifupdown,bridge-utils,thin-provisioning-tools,openssh-server ;;
   cloud) packages+=,initramfs-tools,netplan.io,cloud-init,openssh-server,shim-signed,grub-efi-amd64-signed release=trixie ;;
   dracut) packages+=,dracut,network-manager ;;
 esac

@@ -227,8 +227,9 @@ chroot . useradd -u 2345 -m alice
 # Emulated, a rescue system takes minutes to make.
 if [ -n "$program" ]; then
   mount --bind "$work" mnt
-  cp "$program" mnt/lifeboat
-  chroot . env -i PATH=/mnt:/usr/bin:/usr/sbin HOME=/mnt/early sh -ex /mnt/stick.sh
+  install -s "$program" usr/local/bin/lifeboat
+  hostname lost
+  chroot . env -i PATH=/usr/local/bin:/usr/bin:/usr/sbin AWS_EC2_METADATA_DISABLED=true HOME=/mnt/early sh -ex /mnt/stick.sh
   # So does a rebuild of what this layout does not need.
   (cd usr/share/initramfs-tools/hooks && rm btrfs crypt* dmsetup lvm2 mdadm thin* xfs ../scripts/*/crypt* ../scripts/*/mdadm)
   rm -r usr/lib/python3* usr/lib/grub/x86_64-efi

@@ -13,19 +13,24 @@ printf '%s\n' '[Service]' 'ExecStart=/usr/bin/tail -f /srv/orders' StandardOutpu
   WantedBy=multi-user.target > /etc/systemd/system/shop.service
 systemctl enable --now shop.service
 systemctl disable --now cron.service
-PATH=$PATH:$PWD
+export PATH="$PATH:$PWD" AWS_EC2_METADATA_DISABLED=true
 echo 'a long passphrase for the kit' > kit.pass
 [ ! -d /data ] || echo yesterday > /data/orders
-setup() {
-  lifeboat setup --whole-machine --repo /run/work/repo --notify nobody --schedule never --kit kit.tar --new-passphrase-file kit.pass --yes
-}
+setup() { lifeboat setup --whole-machine --notify nobody --yes "$@"; }
 if [ -e kit.iso ]; then
+  install -D -m 600 login.pub /root/.ssh/authorized_keys
+  install -D -m 600 credentials /root/.aws/credentials
+  install -D -m 600 early/.config/lifeboat/lifeboat.key /root/.config/lifeboat/lifeboat.key
+  # The next backup is due at the next start. /run is not backed up, so what stands there holds for this start only.
+  timer=systemd/system/lifeboat-backup-files.timer.d
+  printf '%s\n' '[Timer]' OnBootSec=0 RandomizedDelaySec=0 AccuracySec=1s | install -D -m 644 /dev/stdin /etc/$timer/soon.conf
+  printf '%s\n' '[Timer]' OnBootSec= OnCalendar=yearly | install -D -m 644 /dev/stdin /run/$timer/yet-not-now.conf
   # A drill finds these in the backup.
   cp describe.sh /root/.describe.sh
   sh describe.sh | tee before > /root/.before
-  setup
+  setup --repo "$(cat url)" --schedule 'daily 02:17' --no-kit
 else
-  setup
+  setup --repo /run/work/repo --schedule never --kit kit.tar --new-passphrase-file kit.pass
   [ ! -e /dev/lost/vm-100-disk-0 ] || lifeboat backup /dev/lost/vm-100-disk-0
   lifeboat kit create --bootable --output kit.tar
   lifeboat status | tee status.txt | grep -c 'kit create' | grep -x 0

@@ -8,6 +8,7 @@ use config::global::{ColorWhen, GlobalArgs};
 use config::values::parse_duration;
 use context::console::{Console, ProgressDisplay, ProgressOptions};
 use context::output::Output;
+use context::wrap::wrap;
 use engine::sys::error::SysResult;
 use engine::sys::status_line::{StatusAwareStdout, print_line};
 use engine::sys::terminal;
@@ -19,11 +20,19 @@ use crate::cli::progress::{ProgressLine, width};
 struct Terminal {
     /// How often to print progress where it cannot be drawn.
     log_interval: Option<Duration>,
+    /// True on the kernel's console, which is narrow, and from which nobody copies a command.
+    breaks_between_words: bool,
+}
+
+impl Terminal {
+    fn fit(&self, text: &str) -> String {
+        if self.breaks_between_words { wrap(text, terminal::stderr_size().0) } else { text.to_owned() }
+    }
 }
 
 impl Console for Terminal {
     fn print_message(&self, line: &str) {
-        print_line(line);
+        print_line(&self.fit(line));
     }
 
     fn stdout(&self) -> Box<dyn Write> {
@@ -31,7 +40,7 @@ impl Console for Terminal {
     }
 
     fn prompt(&self, prompt: &str) -> SysResult<String> {
-        terminal::read_answer(prompt)
+        terminal::read_answer(&self.fit(prompt))
     }
 
     fn is_interactive(&self) -> bool {
@@ -54,9 +63,11 @@ pub(crate) fn output(global: &GlobalArgs, environment: &ProcessEnvironment) -> O
     let columns = environment.get("COLUMNS").and_then(|text| text.to_str()?.parse().ok());
     let wants_progress = !global.quiet && !global.no_progress;
     let log_interval = progress_interval(environment).and_then(Result::ok).filter(|_| wants_progress);
+    let breaks_between_words =
+        stderr_is_terminal && environment.get("TERM").is_some_and(|term| term == "linux");
     Output {
         // There is one for the life of the process.
-        console: Box::leak(Box::new(Terminal { log_interval })),
+        console: Box::leak(Box::new(Terminal { log_interval, breaks_between_words })),
         json: global.json,
         quiet: global.quiet,
         verbose: global.verbose,

@@ -36,9 +36,11 @@ pub mod safeguards;
 pub mod scratch;
 pub mod secrets;
 pub mod selection;
+pub mod successor;
 pub mod system_state;
 pub mod unambiguous;
 pub mod versions;
+pub mod wrap;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;

@@ -79,16 +79,15 @@ impl Operator for ConsoleOperator {
 
     fn confirm_disk(&self, disk: &DiskToOverwrite) -> bool {
         let _guard = self.prompt_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        let contents = if disk.contents.is_empty() {
-            "no recognisable data".to_owned()
-        } else {
-            disk.contents.join(", ")
-        };
+        let mut contents: String =
+            disk.contents.iter().map(|what| format!("  contains {}\n", escape::text(what))).collect();
+        if contents.is_empty() {
+            contents = "  contains no recognisable data\n".to_owned();
+        }
         let prompt = format!(
-            "\n{}, {}\n  contains {}\nEverything on it will be overwritten. Type its name ({}) to confirm: ",
+            "\n{}, {}\n{contents}Everything on it will be overwritten.\nType its name ({}) to confirm: ",
             escape::text(&disk.describe()),
             format::size(disk.size_bytes),
-            escape::text(&contents),
             escape::text(&disk.device),
         );
         for _ in 0..ATTEMPTS_MAX {

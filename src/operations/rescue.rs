@@ -2,15 +2,20 @@
 //!
 //! The steps, in order: `session` finds an unfinished rescue, and `scope` chooses hosts and snapshots. Then `plan` and
 //! `execute` restore them, or `disks` rebuilds one. The record is signed and stored, and `advice` says what is left to do.
+//! A rebuild ends with the five lines of `ending`.
 
 mod advice;
+mod backups;
 mod damaged;
 mod database_space;
 mod disks;
+mod ending;
 mod execute;
 mod pick;
 mod plan;
+mod progress;
 mod scope;
+mod screen;
 mod session;
 mod show;
 mod unhealthy;
@@ -31,12 +36,15 @@ use engine::repo::snapshot::choose::host_of;
 use monitoring::health::record::TaskHistoryStore;
 use recovery::record::RecoveryRecord;
 use recovery::rescue::context::RescueContext;
+use recovery::rescue::disks::mapping;
 use recovery::rescue::host::HostRescue;
 use recovery::rescue::record::{FindingCause, JobRecovery, RecoveryVerdict};
 use recovery::rescue::state::RescueState;
 
 use crate::finish::{ShowRecord, new_record, objectives};
 use crate::notify::{self, Activity};
+use crate::rescue::ending::RebuildEnding;
+use crate::rescue::progress::StepProgress;
 use crate::rescue::scope::RescueScope;
 use crate::status::host_rename;
 use crate::{bootstrap, finish};
@@ -60,6 +68,16 @@ pub struct RescueRequest {
     pub restart: bool,
 }
 
+impl RescueRequest {
+    /// Whether the user is asked at each choice, and shown one screen at a time.
+    fn is_guided(&self) -> bool {
+        self.to_disk == [mapping::ASK]
+    }
+}
+
+/// The rows of the five lines, and of the boot image's menu below them.
+const ENDING_ROWS: usize = 11;
+
 /// Makes this machine take over the identity of the snapshot's host; returns whether that is complete.
 pub type TakeOver = fn(&Snapshot, &Context) -> Result<bool, Failure>;
 
@@ -67,6 +85,7 @@ struct RescueResult {
     record: RecoveryRecord,
     /// The snapshots that the rescue chose from.
     snapshots: Vec<Snapshot>,
+    ending: Option<RebuildEnding>,
 }
 
 pub fn run(
@@ -82,12 +101,16 @@ pub fn run(
     let choice = context.repository(None)?;
     let activity = Activity::of_repository("restore", &choice);
     match rescue(request, take_over.is_some(), context, show) {
-        Ok(Some(RescueResult { record, snapshots })) => {
+        Ok(Some(RescueResult { record, snapshots, ending })) => {
             record.jobs.iter().for_each(|one| finish::record_and_notify(one, &record.id, &activity, context));
             let is_complete =
                 take_over.map_or(Ok(true), |step| take_over_host((&record, &snapshots), step, context))?;
             if advice::needs_restart(&record, &request.names) {
                 context.output.note("reboot this machine, so that all services use the restored data");
+            }
+            if let Some(ending) = ending {
+                let lines = ending.lines(&record, context.skipped_kind().is_some());
+                context.output.note(&format!("\n{}", lines.join("\n")));
             }
             Ok(record
                 .result
@@ -163,23 +186,28 @@ fn rescue(
     if !request.dry_run && rescue.disks.is_empty() {
         session::end_session(&rescue, &state_dir)?;
     }
-    let indexed = repository.load_for_reading(OpenPurpose::Other)?;
+    let indexed =
+        progress::showing("reading the index", context, || repository.load_for_reading(OpenPurpose::Other))?;
     // Read before the rescue, which may restore a configuration with an outdated address.
     let url = context.repository(None)?.url;
     let is_configured =
         context.settings()?.repository.values().any(|one| Path::new(&one.url) == Path::new(&url));
     let hosts = if rescue.disks.is_empty() {
-        restore(request, (&mut scope, &mut rescue), is_new, context, &indexed)?
+        restore(request, (&mut scope, &mut rescue), is_new, context, &indexed)?.map(|hosts| (hosts, None))
     } else {
         disks::rebuild(request, (&mut scope, &mut rescue), context, &indexed)?
+            .map(|(hosts, backups)| (hosts, Some(backups)))
     };
-    let Some(hosts) = hosts else {
+    let Some((hosts, backups)) = hosts else {
         context.output.note("nothing was done");
         return Ok(None);
     };
+    let host = hosts.first().map(|host| host.name.clone()).unwrap_or_default();
     let mut record = record_of(&rescue, hosts, context, &indexed);
     record.jobs.iter_mut().for_each(|job| advice::add_start_hints(job, &scope.snapshot_list));
     record.conclude(&operator_name(None), context.clock.now());
+    let is_paged = request.is_guided() && !context.output.json;
+    let show: ShowRecord = if is_paged { &|_, _, _| Ok(CommandOutcome::Done) } else { show };
     finish::store_record(&mut record, indexed.repository(), &state_dir, context, show)?;
     rescue.remove(&state_dir)?;
     let restored = record.jobs.iter().flat_map(|job| &job.snapshots).next();
@@ -189,12 +217,22 @@ fn rescue(
     if is_configured && scope.target == Path::new("/") {
         bootstrap::keep_repository_url(&url, context)?;
     }
+    let mut ending = None;
     if rescue.disks.is_empty() {
         advice::print_next_steps(&record, rescue.before, &scope.snapshot_list, context, &indexed)?;
-    } else if request.then.is_none() {
-        advice::print_steps_after_rebuild(&record, rescue.before, &scope.snapshot_list, context);
+    } else if let Some(backups) = backups.filter(|_| request.then.is_none()) {
+        let commands = advice::steps_after_rebuild(&record, rescue.before, &scope.snapshot_list);
+        if is_paged {
+            let text =
+                format!("\n{}{}", show::describe_result(&record), commands.as_deref().unwrap_or_default());
+            // The machine is rebuilt, also if nobody reads on.
+            let _ = screen::page(&text, ENDING_ROWS, context);
+        } else if let Some(commands) = &commands {
+            context.output.note(commands);
+        }
+        ending = Some(RebuildEnding { host, backups, has_commands: commands.is_some() });
     }
-    Ok(Some(RescueResult { record, snapshots: scope.snapshot_list.snapshots }))
+    Ok(Some(RescueResult { record, snapshots: scope.snapshot_list.snapshots, ending }))
 }
 
 /// Restores the hosts below the target. Returns their results, or `None` for a dry run.
@@ -247,8 +285,8 @@ fn with_rescue_context<T>(
     work: impl FnOnce(&RescueContext<'_>) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let (state_dir, host) = (context.state_dir()?, selection::event_host(context));
-    let operator = ConsoleOperator::new(context.output, secrets.into());
     let progress = context.output.progress();
+    let operator = StepProgress::new(ConsoleOperator::new(context.output, secrets.into()), &*progress);
     let result = work(&RescueContext {
         indexed,
         scratch: &state_dir,

@@ -86,6 +86,7 @@
 //! - `system`: the state of a machine is captured, shown and compared
 //! - `converge`: a fresh system is converged to the captured one
 //! - `small_machine`, `other_hardware`: a whole machine is backed up and rebuilt
+//! - `boot_image`: the network and the screens of a rescue system, and the backups of the machine that it rebuilds
 //! - `rescue`, `rescue_repeated`, `rescue_names`: one command restores lost hosts
 //! - `drill`: rehearsed recoveries detect what is not restored, and produce evidence
 //! - `drills_shared`: machines count each other's drills, and nobody counts a forged one
@@ -106,6 +107,7 @@ mod alarms;
 mod attachments;
 mod attacks;
 mod backup;
+mod boot_image;
 mod browse;
 mod bucket_recovery;
 mod cache;

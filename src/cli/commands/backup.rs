@@ -10,6 +10,7 @@ use config::excludes::ExcludeArgs;
 use config::values::{parse_host, parse_tag, parse_time};
 use context::Context;
 use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::successor::take_over_if_rebuilt;
 use engine::base::error_kind::ErrorKind;
 use engine::base::time::Timestamp;
 use operations::backup::request::{BackupRequest, SourceReadOptions, StreamOptions};
@@ -187,6 +188,7 @@ pub struct StreamArgs {
 }
 
 pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
+    context.state_dir().iter().for_each(|state_dir| take_over_if_rebuilt(state_dir));
     let request = args.request();
     let jobs = selected_jobs(&request, context)?;
     context.lint_settings();

@@ -10,8 +10,8 @@ use engine::text::{escape, format};
 use operations::kit::create::{self, CreatedKit};
 use operations::kit::gaps::KitLimitation;
 use operations::kit::key::KitKeyArgs;
-use operations::kit::open;
 use operations::kit::test::{SampledFile, test};
+use operations::kit::{open, reach};
 use recovery::boot_image::dhcp;
 
 use crate::cli::commands::bootstrap;
@@ -76,6 +76,15 @@ pub enum KitCommand {
     Lease {
         /// The network interface's MAC address
         mac: String,
+    },
+
+    /// Check that a repository's server accepts connections, as a bootable kit does
+    #[command(hide = true)]
+    Reach {
+        /// The repository's URL, or a host
+        server: String,
+        /// The port of that host
+        port: Option<u16>,
     },
 }
 
@@ -166,6 +175,9 @@ pub(crate) fn run(command: &KitCommand, context: &Context) -> CommandResult {
             })
         }
         KitCommand::Test(args) => run_test(args, context),
+        KitCommand::Reach { server, port } => port
+            .map_or_else(|| reach::reach_store(server, context), |port| reach::reach_port(server, port))
+            .map(|()| CommandOutcome::Done),
         KitCommand::Lease { mac } => {
             let bytes = Vec::from_iter(mac.split(':').map_while(|pair| u8::from_str_radix(pair, 16).ok()));
             let mac = bytes.try_into().map_err(|_| Failure::usage("invalid MAC address"))?;

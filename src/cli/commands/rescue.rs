@@ -67,7 +67,7 @@ pub struct Args {
     /// Rebuild the machine on this disk: SERIAL, wwn:WWN, /dev/NODE or image:FILE; once for each of its disks
     ///
     /// The first disk replaces the one that contained `/`. OLD=NEW specifies which old disk to replace, as in
-    /// sdb=S3Z9NX0M. `ask` lists the disks, and lets you pick. A surviving data disk needs no replacement: it is kept.
+    /// sdb=S3Z9NX0M. `ask` lets you pick the backup, the disks and the network settings. A surviving data disk needs no replacement: it is kept.
     #[arg(long, value_name = "DISK", conflicts_with = "target", value_parser = mapping::normalize)]
     pub to_disk: Vec<String>,
 

@@ -11,6 +11,7 @@ pub(crate) mod needs;
 pub mod open;
 mod page;
 mod programs;
+pub mod reach;
 mod record;
 pub(crate) mod sealing;
 pub mod test;

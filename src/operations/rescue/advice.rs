@@ -124,18 +124,17 @@ pub(crate) fn print_next_steps(
     Ok(())
 }
 
-/// Says what to do once a rebuilt machine has booted.
-pub(crate) fn print_steps_after_rebuild(
+/// The commands that restore the rest once a rebuilt machine has booted, if there are any.
+pub(crate) fn steps_after_rebuild(
     record: &RecoveryRecord,
     before: Option<Timestamp>,
     snapshot_list: &SnapshotList,
-    context: &Context,
-) {
+) -> Option<String> {
     let has_project = |id: SnapshotId| {
         let mut snapshots = snapshot_list.snapshots.iter().filter(|one| one.id == id && !is_full_system(one));
         snapshots.any(|one| one.attachments.iter().any(|one| one.kind == KIND_PROJECT))
     };
-    let mut text = "boot the machine from its new disks. There, `lifeboat setup` gives it a key, and resumes its backups".to_owned();
+    let mut text = "boot the machine from its new disks; then restore what is missing:".to_owned();
     for job in &record.jobs {
         for finding in &job.findings {
             let (id, options) = match (&finding.problem, job.snapshots.first()) {
@@ -160,7 +159,7 @@ pub(crate) fn print_steps_after_rebuild(
             "\nSkip anything that is on a surviving disk: these commands would replace its newer data.",
         );
     }
-    context.output.note(&text.replacen('\n', "; then restore what is missing:\n", 1));
+    text.contains('\n').then_some(text)
 }
 
 /// The command that loads what `job` lacks of the dump `name`.

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
-use std::time::Duration;
 
 use context::Context;
 use context::exit::Failure;
@@ -33,7 +32,7 @@ use recovery::rescue::context::target_root;
 use recovery::rescue::error::RescueError;
 use recovery::rescue::state::RescueState;
 
-use crate::rescue::{RescueRequest, unhealthy};
+use crate::rescue::{RescueRequest, pick, progress, unhealthy};
 use crate::status::health;
 
 /// The scope and target of a rescue, from the arguments or the prompts.
@@ -65,7 +64,8 @@ pub(crate) fn resolve_scope(
 ) -> Result<RescueScope, Failure> {
     let now = context.clock.now();
     let requested_names = resumed.map_or(&request.names, |rescue| &rescue.names);
-    let mut snapshot_list = read_named(repository, requested_names)?;
+    let mut snapshot_list =
+        progress::showing("listing the backups", context, || read_named(repository, requested_names))?;
     if let Some(damage) = snapshot_list.damage_warning(|_| true) {
         context.report_skipped(&damage);
     }
@@ -76,7 +76,12 @@ pub(crate) fn resolve_scope(
         .as_ref()
         .map(|text| resolve_before_time(text, requested_names, &snapshot_list, now))
         .transpose()?;
-    let before = requested_time.or(resumed.and_then(|rescue| rescue.before));
+    let before = match resumed {
+        None if requested_time.is_none() && request.is_guided() => {
+            pick::prompt_backup(requested_names, &snapshot_list, context)?
+        }
+        _ => requested_time.or(resumed.and_then(|rescue| rescue.before)),
+    };
     let mut suspects = Vec::new();
     // If `--before` leaves nothing, report that, rather than claiming that the repository or host has no snapshots.
     let too_new = before.map(|time| jobs_starting_after(&snapshot_list, time)).unwrap_or_default();
@@ -197,7 +202,7 @@ pub(crate) fn resolve_scope(
             "imported snapshots are skipped for hosts with Lifeboat snapshots; `lifeboat restore` can read them",
         );
     }
-    drop_retired_projects(&names, request.before.is_none(), context, repository, &mut snapshot_list);
+    drop_retired_projects(&names, before.is_none(), context, repository, &mut snapshot_list);
     warn_about(&names, &snapshot_list);
     let is_named = |one: &Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
     let remaining_jobs: BTreeSet<String> = snapshot_list.snapshots.iter().map(name_of).collect();
@@ -240,9 +245,7 @@ fn last_mass_change<'a>(
     let job_snapshots: Vec<&Snapshot> = list.snapshots.iter().filter(|one| series(one) == job).collect();
     let [intact, marked] = mass_change::last(&job_snapshots, now)?;
     let next = job_snapshots.iter().find(|one| one.time > intact.time).unwrap_or(&marked);
-    let latest = intact.finished.max(Timestamp { seconds: next.time.seconds - 1, nanos: 0 });
-    // The store's clock may be a little ahead. But the WAL of a database must not be replayed into the attack.
-    Some((marked, latest.min(intact.finished.plus(Duration::from_secs(300)))))
+    Some((marked, pick::time_between(intact, next)))
 }
 
 /// A snapshot from after a mass change may contain files encrypted by an attacker.

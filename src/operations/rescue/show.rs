@@ -9,14 +9,18 @@ use engine::base::time::Clock as _;
 use engine::sys::clock::SystemClock;
 use engine::text::escape;
 use engine::text::format;
-use engine::text::table::TextTable;
+use machine::action::DiskLocation;
 use machine::rebuild::hardware::HardwareComparison;
-use recovery::plan::artefact::{BuiltPlan, StepWork};
+use recovery::plan::artefact::{BuiltPlan, PlanDisk, StepWork};
 use recovery::plan::changes::{deletions, describe_overwritten};
+use recovery::plan::disks;
 use recovery::plan::explain::format_estimate;
 use recovery::plan::forecast::SpaceRequirement;
+use recovery::record::RecoveryRecord;
 use recovery::rescue::host::HostRescue;
 use recovery::rescue::record::{FindingCause, JobRecovery, RecoveryVerdict, RestoredSnapshot};
+
+use crate::rescue::screen;
 
 /// The space needed by all plans combined, and the space available, per destination.
 pub(crate) fn total_space(plans: &[&BuiltPlan]) -> Vec<SpaceRequirement> {
@@ -27,34 +31,50 @@ pub(crate) fn total_space(plans: &[&BuiltPlan]) -> Vec<SpaceRequirement> {
     by_destination.into_values().collect()
 }
 
-/// Prints the jobs with their age and size, what they overwrite or delete, and the free space.
+/// The lines about the files that `plans` overwrite or delete.
+fn describe_losses(plans: &[&BuiltPlan]) -> String {
+    plans
+        .iter()
+        .filter_map(|plan| describe_overwritten(plan))
+        .map(|files| format!("OVERWRITES {}\n", escape::text(&files)))
+        .chain(plans.iter().flat_map(|plan| deletions(plan)).map(|line| format!("{}\n", escape::text(&line))))
+        .collect()
+}
+
 pub(crate) fn print_plan(
     target: &str,
     hosts: &[HostRescue],
     plans: &[&BuiltPlan],
     context: &Context,
 ) -> Result<(), Failure> {
-    let output = &context.output;
-    let overwrites: String = plans
-        .iter()
-        .filter_map(|plan| describe_overwritten(plan))
-        .map(|files| format!("OVERWRITES {}\n", escape::text(&files)))
-        .chain(plans.iter().flat_map(|plan| deletions(plan)).map(|line| format!("{}\n", escape::text(&line))))
-        .collect();
-    if output.json {
-        if !overwrites.is_empty() {
-            output.note(overwrites.trim_end());
-        }
-        return Ok(());
+    if !context.output.json {
+        return context.output.text(&describe_plan(target, hosts, plans, context)).map(drop);
     }
-    let mut table =
-        TextTable::from_header("JOB  SNAPSHOT  DATA OF  #AGE  #FILES  #SIZE  #DUMPS  #OVERWRITES");
+    let losses = describe_losses(plans);
+    if !losses.is_empty() {
+        context.output.note(losses.trim_end());
+    }
+    Ok(())
+}
+
+/// The jobs with their age and size, what they overwrite or delete, and the free space.
+pub(crate) fn describe_plan(
+    target: &str,
+    hosts: &[HostRescue],
+    plans: &[&BuiltPlan],
+    context: &Context,
+) -> String {
+    let (output, mut rows) = (&context.output, Vec::new());
     for host in hosts {
         for job in &host.jobs {
-            job.snapshots.iter().for_each(|own| table.add_row(row(job, own, host.plan.as_ref())));
+            rows.extend(job.snapshots.iter().map(|own| row(job, own, host.plan.as_ref()).to_vec()));
         }
     }
-    let mut text = table.render(output.width, output.style);
+    let disks = || plans.iter().flat_map(|plan| &plan.content.target.disks);
+    // A rebuild replaces no single file, but whole disks.
+    let last_column = if disks().next().is_some() { "" } else { "  #OVERWRITES" };
+    let header = format!("JOB  SNAPSHOT  DATA OF  #AGE  #FILES  #SIZE  #DUMPS{last_column}");
+    let mut text = screen::table(&header, &rows, output.width, output.style);
     text.push_str(&format!("\ntarget    {}\n", escape::text(target)));
     for space in total_space(plans) {
         let (needed, free) = (format::size(space.needed_bytes), format::size(space.free_bytes));
@@ -68,7 +88,14 @@ pub(crate) fn print_plan(
             plan.short_id()
         ));
     }
-    text.push_str(&overwrites);
+    text.push_str(&describe_losses(plans));
+    for disk in disks() {
+        let contents = erased_contents(disk);
+        if !contents.is_empty() {
+            let line = format!("ERASES    {}: {}", disk.disk.place, contents.join(", "));
+            text.push_str(&format!("{}\n", escape::text(&line)));
+        }
+    }
     let jobs = || hosts.iter().flat_map(|host| &host.jobs);
     text.extend(jobs().flat_map(|job| job.findings.iter().map(move |one| (job, one))).map(|(job, one)| {
         let (name, what) = (escape::text(&job.name), escape::text(&one.what));
@@ -79,23 +106,38 @@ pub(crate) fn print_plan(
         };
         format!("{word}   {name}: {what}: {}\n", escape::text(&one.why))
     }));
-    output.text(&text).map(drop)
+    text
 }
 
-/// Prints the old and new hardware side by side. No cell is shortened: a rescue's console is narrow, and every digit
-/// counts.
+/// What is now on a disk that a plan overwrites.
+pub(crate) fn erased_contents(disk: &PlanDisk) -> Vec<String> {
+    let DiskLocation::Device(identity) = &disk.disk.place else { return Vec::new() };
+    // A disk that cannot be examined is refused before it is written.
+    disks::find(identity).and_then(|found| disks::signatures(&found)).unwrap_or_default()
+}
+
+/// The old and new hardware side by side.
+pub(crate) fn describe_hardware(comparison: &HardwareComparison, context: &Context) -> String {
+    let rows = comparison.rows.iter().map(|row| vec![row.part.clone(), row.old.clone(), row.new.clone()]);
+    screen::table("PART  OLD  NEW", &Vec::from_iter(rows), context.output.width, context.output.style)
+}
+
 pub(crate) fn print_hardware(comparison: &HardwareComparison, context: &Context) -> Result<(), Failure> {
-    let mut table = TextTable::from_header("PART  OLD  NEW");
-    comparison
-        .rows
-        .iter()
-        .for_each(|row| table.add_row([&row.part, &row.old, &row.new].map(|cell| escape::text(cell))));
-    let text = table.render(None, context.output.style);
+    let text = describe_hardware(comparison, context);
     if context.output.json {
         context.output.note(text.trim_end());
         return Ok(());
     }
     context.output.text(&format!("\n{text}\n")).map(drop)
+}
+
+/// The summary and the findings of a finished rescue, in place of its full report.
+pub(crate) fn describe_result(record: &RecoveryRecord) -> String {
+    let findings = record.jobs.iter().flat_map(|job| &job.findings);
+    let findings = findings.map(|one| format!("{}: {}: {}", one.verdict.as_str(), one.what, one.why));
+    let report = format!("Full report: lifeboat drill report {}", record.id);
+    let lines = [record.summary.clone()].into_iter().chain(findings).chain([report]);
+    lines.map(|line| format!("{}\n", escape::text(&line))).collect()
 }
 
 /// The row of `job` for one of its snapshots.

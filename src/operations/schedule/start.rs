@@ -9,6 +9,7 @@ use std::time::Duration;
 use config::{self, environment};
 use context::disks;
 use context::exit::{CommandOutcome, CommandResult, Failure};
+use context::successor::take_over_if_rebuilt;
 use context::{Context, RepositoryChoice, SCHEDULE_TRIAL_MARKER};
 use context::{container, opening, rotation};
 use engine::base::error_kind::ErrorKind;
@@ -37,6 +38,7 @@ use crate::schedule::{
 
 /// Runs one scheduled task: checks whether it should run now, and replaces this process with its command.
 pub fn run_task(name: &str, context: &Context) -> CommandResult {
+    context.state_dir().iter().for_each(|state_dir| take_over_if_rebuilt(state_dir));
     let lookup = tasks(context).and_then(|tasks| {
         if container::runs_schedule(context) {
             needs::ensure_host(context)?;

@@ -5,7 +5,7 @@
 //! or lifeboat's own files; it must be writable, large enough and not in use in any namespace; and, unless
 //! the plan says `wipe`, it must be empty. If any of this cannot be determined, the disk is not overwritten.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,6 +15,7 @@ use engine::sys::command::{ChildInput, Invocation};
 use engine::sys::disk::{self, DiskInfo, DiskUse};
 use engine::sys::process;
 use machine::action::{DiskIdentity, DiskLocation, SCRATCH_PREFIX, is_same_serial};
+use machine::parse::lsblk::parse_blkid;
 use machine::programs::PATH;
 use serde::{Deserialize, Serialize};
 
@@ -90,7 +91,7 @@ pub(crate) fn matches_identity(wanted: &DiskIdentity, disk: &DiskInfo) -> bool {
     DiskIdentity { path: wanted.path.as_ref().map(node), ..wanted.clone() }.identifies(&identity_of(disk))
 }
 
-pub(crate) fn find(wanted: &DiskIdentity) -> Result<DiskInfo, PlanError> {
+pub fn find(wanted: &DiskIdentity) -> Result<DiskInfo, PlanError> {
     pick(wanted, &disk::disks().map_err(PlanError::Inspect)?)
 }
 
@@ -353,29 +354,48 @@ fn vital_data_on(name: &str, protected_paths: &[PathBuf]) -> Option<String> {
         .map(|path| format!("{}, which lifeboat needs", path.display()))
 }
 
-/// Everything found on the disk and its partitions: partition tables, file systems, members of arrays.
+/// Everything found on the disk and its partitions: partition tables, members of arrays, and file systems with their labels.
 pub fn signatures(disk: &DiskInfo) -> Result<Vec<String>, PlanError> {
-    let mut signatures: BTreeSet<String> = BTreeSet::new();
-    signatures.extend(disk.partitions.iter().map(|name| format!("the partition {name}")));
-    let args = ["-p", "-o", "export", "--", disk.path.as_str()];
-    // Set `PATH`, because cron's default does not include blkid's directory.
-    let probe = Invocation::new("blkid", args).with_env("PATH", PATH).with_timeout(PROBE_TIMEOUT);
-    let probe = probe.run(ChildInput::Nothing, None).map_err(PlanError::Inspect)?;
+    let mut found = probe(&disk.path)?;
+    for name in &disk.partitions {
+        let contents = probe(&format!("/dev/{name}"))?;
+        if contents.is_empty() {
+            found.push(format!("the partition {name}"));
+        }
+        found.extend(contents.iter().map(|what| format!("{what} on {name}")));
+    }
+    Ok(found)
+}
+
+/// What is on the device `node`.
+fn probe(node: &str) -> Result<Vec<String>, PlanError> {
+    let run = |program: &str, args: &[&str]| {
+        // Set `PATH`, because cron's default does not include blkid's directory.
+        let invocation = Invocation::new(program, args.iter().copied().chain([node])).with_env("PATH", PATH);
+        invocation.with_timeout(PROBE_TIMEOUT).run(ChildInput::Nothing, None)
+    };
+    let probe = run("blkid", &["-p", "-o", "export", "--"]).map_err(PlanError::Inspect)?;
     if probe.kill_reason.is_none() && probe.exit == NOTHING_FOUND && probe.stdout.trim_ascii().is_empty() {
-        return Ok(signatures.into_iter().collect());
+        return Ok(Vec::new());
     }
-    if !probe.is_success() {
-        // An ambiguous or failed probe also counts as not empty.
-        signatures.insert(format!("unidentified data (blkid {})", probe.describe()));
-    }
-    for line in probe.text().lines() {
-        match line.split_once('=') {
-            Some(("PTTYPE", kind)) => signatures.insert(format!("a {kind} partition table")),
-            Some(("TYPE", kind)) => signatures.insert(format!("{kind} data")),
-            _ => false,
-        };
-    }
-    Ok(signatures.into_iter().collect())
+    // An ambiguous or failed probe also counts as not empty.
+    let mut found = Vec::from_iter(
+        (!probe.is_success()).then(|| format!("unidentified data (blkid {})", probe.describe())),
+    );
+    let tags = parse_blkid(&format!("DEVNAME=-\n{}", probe.text())).into_values().flatten();
+    let tags = BTreeMap::from_iter(tags);
+    found.extend(tags.get("PTTYPE").map(|kind| format!("a {kind} partition table")));
+    let Some(kind) = tags.get("TYPE") else { return Ok(found) };
+    let label = tags.get("LABEL").map(|label| format!(" labelled \"{label}\"")).unwrap_or_default();
+    // The file systems of inactive volumes cannot be read, but their names say as much.
+    let listing =
+        (kind == "LVM2_member").then(|| run("pvs", &["--readonly", "--noheadings", "-o", "lv_full_name"]));
+    let listing = listing.and_then(Result::ok).map(|listed| listed.text()).unwrap_or_default();
+    let volumes = BTreeSet::from_iter(listing.split_whitespace().filter(|name| !name.ends_with('/')));
+    let volumes =
+        if volumes.is_empty() { String::new() } else { format!(" ({})", Vec::from_iter(volumes).join(" ")) };
+    found.push(format!("{kind} data{label}{volumes}"));
+    Ok(found)
 }
 
 #[cfg(test)]

@@ -43,6 +43,10 @@ use crate::rescue::record::{HARDWARE, JobRecovery, RecoveryVerdict};
 /// The name of the check that the machine can boot, and of the component that prepares it for that.
 pub const BOOT: &str = "boot";
 
+/// The directories from which systemd and cron start scheduled tasks.
+pub const ENABLED_TIMERS_DIR: &str = "/etc/systemd/system/timers.target.wants";
+pub const CRON_DIR: &str = "/etc/cron.d";
+
 /// A host that has a full system backup.
 pub struct OriginalHost<'a> {
     pub name: &'a str,
@@ -52,6 +56,8 @@ pub struct OriginalHost<'a> {
     pub state: SystemState,
     /// The disks that carry a file system which that snapshot has not excluded.
     required_disks: BTreeSet<String>,
+    /// The path and text of a file that tells the rebuilt machine whom it replaces. A copy does not get it.
+    pub successor_file: Option<(String, String)>,
 }
 
 /// Whether a machine can be rebuilt from `snapshot`.
@@ -84,7 +90,7 @@ impl<'a> OriginalHost<'a> {
         {
             required_disks.extend(mount.device.iter().flat_map(|key| storage.disks_below(key)));
         }
-        Ok(Self { name, jobs, snapshot, state, required_disks })
+        Ok(Self { name, jobs, snapshot, state, required_disks, successor_file: None })
     }
 
     /// The initial recovery state of the host, before `plan` has run.
@@ -144,13 +150,20 @@ impl<'a> OriginalHost<'a> {
                 },
             );
         }
+        // An image, or the machine of a drill, may run beside the original.
+        let is_copy =
+            final_script.is_some() || disks.iter().any(|disk| matches!(disk.to, DiskName::Image(_)));
+        file.component
+            .extend(self.successor_component().filter(|_| !is_copy).map(|one| ("successor".into(), one)));
         let mut host = self.initial_rescue(context, &target, None);
-        host.plan = context.plan_best_effort(self.compose_plan(file.clone(), &[], &[]), &mut host.jobs)?;
+        host.plan =
+            context.plan_best_effort(self.compose_plan(file.clone(), is_copy, &[], &[]), &mut host.jobs)?;
         let lost = host.plan.iter().flat_map(|plan| plan.forecast.lost.clone()).collect::<Vec<DamagedPath>>();
         if !lost.is_empty() {
             host = self.initial_rescue(context, &target, None);
             let older = fallback::fallback_snapshots(context, self.jobs, &lost, &mut host.jobs)?;
-            host.plan = context.plan_best_effort(self.compose_plan(file, &older, &lost), &mut host.jobs)?;
+            host.plan =
+                context.plan_best_effort(self.compose_plan(file, is_copy, &older, &lost), &mut host.jobs)?;
         }
         if let Some(plan) = &host.plan {
             let programs = plan.forecast.uninstalled.clone();
@@ -163,6 +176,21 @@ impl<'a> OriginalHost<'a> {
             }
         }
         Ok(host)
+    }
+
+    /// The step that writes `successor_file`, with the machine's own shell.
+    fn successor_component(&self) -> Option<ComponentSpec> {
+        let can_run = self.state.host.architecture == std::env::consts::ARCH;
+        let (path, text) = self.successor_file.clone().filter(|_| can_run)?;
+        let script = r#"umask 077 && mkdir -p "${FILE%/*}" && printf %s "$TEXT" > "$FILE""#;
+        Some(ComponentSpec {
+            run: Some(PlanCommand(["sh", "-c", script].map(str::to_owned).into())),
+            environment: [("FILE".into(), path), ("TEXT".into(), text)].into(),
+            purpose: Some("let the machine continue the snapshots of the lost one".into()),
+            inside: true,
+            repeat: true,
+            ..ComponentSpec::new("command", [BOOT])
+        })
     }
 
     /// Rejects a rebuild that would otherwise fail, or harm this machine, after the disks are already overwritten.
@@ -219,7 +247,13 @@ impl<'a> OriginalHost<'a> {
 
     /// Adds the disks, the files of one snapshot after the other, the databases and the boot loader to `file`. `lost`
     /// paths come from `older` snapshots.
-    fn compose_plan(&self, mut file: PlanFile, older: &[Snapshot], lost: &[DamagedPath]) -> PlanFile {
+    fn compose_plan(
+        &self,
+        mut file: PlanFile,
+        is_copy: bool,
+        older: &[Snapshot],
+        lost: &[DamagedPath],
+    ) -> PlanFile {
         let mut parts: Vec<(bool, &Snapshot)> = older.iter().map(|part| (false, part)).collect();
         for job in self.jobs {
             parts.extend(
@@ -230,6 +264,8 @@ impl<'a> OriginalHost<'a> {
         file.snapshot = Some(self.snapshot.id.to_string());
         let database_excludes: Vec<String> =
             parts.iter().flat_map(|(_, part)| rebuild_excludes(part)).collect();
+        // A copy has the original's key, and would back up, prune and notify under its name.
+        let schedule = [ENABLED_TIMERS_DIR, CRON_DIR].map(|dir| format!("{dir}/lifeboat-*"));
         let (mut previous_component, mut loads) = ("file-systems".to_owned(), Vec::new());
         for (number, (is_newest, part)) in parts.into_iter().enumerate() {
             let SnapshotComponents { files, dumps } =
@@ -241,6 +277,7 @@ impl<'a> OriginalHost<'a> {
                 files.exclude = never_restored
                     .chain(self.with_bind_sources([database_excludes.clone(), torn_files(part)].concat()))
                     .chain(gaps)
+                    .chain(schedule.iter().filter(|_| is_copy).cloned())
                     .collect();
                 (files.read_back, files.needs) =
                     (true, vec![std::mem::replace(&mut previous_component, name.clone())]);

@@ -212,10 +212,15 @@ impl ScheduledTask {
 
 /// The configuration path set in a generated service or cron file.
 pub fn configuration_of(text: &str) -> Option<PathBuf> {
-    let value = |start: &str| text.lines().find_map(|line| line.strip_prefix(start));
-    let quoted = |start: &str| value(start)?.strip_suffix('"');
-    let from_cron = || quoted("LIFEBOAT_CONFIG=\"").or_else(|| value("LIFEBOAT_CONFIG=")).map(str::to_owned);
-    quoted("Environment=\"LIFEBOAT_CONFIG=")
+    variable_of(text, "LIFEBOAT_CONFIG")
+}
+
+/// The path that a generated unit or cron file gives the variable `name`.
+pub fn variable_of(text: &str, name: &str) -> Option<PathBuf> {
+    let value = |start: String| text.lines().find_map(|line| line.strip_prefix(&start));
+    let quoted = |start: String| value(start)?.strip_suffix('"');
+    let from_cron = || quoted(format!("{name}=\"")).or_else(|| value(format!("{name}="))).map(str::to_owned);
+    quoted(format!("Environment=\"{name}="))
         .map(quote::unquote_unit_word)
         .or_else(from_cron)
         .map(PathBuf::from)

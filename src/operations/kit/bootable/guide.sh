@@ -1,6 +1,8 @@
 # shellcheck shell=sh disable=SC2154
 # The questions of a kit that boots. It follows the variables of its site, and the functions of network.sh and store.sh.
 trap : INT
+# With this, Lifeboat breaks its lines between words.
+export TERM=linux
 
 # ask QUESTION USUAL: sets $answer.
 ask() {
@@ -14,20 +16,15 @@ restart() { sync && umount -a 2> /dev/null; echo b > /proc/sysrq-trigger; }
 rebuild() {
   wake_cards
   [ -n "$repository" ] || find_repository || return
-  # That shows which card is on the old network.
-  [ "$(cards | grep -c .)" -lt 2 ] || connect
+  look_at_network
   export LIFEBOAT_REPO="$repository" LIFEBOAT_PASSPHRASE_FILE=/root/lifeboat-kit/passphrase
-  ask 'After an attack, take the backups from before which time, as in 2026-03-01 14:00' newest
-  [ "$answer" = newest ] || set -- "$@" --before "$answer"
   lifeboat rescue "$host" --to-disk ask "$@"
-  case $? in
-    0 | 5 | 6) printf '\n%s is back. Remove the stick. Press Enter to restart. ' "$host" && read -r _ && restart ;;
-    3 | 4) printf '\nNOT all of %s has come back: read the findings above before you restart.\n' "$host" ;;
-  esac
+  case $? in 0 | 5 | 6) printf '\nRemove the boot image, and press Enter to restart. ' && read -r _ && restart ;; esac
 }
 
-printf '\nThis is the rescue system for %s, made on %s.\nIt overwrites no disk until you have typed its name. Press Enter to begin. ' \
-  "$host" "$(date -d "@$made" +%F)"
+printf '\n%s\n' "This is the rescue system for $host, made on $(date -d "@$made" +%F).
+It overwrites no disk until you have typed its name."
+printf 'Press Enter to begin. '
 read -r _ || exit
 rebuild
 while :; do
@@ -39,7 +36,8 @@ while :; do
     1) rebuild ;;
     2) rebuild --restart ;;
     3) connect_by_hand && rebuild ;;
-    4) ask 'Its URL, SERVER:/EXPORT, //SERVER/SHARE, or its directory on a disk' / && repository= && elsewhere "$answer" && rebuild ;;
+    4) ask 'Type its URL, SERVER:/EXPORT, //SERVER/SHARE, or its directory on a disk.
+Where is it' / && repository= && elsewhere "$answer" && rebuild ;;
     5) echo 'Type exit to come back.' && sh -i ;;
     6) restart ;;
   esac

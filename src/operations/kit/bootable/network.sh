@@ -1,5 +1,8 @@
 # shellcheck shell=sh disable=SC2154
-# Functions that bring a rescue system onto the network: with the old address if its gateway answers, or else by DHCP.
+# Functions that bring a rescue system onto the network. Each card is tried with the old address and with DHCP.
+[ -e /run/resolv.old ] || cat /etc/resolv.conf > /run/resolv.old 2> /dev/null
+# A lease is never renewed. Its end only tells the rebuild that the address is not a fixed one.
+lease_seconds=31536000
 
 cards() {
   for card in /sys/class/net/*; do
@@ -15,16 +18,24 @@ wake_cards() {
 
 disconnect() {
   for name in tagged bonded; do ip link delete "$name" 2> /dev/null; done
-  ip address flush scope global permanent 2> /dev/null
+  ip -4 address flush scope global 2> /dev/null
+  ip -6 address flush scope global permanent 2> /dev/null
   ip route flush table main 2> /dev/null
+  cat /run/resolv.old > /etc/resolv.conf
+  connected='' metric=0
   wake_cards
 }
 
-# configure INTERFACE ADDRESSES GATEWAYS
+# configure INTERFACE ADDRESSES ROUTES [LIFETIME]: a route is NETWORK=GATEWAY. A later interface has a higher $metric.
 configure() {
-  for one in $2; do ip address replace "$one" dev "$1" || return; done
-  for one in $3; do ip route replace "$one" dev "$1" && ip route replace default via "$one" dev "$1"; done
-  connected="$1 has $2"
+  origin=${4:+dhcp}
+  for one in $2; do ip address replace "$one" dev "$1" ${4:+valid_lft "$4" preferred_lft "$4"} || return; done
+  for one in $3; do
+    to=${one%=*} via=${one#*=}
+    if [ "$via" = 0.0.0.0 ]; then via=; else ip route replace "$via" dev "$1" metric "$metric" proto "${origin:-boot}"; fi
+    ip route replace "$to" ${via:+via "$via"} dev "$1" metric "$metric" proto "${origin:-boot}"
+  done
+  configured="$1 has $2${4:+ by DHCP}"
 }
 
 # answers ADDRESS INTERFACE
@@ -34,27 +45,35 @@ answers() {
   ip neighbour show "$1" dev "$2" | grep -q lladdr
 }
 
-by_address() { configure "$1" "$addresses" "$gateways" && { [ -z "$gateways" ] || answers "${gateways%% *}" "$1"; }; }
+by_address() {
+  configure "$1" "$addresses" "$(for one in $gateways; do echo "default=$one"; done)" &&
+    { [ -z "$gateways" ] || answers "${gateways%% *}" "$1"; }
+}
 
 # Whoever tries the stick must not take the address from the machine that still runs.
 by_old_address() {
   [ -n "$addresses" ] || return
-  ! answers "${addresses%%/*}" "$1" || { echo "Another machine has ${addresses%%/*}." && return 1; }
+  ! answers "${addresses%%/*}" "$1" || { printf 'another machine has it; ' && return 1; }
   by_address "$1"
 }
 
 by_dhcp() {
   ip route replace 255.255.255.255 dev "$1"
-  lifeboat kit lease "$(cat "/sys/class/net/$1/address")" > /run/lease 2> /dev/null || return
-  IFS=, read -r leased router mtu servers < /run/lease
+  lease=$(lifeboat kit lease "$(cat "/sys/class/net/$1/address")" 2> /dev/null)
+  ip route delete 255.255.255.255 dev "$1"
+  [ -n "$lease" ] || return
+  IFS=, read -r leased router mtu servers routes << END
+$lease
+END
   ip link set "$1" mtu "$mtu"
-  name_servers "$servers"
-  configure "$1" "$leased" "$router"
+  # The name servers belong to the first interface, unless that has brought none.
+  [ "$metric" != 0 ] && [ "$(cat /etc/resolv.conf)" != "$(cat /run/resolv.old)" ] || name_servers "$servers"
+  configure "$1" "$leased" "$routes ${router:+default=$router}" "$lease_seconds"
 }
 
+# The old search domains stay, because the repository's host may have a short name.
 name_servers() {
-  old=$(cat /etc/resolv.conf 2> /dev/null)
-  { for one in $1; do echo "nameserver $one"; done && echo "$old"; } > /etc/resolv.conf
+  [ -z "$1" ] || { for one in $1; do echo "nameserver $one"; done && sed '/^nameserver/d' /run/resolv.old; } > /etc/resolv.conf
 }
 
 # attempt WAY CARD [VLAN]: the card `bonded` is made of all.
@@ -69,32 +88,78 @@ attempt() {
   "$1" "$([ -n "$3" ] && echo tagged || echo "$2")"
 }
 
-connect() {
-  [ -z "$connected" ] || return 0
-  echo 'Looking for the network...'
-  # A switch may block a port for half a minute.
-  end=$(($(date +%s) + 45))
-  while [ "$(date +%s)" -lt "$end" ]; do
-    disconnect
-    all="$(cards) ${bond:+bonded}"
-    for way in by_old_address by_dhcp; do
-      for each in $all; do
-        for tag in $vlan ''; do attempt "$way" "$each" "$tag" && echo "$connected" && return; done
+# try_all WAYS TEST...: tries each way on each card until the test passes. $fallback is the first that has a network.
+try_all() {
+  ways=$1 && shift
+  all="$(cards) ${bond:+bonded}"
+  for way in $ways; do
+    [ "$way" = by_dhcp ] || [ -n "$addresses" ] || continue
+    for each in $all; do
+      for tag in $vlan ''; do
+        printf 'Trying %s%s with %s... ' "$each" "${tag:+, VLAN $tag,}" "$([ "$way" = by_dhcp ] && echo DHCP || echo "${addresses%% *}")"
+        attempt "$way" "$each" "$tag" || { echo 'no answer' && continue; }
+        "$@" 2> /dev/null && echo "$configured" && connected=$each used_way=$way && return
+        echo 'no repository there'
+        fallback=${fallback:-$way $each $tag}
       done
     done
   done
+  return 1
+}
+
+# The repository may be on a private network. The rebuild must also learn the address by which the machine is reached.
+connect_others() {
+  [ "$connected" != bonded ] || return 0
+  for each in $(cards); do
+    [ "$each" != "$connected" ] || continue
+    printf 'Trying %s too... ' "$each"
+    metric=$((metric + 2000))
+    if by_dhcp "$each"; then
+      echo "$configured"
+    elif [ "$used_way" = by_dhcp ] && by_old_address "$each"; then
+      echo "$configured" && used_way=by_old_address
+    else
+      ip address flush dev "$each" scope global permanent && echo 'no answer'
+    fi
+  done
+}
+
+# connect TEST...: finds the settings with which the test reaches the repository.
+connect() {
+  [ -z "$connected" ] || { [ -z "$is_manual" ] && ! "$@" 2> /dev/null; } || return 0
+  echo 'Looking for the repository on the network.'
+  # A switch may block a port for half a minute.
+  end=$(($(date +%s) + 45)) fallback=
+  while [ "$(date +%s)" -lt "$end" ]; do
+    disconnect
+    try_all 'by_old_address by_dhcp' "$@" && connect_others && return
+    sleep 2
+  done
+  # The test knows no proxy command, and the attempt to open the repository says what is wrong.
+  # shellcheck disable=SC2086
+  [ -n "$fallback" ] && set -- $fallback && attempt "$@" && connected=$2 used_way=$1 && connect_others && return
   disconnect
-  connected=
   echo "No network answers. Cards with a cable: $(cards | tr '\n' ' ')"
   return 1
 }
 
+# For a repository on a disk: one round, so that the rebuild can compare the settings. A provider's gateway answers
+# to any address, so a lease says more.
+look_at_network() {
+  [ -z "$connected" ] && [ -n "$(cards)" ] || return 0
+  if try_all 'by_dhcp by_old_address' true; then connect_others; else disconnect; fi
+}
+
 connect_by_hand() {
   disconnect
-  ip -brief link
+  for card in /sys/class/net/*; do
+    [ ! -e "$card/device" ] || echo "${card##*/}  $(cat "$card/address")  $(cat "$card/operstate")"
+  done
   ask Card "$(cards | head -n 1)" && chosen=$answer
-  ask 'Address, as in 192.0.2.10/24' DHCP && addresses=${answer#DHCP} gateways=
-  [ -z "$addresses" ] || { ask Gateway none && gateways=${answer#none} && ask 'Name server' none && name_servers "${answer#none}"; }
-  ask VLAN none && connected=
+  ask 'Address, as in 192.0.2.10/24' DHCP && addresses=${answer#DHCP} gateways='' typed_servers=''
+  [ -z "$addresses" ] || { ask Gateway none && gateways=${answer#none} && ask 'Name server' none && typed_servers=${answer#none}; }
+  ask VLAN none
   attempt "$([ -n "$addresses" ] && echo by_address || echo by_dhcp)" "$chosen" "${answer#none}" || echo 'Nothing answers there.'
+  name_servers "$typed_servers"
+  ! ip -brief address show scope global | grep -q / || connected=$chosen is_manual=yes
 }

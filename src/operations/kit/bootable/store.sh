@@ -3,6 +3,7 @@
 point=/media/store
 
 open_at() {
+  echo "Opening the repository ${1%%\?*}"
   for _ in 1 2 3; do
     lifeboat kit open /root/lifeboat-kit --repo "$1" --force --quiet > /run/opened
     # shellcheck disable=SC2034
@@ -11,18 +12,17 @@ open_at() {
   return 1
 }
 
-at_address() { connect && open_at "$1"; }
+at_address() { connect lifeboat kit reach "$1" && open_at "$1"; }
 
 release() { mkdir -p "$point" && umount "$point" 2> /dev/null; }
 
 # on_share TYPE SOURCE PATH
 on_share() {
   release
-  connect || return
   case $1 in
-    nfs*) options=nolock,retry=0 ;;
-    *) ask "Account on $2" guest && options=username=$answer ;;
-  esac
+    nfs*) connect lifeboat kit reach "${2%%:/*}" 2049 && options=nolock,retry=0 ;;
+    *) server=${2#//} && connect lifeboat kit reach "${server%%/*}" 445 && ask "Account on $2" guest && options=username=$answer ;;
+  esac || return
   mount -t "$1" -o "ro,$options" "$2" "$point" && open_at "$point$3"
 }
 
@@ -30,7 +30,8 @@ on_share() {
 on_disk() {
   search "$2" && return
   case $1 in /dev/mapper/* | /dev/md*)
-    ask "The repository was on $1. Start the arrays, encrypted disks and volumes here to look for it" yes
+    ask "The repository was on $1.
+Start arrays, encrypted disks and volumes to look for it" yes
     [ "$answer" = yes ] || return
     mdadm --assemble --scan --readonly 2> /dev/null
     for node in $(blkid -c /dev/null -o device -t TYPE=crypto_LUKS); do cryptsetup open --readonly "$node" "store-${node##*/}"; done
@@ -38,11 +39,13 @@ on_disk() {
     search "$2" && return
     ;;
   esac
-  echo "No disk here has opened as the repository, which was in $2 on its disk. Connect that disk, and try again."
+  echo "No disk here has opened as the repository. Connect its disk, and try again.
+On that disk, it was in $2"
   return 1
 }
 
 search() {
+  echo 'Looking for the repository on the disks.'
   release
   tried=
   udevadm settle
