@@ -215,7 +215,7 @@ class Site:
             raise Wrong("rescue: these lines do not fit the screen:\n" + "\n".join(too_wide))
 
     def answers(self) -> list[tuple[str, str]]:
-        answers = [("Press Enter", ""), ("(Enter:", ""), ("that encrypted disk", PASSPHRASE)]
+        answers = [("Press Enter", ""), ("Enter to restart", ""), ("(Enter:", ""), ("that encrypted disk", PASSPHRASE)]
         answers += [(f"Type its name (/dev/nvme{number}n1)", f"nvme{number}n1") for number in range(2)]
         return [*answers, ("Passphrase of the kit", (self.work / "disk/kit.pass").read_text().strip())]
 

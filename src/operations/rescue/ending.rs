@@ -86,8 +86,8 @@ fn describe_address(record: &RecoveryRecord) -> String {
     let present = comparison.present.as_ref();
     match (&used.lease, &comparison.old, present) {
         (Some(then), ..) => match present.and_then(|present| present.lease.as_ref()) {
-            Some(now) => format!("by DHCP, which now gives {now}"),
-            None => format!("by DHCP, which once gave {then}"),
+            Some(now) => format!("{now}, which DHCP has given the rescue system"),
+            None => format!("by DHCP; it was {then}"),
         },
         (_, Some(old), _) if old.address() != used.address() => format!("{used}; it was {}", old.address()),
         (.., Some(present)) if present.address() == used.address() => format!("{used}, as before"),

@@ -195,7 +195,7 @@ pub(crate) fn prompt_disks(state: &SystemState, context: &Context) -> Result<Vec
     }
     if specs.is_empty() {
         return Err(Failure::usage("no disk was chosen")
-            .hint("if a disk is not listed, its driver is missing, or its RAID controller has no volume"));
+            .hint("type the name of a disk; if it is not listed, its driver is missing, or its RAID controller has no volume"));
     }
     Ok(mapping::map_disks(state, &specs, None, true)?)
 }

@@ -92,7 +92,7 @@ pub(crate) fn describe_plan(
     for disk in disks() {
         let contents = erased_contents(disk);
         if !contents.is_empty() {
-            let line = format!("ERASES    {}: {}", disk.disk.place, contents.join(", "));
+            let line = format!("ERASES    {}: {}", short_name(&disk.disk.place), contents.join(", "));
             text.push_str(&format!("{}\n", escape::text(&line)));
         }
     }
@@ -107,6 +107,14 @@ pub(crate) fn describe_plan(
         format!("{word}   {name}: {what}: {}\n", escape::text(&one.why))
     }));
     text
+}
+
+/// The node of a disk, which is shorter than its model and its numbers.
+fn short_name(place: &DiskLocation) -> String {
+    match place {
+        DiskLocation::Device(identity) => disks::find(identity).map_or(place.to_string(), |disk| disk.path),
+        DiskLocation::Image { .. } => place.to_string(),
+    }
 }
 
 /// What is now on a disk that a plan overwrites.
