@@ -94,8 +94,8 @@ install_replacement() {
   subnet=198.51.100 interface=ens3
   echo "nameserver $subnet.53" >"$root/etc/resolv.conf"
   printf '[Match]\nName=ens3\n[Network]\nAddress=%s.10/24\nGateway=%s.1\n' $subnet $subnet >"$root/etc/systemd/network/50-ens3.network"
-  chroot "$root" sh -ec 'systemctl --quiet enable systemd-networkd; useradd debian
-    for name in agent chrony sshd; do adduser --quiet --system --group --no-create-home $name; done'
+  chroot "$root" sh -ec 'systemctl --quiet enable systemd-networkd; useradd debian'
+  printf '%s\n' agent chrony sshd | xargs -n1 chroot "$root" adduser --quiet --system --group --no-create-home
   boot
 }
 
@@ -118,7 +118,7 @@ plug_in() {
 boot() {
   local options=(--quiet --keep-unit --register=no --network-namespace-path=/run/netns/machine --hostname=localhost
     --machine="scenario-$RANDOM$RANDOM"
-    --capability=CAP_NET_ADMIN,CAP_NET_RAW --resolv-conf=off --timezone=off --link-journal=no --console=read-only
+    --capability=CAP_NET_ADMIN --capability=CAP_NET_RAW --resolv-conf=off --timezone=off --link-journal=no --console=read-only
     --bind="$work/backup:/mnt/backup"
     --bind-ro="$work/timers:/run/systemd/system/lifeboat-.timer.d" --bind-ro="$work/timers:/run/systemd/user/lifeboat-.timer.d")
   plug_in
