@@ -23,8 +23,8 @@ if [ -e kit.iso ]; then
   install -D -m 600 early/.config/lifeboat/lifeboat.key /root/.config/lifeboat/lifeboat.key
   # The next backup is due at the next start. /run is not backed up, so what stands there holds for this start only.
   timer=systemd/system/lifeboat-backup-files.timer.d
-  printf '%s\n' '[Timer]' OnBootSec=0 RandomizedDelaySec=0 AccuracySec=1s | install -D -m 644 /dev/stdin /etc/$timer/soon.conf
-  printf '%s\n' '[Timer]' OnBootSec= OnCalendar=yearly | install -D -m 644 /dev/stdin /run/$timer/yet-not-now.conf
+  printf '%s\n' '[Timer]' OnActiveSec=5s RandomizedDelaySec=0 AccuracySec=1s | install -D -m 644 /dev/stdin /etc/$timer/soon.conf
+  printf '%s\n' '[Timer]' OnActiveSec= OnCalendar=yearly | install -D -m 644 /dev/stdin /run/$timer/yet-not-now.conf
   # A drill finds these in the backup.
   cp describe.sh /root/.describe.sh
   sh describe.sh | tee before > /root/.before
