@@ -19,9 +19,6 @@ use monitoring::health::wal::{WalStatusRecord, inspect_wal, new_record};
 
 use crate::backup::databases;
 
-const REPLICATION_STOPPED: &str = "the server's replication has stopped, so its dumps and its log lack what its source has \
-    committed since; if it is no replica any more, run RESET REPLICA ALL";
-
 /// A database whose log a job archives.
 #[derive(Clone, Copy)]
 pub struct ArchivedDatabase<'a> {
@@ -61,26 +58,27 @@ impl ArchivedDatabase<'_> {
         repository: &Repository,
         context: &Context,
     ) -> Result<Option<BinlogPushReport>, Failure> {
-        let result = self.push(repository, &self.record(context)?.binlog.dumps, context);
-        let is_stale = result.is_ok() && self.has_stopped_replicating(context);
+        let dumps = self.record(context)?.binlog.dumps;
+        let result = self.with_server(context, |server| {
+            let report = self.push_from(server, repository, &dumps, context)?;
+            Ok((report, server.why_stale().map_err(|error| failed(error.0))?))
+        });
         // A backup may have added its dump meanwhile.
         let mut record = self.record(context)?;
-        record.binlog.failure = result.as_ref().err().map(|failure| failure.message().to_owned());
-        if is_stale {
+        record.binlog.failure = match &result {
+            Ok((_, None)) => {
+                record.binlog.archived = Some(context.clock.now());
+                None
+            }
             // The alarm follows once the lag is over its limit, so a short outage of the source raises none.
-            context.output.warning(&format!("{}: {REPLICATION_STOPPED}", self.settings.name));
-            record.binlog.failure = Some(REPLICATION_STOPPED.into());
-        } else if result.is_ok() {
-            record.binlog.archived = Some(context.clock.now());
-        }
+            Ok((_, Some(why))) => {
+                context.output.warning(&format!("{}: {why}", self.settings.name));
+                Some(why.clone())
+            }
+            Err(failure) => Some(failure.message().to_owned()),
+        };
         let inspected = inspect_wal(record, repository, &context.state_dir()?);
-        result.and_then(|report| Ok(inspected.map(|()| report)?))
-    }
-
-    fn has_stopped_replicating(&self, context: &Context) -> bool {
-        databases::source(self.settings, context).is_ok_and(|source| {
-            BinlogSource::connect(&source).is_ok_and(|server| server.has_stopped_replicating())
-        })
+        result.and_then(|(report, _)| Ok(inspected.map(|()| report)?))
     }
 
     /// Archives the log that follows `dumps`, the job's known ones, oldest first.
@@ -90,9 +88,25 @@ impl ArchivedDatabase<'_> {
         dumps: &[DumpSpan],
         context: &Context,
     ) -> Result<Option<BinlogPushReport>, Failure> {
+        self.with_server(context, |server| self.push_from(server, repository, dumps, context))
+    }
+
+    fn with_server<T>(
+        &self,
+        context: &Context,
+        work: impl FnOnce(&BinlogSource<'_>) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
         let source: DumpSource = databases::source(self.settings, context)?;
-        let failed = |message: String| Failure::new(ErrorKind::Failed, message);
-        let server = BinlogSource::connect(&source).map_err(|error| failed(error.0))?;
+        work(&BinlogSource::connect(&source).map_err(|error| failed(error.0))?)
+    }
+
+    fn push_from(
+        &self,
+        server: &BinlogSource<'_>,
+        repository: &Repository,
+        dumps: &[DumpSpan],
+        context: &Context,
+    ) -> Result<Option<BinlogPushReport>, Failure> {
         let with_grant = |failure: Failure| match server.missing_grant(failure.message()) {
             Some(grant) => failure.hint(format!("an administrator can allow it: {grant}")),
             None => failure,
@@ -101,7 +115,7 @@ impl ArchivedDatabase<'_> {
         let writer = BinlogWriter { repository, archive: &archive, interrupt: context.interrupt()? };
         // A server that was installed anew may be waiting for its recovery, which its own log must not get in the way of.
         let has_archived_file =
-            || archive.objects().next().is_some() && writer.is_continued_by(&server).unwrap_or(false);
+            || archive.objects().next().is_some() && writer.is_continued_by(server).unwrap_or(false);
         if dumps.last().is_some_and(|dump| !server.may_have_made(dump)) && !has_archived_file() {
             return Err(failed("the server is another one than that of the last backup".into()).hint(
                 format!("recover it if it has lost its data; then run `lifeboat backup {}`", self.job_name),
@@ -114,12 +128,16 @@ impl ArchivedDatabase<'_> {
             return Err(failed(why).hint("`lifeboat wal setup` says what the server needs"));
         }
         let push = || {
-            (!dumps.is_empty() || writer.is_continued_by(&server)?)
-                .then(|| writer.push(&server, dumps))
+            (!dumps.is_empty() || writer.is_continued_by(server)?)
+                .then(|| writer.push(server, dumps))
                 .transpose()
         };
         push().map_err(|error| with_grant(error.into()))
     }
+}
+
+fn failed(message: String) -> Failure {
+    Failure::new(ErrorKind::Failed, message)
 }
 
 /// Archives the files in which the dumps of `report` were made. Returns what has gone wrong, as warnings.

@@ -27,8 +27,11 @@ const DAMAGE_MESSAGES: [&str; 4] = ["truncated in the middle", "corrupt", "bogus
 const VARIABLES_QUERY: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version', 'hostname', 'log_bin', \
     'log_bin_basename', 'binlog_format', 'sync_binlog', 'log_slave_updates', 'log_replica_updates', 'wsrep_on', \
     'encrypt_binlog', 'binlog_encryption', 'binlog_storage_engine', 'lower_case_table_names', 'pid_file', \
-    'read_only', 'gtid_slave_pos'); \
-    SHOW GLOBAL STATUS LIKE 'Slaves_running'";
+    'gtid_slave_pos'); \
+    SHOW GLOBAL STATUS WHERE Variable_name IN ('Slave_running', 'Slaves_running')";
+
+const REPLICATION_STOPPED: &str = "the server's replication has stopped, so its dumps and its log lack what its source has \
+    committed since; if it is no replica any more, run RESET REPLICA ALL";
 
 /// The message for a server whose log is off.
 pub const LOG_IS_OFF: &str = "the server's binary log is off";
@@ -86,25 +89,26 @@ impl<'a> BinlogSource<'a> {
         ReplayFacts { only, exclude, folds_table_names, ..ReplayFacts::default() }
     }
 
-    /// True for a replica that does not get its source's changes. One that was stopped and made writable was promoted.
-    pub fn has_stopped_replicating(&self) -> bool {
-        /// The columns of the status with the states of the two threads, and their errors.
-        const THREADS: [(usize, usize); 2] = [(10, 34), (11, 36)];
-        let is_read_only = self.variable("read_only") != "OFF";
-        let is_stopped = |row: &Vec<String>| {
-            let column = |at: usize| row.get(at).map_or("", String::as_str);
-            THREADS
-                .iter()
-                .any(|(state, error)| column(*state) != "Yes" && (is_read_only || column(*error) != "0"))
-        };
+    /// Why the server is not known to have what its source has committed, if it is a replica.
+    pub fn why_stale(&self) -> Result<Option<String>, ContributeError> {
+        /// The columns of the status with the states of the two threads.
+        const THREADS: [usize; 2] = [10, 11];
+        let is_stopped =
+            |row: &Vec<String>| THREADS.iter().any(|at| row.get(*at).is_none_or(|it| it != "Yes"));
         match self.query("SHOW REPLICA STATUS").or_else(|_| self.query("SHOW SLAVE STATUS")) {
-            Ok(sources) => sources.iter().any(is_stopped),
-            // MariaDB wants the privilege `SLAVE MONITOR` for that.
-            Err(_) => {
-                is_read_only
-                    && self.variable("Slaves_running") == "0"
-                    && !self.variable("gtid_slave_pos").is_empty()
+            Ok(sources) => Ok(sources.iter().any(is_stopped).then(|| REPLICATION_STOPPED.into())),
+            Err(error) if self.is_mariadb() && error.0.contains("Access denied") => {
+                let never_replicated =
+                    self.variable("Slaves_running") == "0" && self.variable("gtid_slave_pos").is_empty();
+                if never_replicated || self.variable("Slave_running") == "ON" {
+                    return Ok(None);
+                }
+                Ok(Some(format!(
+                    "the server is or was a replica, and its replication is not checked; an administrator can allow it: {}",
+                    self.grant("SLAVE MONITOR")?
+                )))
             }
+            Err(error) => Err(error),
         }
     }
 
@@ -172,14 +176,14 @@ impl<'a> BinlogSource<'a> {
 
     /// The statement that gives the job's account what archiving needs, if `message` says that it lacks a privilege.
     pub fn missing_grant(&self, message: &str) -> Option<String> {
-        let user = self
-            .query("SELECT CURRENT_USER()")
-            .ok()
-            .filter(|_| message.contains("Access denied"))?
-            .concat()
-            .concat();
-        let (name, host) = user.rsplit_once('@')?;
-        Some(format!("GRANT RELOAD, REPLICATION CLIENT, REPLICATION SLAVE ON *.* TO '{name}'@'{host}';"))
+        let privileges = "RELOAD, REPLICATION CLIENT, REPLICATION SLAVE";
+        message.contains("Access denied").then(|| self.grant(privileges).ok()).flatten()
+    }
+
+    fn grant(&self, privileges: &str) -> Result<String, ContributeError> {
+        let user = self.query("SELECT CURRENT_USER()")?.concat().concat();
+        let (name, host) = user.rsplit_once('@').unwrap_or((&user, "%"));
+        Ok(format!("GRANT {privileges} ON *.* TO '{name}'@'{host}';"))
     }
 
     fn is_encrypted(&self) -> bool {
