@@ -84,10 +84,17 @@ fn a_stopped_replication_is_an_alarm_and_the_time_before_a_new_servers_backup_is
     let Some(mut shop) = Shop::archived("[objectives]\nlog_lag = '1s'") else { return };
     shop.run("backup db", 0);
     shop.ask("CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = 1; DO SLEEP(2)");
-    assert!(!shop.run("wal archive", 0).stderr.contains("replication"), "it is writable, and has no error");
-    shop.ask("SET GLOBAL read_only = 1; DO SLEEP(2)");
     assert!(shop.run("wal archive", 0).stderr.contains("replication has stopped"));
     assert!(shop.run("status", 5).stdout.contains("stopped"));
+
+    shop.ask(
+        "CREATE USER saver@localhost; GRANT RELOAD, REPLICATION CLIENT, REPLICATION SLAVE ON *.* TO saver@localhost;
+        SET GLOBAL gtid_slave_pos = '7-7-7'",
+    );
+    shop.configure("point_in_time = '14d'\nuser = 'saver'");
+    assert!(shop.run("wal archive", 0).stderr.contains("GRANT SLAVE MONITOR ON *.* TO 'saver'@'localhost'"));
+    shop.ask("GRANT SLAVE MONITOR ON *.* TO saver@localhost; RESET SLAVE ALL");
+    assert!(!shop.run("wal archive", 0).stderr.contains("replication"));
 
     shop.server =
         mariadb_with(&mariadb_install(&shop.world.path("two")), &["--log-bin=log", "--sync-binlog=1"]);
@@ -97,6 +104,26 @@ fn a_stopped_replication_is_an_alarm_and_the_time_before_a_new_servers_backup_is
     shop.run("backup db", 0);
     assert!(shop.run("wal list", 0).stdout.contains("(a new server)"));
     assert!(shop.run("status --json", 0).stdout.contains(r#""server_changes":[{"from""#));
+}
+
+#[test]
+#[ignore = "system"]
+fn a_view_that_stays_as_in_the_dump_and_a_database_that_stays_empty_are_named() {
+    let Some(shop) = Shop::archived("exclude = ['archive', 'copy']") else { return };
+    shop.ask("CREATE DATABASE archive; CREATE TABLE archive.t (n INT); CREATE VIEW shop.v AS SELECT n FROM archive.t");
+    shop.run("backup db", 0);
+    shop.run("database restore main --only shop --replace", 0);
+    shop.run(RESTORE, 0);
+    shop.ask("CREATE OR REPLACE VIEW shop.v AS SELECT n + 1 AS n FROM archive.t");
+    let said = shop.run(RESTORE, 3).stderr;
+    assert!(said.contains("1 transaction was skipped"), "{said}");
+
+    shop.ask("INSERT INTO archive.t VALUES (2); INSERT INTO shop.orders SELECT n FROM archive.t; CREATE DATABASE later");
+    shop.run("wal archive", 0);
+    shop.ask("DROP DATABASE shop; DROP DATABASE later");
+    let rescued = shop
+        .run(&format!("rescue --target {} --confirm {}", text(&shop.world.path("new")), this_machine()), 3);
+    assert!(format!("{rescued:?}").contains("were created later, and are empty: later"), "{rescued:?}");
 }
 
 /// MySQL's worker remembers its own position, here a higher one in an earlier file.

@@ -86,7 +86,7 @@ impl LogReplay<'_> {
         };
         let (mut skipped, mut count) = (Vec::new(), 0);
         let skips = |failed: &FailedTransaction| {
-            let kind = FailedStatement::of(&failed.error, self.dump);
+            let kind = FailedStatement::of(&failed.error, self.dump, &facts);
             count += 1;
             let skips = (kind != FailedStatement::Other || self.skips_failures) && count <= SKIPPED_MAX;
             if skips && kind != FailedStatement::Expected {
@@ -106,6 +106,10 @@ impl LogReplay<'_> {
             ));
         }
         let Some(failed) = failed else { return Ok(log.doubts.message()) };
+        if self.may_fall_short && !failed.later_databases.is_empty() {
+            let names = failed.later_databases.join(", ");
+            log.doubts.add(format!("these databases were created later, and are empty: {names}"));
+        }
         let ways = format!(
             "`--at {}` recovers up to there, and `database restore --accept` skips such transactions",
             position(&failed, &log)

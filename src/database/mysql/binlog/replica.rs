@@ -35,6 +35,8 @@ pub(super) struct FailedTransaction {
     /// Where it begins in the relay log.
     pub offset: u64,
     pub error: String,
+    /// The databases that the log creates after it. A plan expects them, so the server gets them empty.
+    pub later_databases: Vec<String>,
 }
 
 /// A session with a server that is made a replica of its own relay log.
@@ -108,9 +110,12 @@ impl ReplicaSession {
             failed = self.wait(log.last_commit_end)?;
         }
         self.session.query(&format!("STOP {keyword}"))?;
-        // A plan expects them.
-        for name in log.new_databases.iter().filter(|_| failed.is_some()) {
-            self.session.query(&format!("CREATE DATABASE IF NOT EXISTS {}", quoted(name)))?;
+        if let Some(failed) = &mut failed {
+            let present = self.session.query("SHOW DATABASES")?.concat();
+            for name in log.new_databases.iter().filter(|name| !present.contains(name)) {
+                self.session.query(&format!("CREATE DATABASE IF NOT EXISTS {}", quoted(name)))?;
+                failed.later_databases.push(name.clone());
+            }
         }
         self.session.query(&format!("RESET {keyword} ALL"))?;
         for name in &log.discarded_databases {
@@ -218,7 +223,7 @@ impl ReplicaSession {
                 if error.is_empty() || column(RELAY_FILE_COLUMN) != RELAY_FILE {
                     return Err(io::Error::other(format!("the server has ended the replay: {error}")));
                 }
-                return Ok(Some(FailedTransaction { offset: position, error }));
+                return Ok(Some(FailedTransaction { offset: position, error, later_databases: Vec::new() }));
             }
             if (column(RELAY_FILE_COLUMN), position) >= (RELAY_FILE, last_commit_end) {
                 return Ok(None);
