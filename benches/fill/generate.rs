@@ -28,7 +28,7 @@ use engine::repo::snapshot::{self, RootChunks};
 use engine::repo::tree::{ChunkList, EntryKind, TreeEntry, encode_entry};
 use engine::store::client::Client;
 use engine::store::key::ObjectKey;
-use engine::store::sidecar::ratio::ParityRatio;
+use engine::store::sidecar::ratio::{ParityChoice, ParityRatio};
 use engine::sys::clock::SystemClock;
 use engine::sys::{parallel, process};
 
@@ -56,7 +56,7 @@ impl Shape {
 /// Fills `work/repo`, which `work/identity` opens.
 pub fn fill(work: &Path, shape: Shape) -> Result<(), Failure> {
     let store = engine::store::open(&work.join("repo").to_string_lossy(), false, &Default::default())?;
-    let client = Client::new(store)?.with_sidecars(ParityRatio::DEFAULT, None);
+    let client = Client::new(store)?.with_sidecars(ParityChoice::Fixed(ParityRatio::DEFAULT), None);
     let prompts: Arc<dyn KeyPrompts> = Arc::new(NoPrompts);
     let identities = IdentitySet::parse(&std::fs::read(work.join("identity"))?, "identity", &prompts)?;
     let local = tempfile::tempdir()?;

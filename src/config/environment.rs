@@ -27,6 +27,12 @@ pub const VARIABLES: &[(&str, &str)] = &[
     ),
     ("LIFEBOAT_IN_CONTAINER", "1 in an application container, 0 on a machine; by default this is detected."),
     ("LIFEBOAT_PARITY", "How much parity new data gets: on, off, or a percentage such as 10%."),
+    ("LIFEBOAT_RCLONE", "The rclone program; by default, the first in PATH that is new enough."),
+    (
+        "RCLONE_CONFIG",
+        "rclone's configuration file; ~/.config/rclone/rclone.conf otherwise. lifeboat-rclone(7) says which other \
+         RCLONE_ variables apply.",
+    ),
     ("LIFEBOAT_CACHE_DIR", "Where the local index and catalogue are kept, as with --cache-dir."),
     ("LIFEBOAT_STATE_DIR", "Where pinned fingerprints and journals are kept, as with --state-dir."),
     (

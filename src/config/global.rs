@@ -16,7 +16,7 @@ pub const GLOBAL_HEADING: &str = "Global options";
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = GLOBAL_HEADING)]
 pub struct GlobalArgs {
-    /// The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]
+    /// The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]
     ///
     /// If the configuration has a [repository.NAME] with this name, that repository is used; pass ./NAME for a
     /// directory of the same name. By default, the configuration's default repository is used, or its only

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use engine::repo::config::fingerprint;
+use engine::store::rclone::address::RcloneAddress;
 use engine::store::replicas::spec::{self, ReadPolicy};
 use engine::store::s3::options::with_option;
 use engine::store::sidecar::ratio::ParityRatio;
@@ -16,8 +17,10 @@ use support::schema::ValueKind;
 use crate::hours::HoursSettings;
 use crate::notify::model::{RULES, RuleSettings};
 
-const URL: ValueKind =
-    ValueKind::Checked("a directory, or an s3://, sftp:// or ssh:// address, in quotes", validate_url);
+const URL: ValueKind = ValueKind::Checked(
+    "a directory, or an s3://, sftp://, ssh:// or rclone: address, in quotes",
+    validate_url,
+);
 const REPLICA_NAME: ValueKind = ValueKind::Checked(
     "a name in quotes: letters, digits, `.`, `_` and `-`",
     |name| match spec::name_error(name) {
@@ -37,6 +40,9 @@ const ROLES: &[&str] = &["required", "mirror"];
 
 fn validate_url(url: &str) -> Result<(), String> {
     if let Some(address) = SshAddress::parse(url) {
+        return address.map(drop);
+    }
+    if let Some(address) = RcloneAddress::parse(url) {
         return address.map(drop);
     }
     match url.split_once("://") {

@@ -27,6 +27,7 @@ pub mod output;
 pub mod passwords;
 pub mod plan_file;
 pub mod published;
+pub mod rclone;
 pub mod repair_log;
 pub mod replicas;
 mod repositories;

@@ -150,7 +150,7 @@ fn was_used(paths: &LocalPaths, location: &str) -> bool {
 /// The error for a repository that has disappeared, most likely because its disk is not mounted.
 fn missing_repository_error(context: &Context, location: &str) -> Failure {
     let message = format!("there is no repository at {location}, although this machine has used one there");
-    if Scheme::of(location).is_bucket() {
+    if !Scheme::of(location).is_on_disk() {
         return Failure::new(ErrorKind::NoRepository, message)
             .hint("restore the repository from a copy; if it is permanently lost, `lifeboat init` creates a new one");
     }

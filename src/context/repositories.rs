@@ -215,6 +215,7 @@ impl Context {
             self.environment.path("HOME").map(|home| home.join(".aws/lifeboat-certificates"));
         options.capabilities_dir = self.cache_dir().ok().map(|cache| cache.join("habits"));
         options.uses_proxy = true;
+        options.rclone = self.rclone_options();
         options.ssh.logins_dir = self.environment.path("HOME").map(|home| home.join(".ssh/lifeboat"));
         options.ssh.may_prompt = self.output.console.is_interactive() && !self.output.json;
         options.ssh.disables_multiplexing = !options.ssh.may_prompt

@@ -141,7 +141,7 @@ pub fn report_unsearched_disks(context: &Context) {
 
 /// Whether `client` is one store, behind whose address there may be several disks.
 fn may_rotate(client: &Client) -> bool {
-    client.store().replicas().is_none() && !Scheme::of(&client.location()).is_bucket()
+    client.store().replicas().is_none() && Scheme::of(&client.location()).is_on_disk()
 }
 
 /// Updates the record of the disk that holds `config`, which is at the address of `client` now.

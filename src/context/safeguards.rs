@@ -55,12 +55,15 @@ pub fn protected_paths(
     };
     let other_keys = configured()?.flat_map(|one| one.identity_file.iter().chain(&one.passphrase_file));
     let file = config::locate(context.global.config.as_deref(), &context.environment);
+    let rclone_file = choice
+        .filter(|choice| choice.rclone_addresses().next().is_some())
+        .and_then(|choice| choice.store_options.rclone.config_file.as_ref());
     Ok(ProtectedPaths {
         stores: directories(choice.into_iter().flat_map(RepositoryChoice::urls)),
         other_stores: directories(other_urls),
         local_dirs: vec![absolute(context.state_dir()?), absolute(context.cache_dir()?)],
         key_files: identities.chain(passphrase).map(absolute).collect(),
-        config_files: other_keys.chain(&file).map(absolute).collect(),
+        config_files: other_keys.chain(&file).chain(rclone_file).map(absolute).collect(),
     })
 }
 

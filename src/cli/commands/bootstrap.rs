@@ -20,7 +20,7 @@ use operations::bootstrap::{BootstrapReport, BootstrapRequest, restore_configura
         "Prepare this machine to replace web1.",
 })]
 pub struct Args {
-    /// The repository: a directory, or an s3://, sftp:// or ssh:// address (default: as with --repo)
+    /// The repository: a directory, or an s3://, sftp://, ssh:// or rclone: address (default: as with --repo)
     #[arg(value_name = "URL")]
     pub url: Option<String>,
 

@@ -72,7 +72,7 @@ pub struct Args {
     #[arg(value_name = "SNAP", value_parser = parse_snapshot)]
     pub snapshots: Vec<SnapshotName>,
 
-    /// The repository to copy to: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration
+    /// The repository to copy to: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration
     #[arg(long, value_name = "URL")]
     pub to: String,
 

@@ -93,7 +93,8 @@ pub(crate) fn run(command: &DiskCommand, context: &Context) -> CommandResult {
 }
 
 fn add(args: &DiskAddArgs, mut choice: RepositoryChoice, context: &Context) -> Result<(), Failure> {
-    if Scheme::of(&choice.url).has_policy() {
+    let scheme = Scheme::of(&choice.url);
+    if scheme.has_policy() || !scheme.is_on_disk() {
         return Err(Failure::usage("disk rotation requires a local directory or an sftp:// address")
             .hint("run this command on the machine where the disks are mounted"));
     }

@@ -28,6 +28,8 @@ use engine::store::error::StoreError;
 use engine::store::key::{ObjectKey, is_junk_file};
 use engine::store::kind::ObjectKind;
 use engine::store::location::{self, StoreLocation};
+use engine::store::rclone::RcloneStore;
+use engine::store::rclone::address::RcloneAddress;
 use engine::store::remote::wrap;
 use engine::store::s3::S3Store;
 use engine::store::s3::options::S3Options;
@@ -103,6 +105,7 @@ fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Resul
         StoreLocation::Directory(directory) => directory,
         StoreLocation::S3(options) => return check_bucket(url, *options, choice, context),
         StoreLocation::Ssh(address) => return check_server(url, *address, choice, context),
+        StoreLocation::Rclone(address) => return check_remote(url, address, choice, context),
     };
     let display_path = escape::path(&directory);
     let entries = match std::fs::read_dir(&directory) {
@@ -207,9 +210,42 @@ fn check_server(
     }
 }
 
+/// Refuses a folder on a remote of rclone that holds unrelated files. An interrupted `init` leaves empty folders too.
+fn check_remote(
+    url: &str,
+    address: RcloneAddress,
+    choice: &RepositoryChoice,
+    context: &Context,
+) -> Result<(), Failure> {
+    let store = Arc::new(RcloneStore::new(address, &choice.store_options.rclone, false));
+    let client =
+        Client::new(wrap(store.clone(), &choice.store_options))?.with_interrupt(context.interrupt_flag());
+    match client.list(KEYS_PREFIX) {
+        Ok(_) => ensure_no_repository(&client)?,
+        Err(StoreError::NoStore { .. }) => return Ok(()),
+        // The remaining replicas may be enough.
+        Err(StoreError::Io { .. }) if !choice.replicas.is_empty() => return Ok(()),
+        Err(error) => return Err(error.into()),
+    }
+    let is_allowed =
+        |name: &String| name == "tmp" || is_junk_file(name) || ObjectKind::is_top_level_name(name);
+    // The folder may be a whole drive, so it is listed in full only if it looks like a repository's.
+    let foreign = match client.block_on(store.top_level_names())?.into_iter().find(|name| !is_allowed(name)) {
+        None => {
+            client.list("")?.iter().map(|meta| meta.key.to_string()).find(|key| !key.starts_with(KEYS_PREFIX))
+        }
+        name => name,
+    };
+    foreign.map_or(Ok(()), |name| {
+        Err(not_empty_error(&escape::text(&client.location()), &escape::text(&name), url))
+    })
+}
+
 fn not_empty_error(location: &str, name: &str, url: &str) -> Failure {
     let (path, options) = url.split_at(url.find('?').unwrap_or(url.len()));
-    let suggested_url = escape::shell(&format!("{}/lifeboat{options}", path.trim_end_matches('/')));
+    // The root of a remote ends in a colon.
+    let slash = if path.ends_with(':') { "" } else { "/" };
+    let suggested_url = escape::shell(&format!("{}{slash}lifeboat{options}", path.trim_end_matches('/')));
     Failure::usage(format!("{location} is not empty: it contains {name}"))
         .hint(format!("give the repository a separate directory, such as {suggested_url}"))
 }

@@ -63,7 +63,7 @@ pub enum StoreCommand {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ProbeArgs {
-    /// The store: a directory, or an s3://, sftp:// or ssh:// address (default: the repository given by --repo)
+    /// The store: a directory, or an s3://, sftp://, ssh:// or rclone: address (default: the repository given by --repo)
     #[arg(value_name = "URL")]
     pub url: Option<String>,
 }

@@ -25,12 +25,13 @@ use crate::base::time::Timestamp;
 use crate::store::archive::BillingTerms;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
+use crate::store::location::Scheme;
 use crate::store::object_cache::ObjectCache;
 use crate::store::prefetch::{Prefetch, PrefetchRequest, PrefetchResponse};
 use crate::store::replicas::ReplicaSet;
 use crate::store::reserve;
 use crate::store::sidecar::file;
-use crate::store::sidecar::ratio::ParityRatio;
+use crate::store::sidecar::ratio::{ParityChoice, ParityRatio};
 use crate::store::sidecar::tracker::{RepairObserver, RepairTracker};
 use crate::store::ssh::ServerCapabilities;
 use crate::store::vault::LockPolicy;
@@ -57,7 +58,7 @@ pub struct Client {
     pub(super) cache: Option<ObjectCache>,
     pub(super) prefetch: Prefetch,
     /// `None` for a client that writes no sidecars.
-    pub(super) parity_ratio: Option<ParityRatio>,
+    parity: Option<ParityChoice>,
     repair_tracker: RepairTracker,
 }
 
@@ -91,7 +92,7 @@ impl Client {
             Some(_) => None,
             None => Some(Executor::shared(&*store)?),
         };
-        let (grace_period, checks_before_create, cache, prefetch, parity_ratio, repair_tracker) =
+        let (grace_period, checks_before_create, cache, prefetch, parity, repair_tracker) =
             Default::default();
         Ok(Client {
             store,
@@ -100,7 +101,7 @@ impl Client {
             checks_before_create,
             cache,
             prefetch,
-            parity_ratio,
+            parity,
             repair_tracker,
         })
     }
@@ -111,9 +112,27 @@ impl Client {
         self
     }
 
-    /// Makes the client write sidecars, with the given parity ratio.
-    pub fn with_sidecars(self, ratio: ParityRatio, observer: Option<RepairObserver>) -> Client {
-        Client { parity_ratio: Some(ratio), repair_tracker: RepairTracker::new(observer), ..self }
+    /// Makes the client write sidecars, with the given parity.
+    pub fn with_sidecars(self, parity: ParityChoice, observer: Option<RepairObserver>) -> Client {
+        Client { parity: Some(parity), repair_tracker: RepairTracker::new(observer), ..self }
+    }
+
+    /// How much parity new objects get; `None` for a client that writes no sidecars.
+    pub(super) fn parity_ratio(&self) -> Option<ParityRatio> {
+        Some(match self.parity? {
+            ParityChoice::Fixed(ratio) => ratio,
+            ParityChoice::ByStore if self.verifies_checksums() => ParityRatio::OFF,
+            ParityChoice::ByStore => ParityRatio::DEFAULT,
+        })
+    }
+
+    /// Whether every underlying store is known to verify checksums, as buckets do. Such stores keep redundancy of their
+    /// own. Sends no request.
+    pub fn verifies_checksums(&self) -> bool {
+        self.servers().iter().all(|(location, server)| {
+            Scheme::of(location).is_bucket()
+                || server.as_ref().is_some_and(|server| server.verifies_checksums)
+        })
     }
 
     pub(crate) fn repair_tracker(&self) -> &RepairTracker {
@@ -171,9 +190,11 @@ impl Client {
         self.block_on(self.store.put(key, body))
     }
 
-    /// Starts `request` now, if the store is a bucket: over SSH, another connection costs more than it saves.
+    /// Starts `request` now, if the store is in a cloud: over SSH, another connection costs more than it saves.
     pub(crate) fn prefetch(&self, request: PrefetchRequest) {
-        if self.store.vault().is_some() {
+        if self.store.vault().is_some()
+            || self.store.replicas().is_none() && Scheme::of(&self.location()) == Scheme::Rclone
+        {
             self.start_prefetch(request);
         }
     }

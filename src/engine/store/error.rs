@@ -43,7 +43,7 @@ pub enum StoreError {
     #[error(
         "no space left on {location} (while writing {key}); no acknowledged write was lost; {}\
          free up space, for example with `lifeboat forget` and `lifeboat prune`, and run again",
-        if location.starts_with("s3://") { "raise the bucket's quota temporarily, because even deleting writes a few records; then " } else { "" }
+        quota_hint(location)
     )]
     Full { location: String, key: String },
     /// This host has exceeded its quota on `lifeboat serve`.
@@ -95,6 +95,12 @@ pub enum StoreError {
     /// Credentials have expired, or could not be renewed. The next attempt asks for new ones.
     #[error("{location}: {why}")]
     Expired { location: String, why: String },
+    /// The token of the rclone remote `remote` can no longer be renewed.
+    #[error("{location}: the login has expired; log in again with `{command}`")]
+    LoginExpired { location: String, remote: String, command: String },
+    /// The store cannot be used until somebody does what `why` says.
+    #[error("{location}: {why}")]
+    Unavailable { location: String, why: String },
     /// A read failed after part of its bytes had arrived. `remote` resumes from that offset.
     #[error(transparent)]
     PartialRead(Box<PartialRead>),
@@ -156,6 +162,17 @@ fn quote_server_message(message: &str) -> String {
     if message.is_empty() { String::new() } else { format!(" (the server says: {message})") }
 }
 
+/// What has to precede a deletion in a full store. A directory keeps a reserve instead.
+fn quota_hint(location: &str) -> &'static str {
+    if location.starts_with("s3://") {
+        "raise the bucket's quota temporarily, because even deleting writes a few records; then "
+    } else if location.starts_with("rclone:") {
+        "empty the account's trash or raise its quota, because even deleting writes a few records; then "
+    } else {
+        ""
+    }
+}
+
 /// Suggests the home-relative form of an SFTP address, which is how restic interprets it.
 fn sftp_home_hint(location: &str) -> String {
     let parts = location.strip_prefix("sftp://").and_then(|rest| rest.split_once('/'));
@@ -173,6 +190,9 @@ fn permission_hint(location: &str) -> String {
     }
     if location.starts_with("sftp://") {
         return "check on the server that the directory belongs to this account".into();
+    }
+    if location.starts_with("rclone:") {
+        return "check that the remote's account may read, write and delete there".into();
     }
     if !location.starts_with('/') {
         return "check the permissions of these credentials (`lifeboat store policy` prints the permissions that a role \

@@ -204,7 +204,7 @@ impl ObjectKind {
     }
 
     /// Whether `name`, at the top of a store, is a part of a repository.
-    pub(crate) fn is_top_level_name(name: &str) -> bool {
+    pub fn is_top_level_name(name: &str) -> bool {
         !name.is_empty() && Self::ALL.iter().any(|kind| kind.top_level_name() == name)
     }
 }

@@ -10,6 +10,7 @@ use crate::base::secret::SecretText;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::options::StoreOptions;
+use crate::store::rclone::address::{self as rclone, RcloneAddress};
 use crate::store::s3::S3Store;
 use crate::store::s3::options::{S3Options, with_option};
 use crate::store::ssh::address::SshAddress;
@@ -21,10 +22,12 @@ pub enum StoreLocation {
     Directory(PathBuf),
     S3(Box<S3Options>),
     Ssh(Box<SshAddress>),
+    Rclone(RcloneAddress),
 }
 
 /// The accepted address forms, for prompts.
-pub const ADDRESS_FORMS: &str = "a directory on another disk, sftp://USER@HOST/PATH, or s3://BUCKET/PREFIX";
+pub const ADDRESS_FORMS: &str =
+    "a directory on another disk, sftp://USER@HOST/PATH, s3://BUCKET/PREFIX, or rclone:REMOTE:PATH";
 
 /// The scheme of an address or of a store's `location`. Recognised even if the rest is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,11 +36,17 @@ pub enum Scheme {
     S3,
     Sftp,
     Serve,
+    Rclone,
 }
 
 impl Scheme {
     pub fn of(address: &str) -> Self {
-        let schemes = [(S3_SCHEME, Scheme::S3), ("sftp:", Scheme::Sftp), ("ssh://", Scheme::Serve)];
+        let schemes = [
+            (S3_SCHEME, Scheme::S3),
+            ("sftp:", Scheme::Sftp),
+            ("ssh://", Scheme::Serve),
+            (rclone::SCHEME, Scheme::Rclone),
+        ];
         schemes
             .into_iter()
             .find(|(start, _)| address.starts_with(start))
@@ -48,7 +57,7 @@ impl Scheme {
     pub fn is_bucket(self) -> bool {
         match self {
             Scheme::S3 => true,
-            Scheme::Directory | Scheme::Sftp | Scheme::Serve => false,
+            Scheme::Directory | Scheme::Sftp | Scheme::Serve | Scheme::Rclone => false,
         }
     }
 
@@ -56,7 +65,15 @@ impl Scheme {
     pub fn has_policy(self) -> bool {
         match self {
             Scheme::S3 | Scheme::Serve => true,
-            Scheme::Directory | Scheme::Sftp => false,
+            Scheme::Directory | Scheme::Sftp | Scheme::Rclone => false,
+        }
+    }
+
+    /// Whether it is a directory on a disk, which may be unmounted, or swapped for another.
+    pub fn is_on_disk(self) -> bool {
+        match self {
+            Scheme::Directory | Scheme::Sftp | Scheme::Serve => true,
+            Scheme::S3 | Scheme::Rclone => false,
         }
     }
 }
@@ -79,6 +96,7 @@ impl StoreLocation {
             }
             StoreLocation::S3(options) => options.location(),
             StoreLocation::Ssh(address) => address.location(),
+            StoreLocation::Rclone(address) => address.location(),
         }
     }
 
@@ -91,7 +109,9 @@ impl StoreLocation {
     ) -> Result<Option<AccessKey>, StoreError> {
         let options = match self {
             StoreLocation::S3(options) => store_options.apply_to(*options),
-            StoreLocation::Directory(_) | StoreLocation::Ssh(_) => return Ok(None),
+            StoreLocation::Directory(_) | StoreLocation::Ssh(_) | StoreLocation::Rclone(_) => {
+                return Ok(None);
+            }
         };
         let (location, profile) =
             (options.location(), format!("[{}]\n", options.profile.as_deref().unwrap_or("default")));
@@ -113,7 +133,7 @@ pub fn resolve(url: &str, store_options: &StoreOptions, client: &Client) -> Resu
             Ok(implied.iter().fold(url.to_owned(), |url, (name, value)| with_option(&url, name, value)))
         }
         directory @ StoreLocation::Directory(_) => Ok(directory.location()),
-        StoreLocation::Ssh(_) => Ok(url.to_owned()),
+        StoreLocation::Ssh(_) | StoreLocation::Rclone(_) => Ok(url.to_owned()),
     }
 }
 
@@ -130,6 +150,10 @@ pub fn bucket_options(url: &str) -> impl Iterator<Item = (&str, &str)> {
 
 /// Parses `url`; `Unsupported` if it is not a valid location.
 pub fn parse(url: &str) -> Result<StoreLocation, StoreError> {
+    if let Some(address) = RcloneAddress::parse(url) {
+        let location = rclone::redact(url).unwrap_or_else(|| password::redact(url));
+        return address.map(StoreLocation::Rclone).map_err(|why| StoreError::Unsupported { location, why });
+    }
     let parsed = match url.split_once("://") {
         _ if url.is_empty() => Err("the repository address is empty".into()),
         Some(("file", rest)) => file_url_path(rest)
@@ -168,6 +192,7 @@ pub fn is_same(left: &str, right: &str) -> bool {
             (one.endpoint, one.bucket, one.prefix) == (other.endpoint, other.bucket, other.prefix)
         }
         (Ok(StoreLocation::Ssh(one)), Ok(StoreLocation::Ssh(other))) => one.is_same(&other),
+        (Ok(StoreLocation::Rclone(one)), Ok(StoreLocation::Rclone(other))) => one == other,
         _ => false,
     }
 }

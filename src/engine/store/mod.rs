@@ -27,6 +27,7 @@ pub mod permissions;
 pub(crate) mod prefetch;
 pub mod probe;
 pub(crate) mod random;
+pub mod rclone;
 pub(crate) mod read_repair;
 pub mod refetch;
 pub mod remote;
@@ -61,6 +62,7 @@ use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::location::StoreLocation;
 use crate::store::options::StoreOptions;
+use crate::store::rclone::RcloneStore;
 use crate::store::remote::wrap;
 use crate::store::replicas::ReplicatedStore;
 use crate::store::s3::S3Store;
@@ -155,7 +157,7 @@ pub trait Store: Send + Sync + fmt::Debug {
         self.as_blocking().is_some_and(BlockingStore::blocking_lacks_exclusive_create)
     }
 
-    /// What is known so far about a server that is reached over SSH. Wrappers forward this call.
+    /// What is known so far about a server that is reached over SSH or through rclone. Wrappers forward this call.
     fn server_capabilities(&self) -> Option<ServerCapabilities> {
         None
     }
@@ -275,12 +277,12 @@ pub fn directory_of(url: &str) -> Option<PathBuf> {
 pub fn check_url(url: &str) -> Result<Option<PathBuf>, StoreError> {
     Ok(match location::parse(url)? {
         StoreLocation::Directory(path) => Some(path),
-        StoreLocation::S3(_) | StoreLocation::Ssh(_) => None,
+        StoreLocation::S3(_) | StoreLocation::Ssh(_) | StoreLocation::Rclone(_) => None,
     })
 }
 
-/// The store that `url` names: a path, `file://`, `s3://`, `sftp://` or `ssh://`. `create` creates a missing
-/// directory or bucket. Only this function knows all backends.
+/// The store that `url` names: a path, `file://`, `s3://`, `sftp://`, `ssh://` or `rclone:`. `create` creates
+/// a missing directory or bucket. Only this function knows all backends.
 ///
 /// A network backend is wrapped by [`remote::wrap`]. A directory's errors are not worth retrying, so it keeps
 /// its blocking interface and is wrapped only if there is a bandwidth limit.
@@ -298,6 +300,9 @@ pub fn open(url: &str, create: bool, store_options: &StoreOptions) -> Result<Arc
             store_options,
         )),
         StoreLocation::Ssh(address) => Ok(wrap(open_ssh(*address, create, store_options), store_options)),
+        StoreLocation::Rclone(address) => {
+            Ok(wrap(Arc::new(RcloneStore::new(address, &store_options.rclone, create)), store_options))
+        }
     }
 }
 
@@ -319,6 +324,7 @@ pub(crate) fn open_as_of(
         StoreLocation::Directory(path) => Arc::new(DirectoryStore::open(path)?),
         StoreLocation::S3(options) => Arc::new(S3Store::new(store_options.apply_to(*options), false)),
         StoreLocation::Ssh(address) => open_ssh(*address, false, store_options),
+        StoreLocation::Rclone(address) => Arc::new(RcloneStore::new(address, &store_options.rclone, false)),
     };
     let view = AsOfStore::new(backend, time, time_text.to_owned())?;
     Ok(wrap(Arc::new(view), store_options))

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::store::counters::StoreCounters;
+use crate::store::rclone::program::RcloneOptions;
 use crate::store::s3::options::S3Options;
 use crate::store::sidecar::ratio::ParityRatio;
 use crate::store::sidecar::tracker::RepairObserver;
@@ -40,6 +41,7 @@ pub struct StoreOptions {
     /// Whether to use the proxy set in the environment.
     pub uses_proxy: bool,
     pub ssh: SshOptions,
+    pub rclone: RcloneOptions,
     pub counters: Arc<StoreCounters>,
     /// How much parity new objects get; by default, that depends on the store.
     pub parity: Option<ParityRatio>,
@@ -64,6 +66,7 @@ impl Default for StoreOptions {
             capabilities_dir: None,
             uses_proxy: false,
             ssh: SshOptions::default(),
+            rclone: RcloneOptions::default(),
             counters: Arc::default(),
             parity: None,
             repair_observer: None,

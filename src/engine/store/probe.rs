@@ -57,7 +57,11 @@ pub fn probe(client: &Client) -> Result<Vec<PropertyResult>, StoreError> {
 
 fn check_all(client: &Client, key: &ObjectKey, body: &Bytes) -> Result<Vec<PropertyResult>, StoreError> {
     let is_exclusive = client.has_exclusive_create(key, body)?;
-    let failure = (!is_exclusive).then_some("an existing object was overwritten");
+    let failure = (!is_exclusive).then_some(if client.store().lacks_exclusive_create() {
+        "there are no conditional writes: racing creates can all succeed"
+    } else {
+        "an existing object was overwritten"
+    });
     Ok(vec![
         PropertyResult {
             property: StoreProperty::ReadAfterWrite,

@@ -63,17 +63,20 @@ fn scheme_hint(scheme: &str, rest: &str) -> Option<String> {
         }
         "swift" => s3_compatible_hint("OpenStack Swift", address, "https://SERVER"),
         "azure" | "azblob" | "az" | "abfs" | "abfss" | "wasb" | "wasbs" => {
-            "Azure Blob Storage is not supported; mount the container with blobfuse2 and specify that \
-             directory, or use an S3-compatible service"
-                .into()
+            let path = address.replacen(':', "/", 1).replace("//", "/");
+            let path = if path.is_empty() { "CONTAINER/PATH" } else { path.trim_end_matches('/') };
+            rclone_hint("Azure Blob Storage", path)
         }
-        "rclone" => {
-            format!("rclone remotes are not supported; run `rclone mount {address} DIR` and specify DIR")
+        "rclone" => format!("for a remote of rclone, use rclone:{address}"),
+        "drive" | "gdrive" | "onedrive" | "dropbox" | "nextcloud" | "remote" => {
+            format!("for a remote of rclone, use rclone:{scheme}:{address}")
         }
         "rest" => "restic's REST server is not supported; to import from it, specify its directory, as in \
              sftp:HOST:PATH; for new backups, `lifeboat man ssh` describes an equivalent server"
             .into(),
-        "webdav" | "webdavs" | "dav" | "davs" | "ftp" | "ftps" | "smb" | "cifs" | "nfs" | "afp" => {
+        "webdav" | "webdavs" | "dav" | "davs" => rclone_hint("WebDAV", "PATH"),
+        "ftp" | "ftps" => rclone_hint("FTP", "PATH"),
+        "smb" | "cifs" | "nfs" | "afp" => {
             format!("{scheme} is not supported; mount it, and specify the mount point")
         }
         "file" | "local" | "dir" | "path" | "filesystem" => {
@@ -81,6 +84,10 @@ fn scheme_hint(scheme: &str, rest: &str) -> Option<String> {
         }
         _ => return None,
     })
+}
+
+fn rclone_hint(service: &str, path: &str) -> String {
+    format!("for {service}, create a remote with `rclone config`, and use rclone:REMOTE:{path}")
 }
 
 /// Translates `BUCKET/PREFIX` or `[SCHEME://]HOST/BUCKET/PREFIX` to the syntax used here.
@@ -166,10 +173,12 @@ mod tests {
             ("rsync://user@host/srv", "sftp://user@host/srv;"),
             ("user@host:/srv/repo", "sftp://user@host/srv/repo;"),
             ("host:repo", "sftp://host/~/repo;"),
-            ("rclone:remote:path", "rclone mount remote:path DIR"),
+            ("RCLONE:remote:path", "use rclone:remote:path"),
+            ("gdrive:backups", "use rclone:gdrive:backups"),
             ("rest:http://host:8000/", "REST server is not supported"),
-            ("azure:c:/", "Azure"),
-            ("webdav://h/x", "mount it"),
+            ("azure:c:/a", "use rclone:REMOTE:c/a"),
+            ("webdav://h/x", "rclone config"),
+            ("smb://h/x", "mount it"),
             ("local:/x", "only its path: /x"),
             ("C:\\backup", "Windows"),
             ("C:/backup", "Windows"),

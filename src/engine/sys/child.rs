@@ -8,7 +8,7 @@ use std::io::{self, Read};
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
-use std::sync::mpsc::{self, Receiver};
+use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
@@ -72,7 +72,7 @@ pub struct ChildEnvironment {
 }
 
 impl ChildEnvironment {
-    pub(super) fn apply(&self, command: &mut Command) {
+    pub(crate) fn apply(&self, command: &mut Command) {
         for name in &self.removed_variables {
             command.env_remove(name);
         }
@@ -92,7 +92,7 @@ pub(super) enum KeptEnd {
 
 /// The head or tail of a stream, captured by a thread that may outlive this value.
 #[derive(Debug)]
-pub(super) struct OutputCapture {
+pub(crate) struct OutputCapture {
     state: Arc<Mutex<(Vec<u8>, bool)>>,
     /// Disconnected when the stream has ended.
     ended: Receiver<()>,
@@ -100,7 +100,7 @@ pub(super) struct OutputCapture {
 
 impl OutputCapture {
     /// Keeps the end of a program's output.
-    pub(super) fn tail(input: impl Read + Send + 'static) -> Self {
+    pub(crate) fn tail(input: impl Read + Send + 'static) -> Self {
         Self::start(input, TAIL_MAX_BYTES, KeptEnd::Tail)
     }
 
@@ -123,6 +123,10 @@ impl OutputCapture {
         Self { state, ended }
     }
 
+    pub(crate) fn has_ended(&self) -> bool {
+        self.ended.try_recv() == Err(TryRecvError::Disconnected)
+    }
+
     /// Waits briefly for the stream to end; returns the captured bytes and whether they were truncated.
     pub(super) fn bytes(self) -> (Vec<u8>, bool) {
         // Continue whether the stream ended or the wait timed out.
@@ -131,7 +135,7 @@ impl OutputCapture {
     }
 
     /// The kept bytes as lines, escaped for a terminal.
-    pub(super) fn text(self) -> String {
+    pub(crate) fn text(self) -> String {
         let (bytes, _) = self.bytes();
         let lines: Vec<String> = bytes.trim_ascii_end().split(|byte| *byte == b'\n').map(show_path).collect();
         lines.join("\n")

@@ -68,9 +68,9 @@ impl HomeDir {
     }
 }
 
-/// Whether the address of a repository is a URL, or restic's `sftp:HOST:PATH`, rather than a path.
+/// Whether the address of a repository is a URL, or restic's `sftp:HOST:PATH` or `rclone:REMOTE:PATH`, rather than a path.
 pub fn is_url(address: &str) -> bool {
-    address.contains("://") || address.starts_with("sftp:")
+    address.contains("://") || address.starts_with("sftp:") || address.starts_with("rclone:")
 }
 
 /// The name in a `~USER` at the start of `path`, if no account has it.

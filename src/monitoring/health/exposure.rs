@@ -96,6 +96,14 @@ impl Exposure {
         Self { repository: repository.to_owned(), role, guard: protection, text }
     }
 
+    /// Adds what a store cannot do that is reached through rclone.
+    pub fn with_rclone_limits(self) -> Self {
+        let limits = "Through rclone there are no locks, no write-only hosts and no conditional writes, so only one \
+                      host at a time may prune: lifeboat man rclone";
+        let risk = self.text.split(';').next().unwrap_or_default();
+        Self { text: format!("{risk}. {limits}"), ..self }
+    }
+
     /// The recorded exposure of each repository.
     pub fn list(state_dir: &Path) -> Vec<Self> {
         read_json(&state_dir.join(FILE), FILE_MAX_BYTES).unwrap_or_default()

@@ -71,7 +71,7 @@ pub(crate) fn collect(
                 connection.certificates =
                     certificates::custom_ca_pem(&choice.store_options.apply_to(*options))
             }
-            Err(_) => {}
+            Ok(StoreLocation::Rclone(_)) | Err(_) => {}
         }
         connections.extend(
             (connection.mounted.is_some()

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kit::connection::SSH_KEYS_FILE;
 use crate::kit::sealing::SECRETS_FILE;
-use crate::kit::{CREDENTIALS_FILE, KIT_DIR, KitArchive, KitManifest, MANIFEST_FILE, SITE_DIR};
+use crate::kit::{CREDENTIALS_FILE, KIT_DIR, KitArchive, KitManifest, MANIFEST_FILE, REMOTES_FILE, SITE_DIR};
 
 const GUIDE_SCRIPT_PARTS: [&str; 4] = [
     ". /site\n",
@@ -148,7 +148,12 @@ impl KitImage {
         Ok(Self { path, builder: RescueSystemBuilder::find(&programs).map_err(to_failure)? })
     }
 
-    pub(crate) fn write(&self, kit: &KitArchive, context: &Context) -> Result<BootImageRecord, Failure> {
+    pub(crate) fn write(
+        &self,
+        kit: &KitArchive,
+        rclone: Option<&Path>,
+        context: &Context,
+    ) -> Result<BootImageRecord, Failure> {
         // The image needs a few hundred megabytes, and /tmp may be in memory.
         let scratch_path = context
             .environment
@@ -161,7 +166,7 @@ impl KitImage {
             "building a rescue system with the kernel {}",
             escape::text(&self.builder.kernel_release)
         ));
-        self.builder.build(&scratch.path, interrupt).map_err(to_failure)?;
+        self.builder.build(&scratch.path, rclone, interrupt).map_err(to_failure)?;
         let image_path = scratch.path.join("image");
         for limitation in
             boot_image::write_image(&scratch.path, &overlay(kit, interrupt), &image_path, interrupt)
@@ -203,6 +208,7 @@ fn overlay(kit: &KitArchive, interrupt: &Interrupt) -> InitrdOverlay {
         (MANIFEST_FILE, &manifest),
         (CREDENTIALS_FILE, &kit.credentials),
         (SSH_KEYS_FILE, &kit.ssh_keys),
+        (REMOTES_FILE, &kit.rclone_remotes),
         (SECRETS_FILE, &kit.secrets),
     ] {
         contents.iter().for_each(|contents| overlay.add_file(&format!("root/{KIT_DIR}/{name}"), contents));

@@ -3,6 +3,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use engine::base::time::Timestamp;
+use engine::text::format;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +24,19 @@ pub struct StoreConnection {
     /// The private CA certificates for a bucket's server, as PEM.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub certificates: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rclone: Option<RcloneLogin>,
+}
+
+/// What is no secret about a remote of rclone whose settings the kit holds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RcloneLogin {
+    /// The type of its backend, such as `onedrive`.
+    pub backend: String,
+    /// The URL of its server, if that is known.
+    pub endpoint: Option<String>,
+    /// When the kit's token expires, if it does.
+    pub expires: Option<Timestamp>,
 }
 
 /// An SSH server, as ssh's configuration resolved it.
@@ -58,6 +73,15 @@ impl StoreConnection {
                     ("Login", format!("With {keys} from the archive; without the archive, {own_key_advice}"))
                 }
             });
+        }
+        if let Some(RcloneLogin { backend, endpoint, expires }) = &self.rclone {
+            let server = endpoint.as_ref().map(|url| format!(" at {url}")).unwrap_or_default();
+            let until = expires.map(|time| format!(" until {}", format::utc(time))).unwrap_or_default();
+            rows.push(("Remote", format!("{backend}{server}")));
+            rows.push((
+                "Login",
+                format!("From the archive{until}; without the archive, install rclone, and create the remote with `rclone config`"),
+            ));
         }
         rows.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
     }

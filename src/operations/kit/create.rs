@@ -29,12 +29,13 @@ use crate::kit::bootable::KitImage;
 use crate::kit::connection::{SSH_KEYS_FILE, StoreConnection};
 use crate::kit::key::{KitKey, KitKeyArgs, repository_passphrase};
 use crate::kit::programs::{self, ForeignExecutables};
+use crate::kit::rclone::{self, RcloneContents};
 use crate::kit::record::{AccessKeyRecord, access_key_ids_hash};
 use crate::kit::sealing::{SECRETS_FILE, SealingPlan, should_ask_passphrase};
 use crate::kit::test;
 use crate::kit::{
     CREDENTIALS_FILE, KIT_DIR, KitArchive, KitManifest, KitRecord, MANIFEST_FILE, PASSPHRASE_FILE, PROGRAM,
-    SCHEMA, SITE_DIR, access, not_covered_warning, page,
+    RCLONE_PROGRAM, REMOTES_FILE, SCHEMA, SITE_DIR, access, not_covered_warning, page,
 };
 
 /// This program, even if its file was replaced since it started.
@@ -102,6 +103,10 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
     let mut missing_logins = Vec::new();
     let (mut ways, ssh_keys) =
         access::collect(&choice, key.passphrase.as_ref(), previous.as_ref(), &mut missing_logins);
+    let store = (&choice, repository.client());
+    let mut rclone =
+        rclone::collect(store, key.passphrase.as_ref(), previous.as_ref(), &mut missing_logins, context);
+    ways.append(&mut rclone.connections);
     let resolve = |url: &str| {
         location::resolve(url, &choice.store_options, repository.client()).unwrap_or_else(|_| url.to_owned())
     };
@@ -139,6 +144,12 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
             .as_ref()
             .and_then(|previous| KitRecord::for_manifest(&previous.manifest, context)?.access),
     };
+    if rclone.sealed_remotes.is_some()
+        && access.as_ref().map(|access| &access.ids)
+            != access_key_ids_hash(&choice, repository.client()).as_ref()
+    {
+        missing_logins.push("the current settings of rclone; to add them, give --kit-passphrase-file".into());
+    }
     let secrets =
         sealing.map_or(Ok(None), |plan| plan.seal(&key, previous.as_ref(), &mut omissions, context));
     let (secrets, secrets_record) = secrets.map_err(|failure| key.roll_back(&repository, failure))?.unzip();
@@ -154,6 +165,7 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
             site: site.as_ref(),
             credentials,
             ssh_keys,
+            rclone: &rclone,
             secrets,
             programs,
         };
@@ -190,6 +202,7 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
         connections: manifest.ways.iter().filter(|way| !way.servers.is_empty()).cloned().collect(),
         lacks_login,
         closed_store: None,
+        login_expires: rclone::first_expiry(&manifest),
     };
     record.save(context)?;
     warn_of_gaps_and_old_kits(&manifest, key.is_new, &repository, context)?;
@@ -209,7 +222,7 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
         }
     }
     if let Some((image, kit)) = image.as_ref().zip(KitArchive::read(&path)?) {
-        let image = Some(image.write(&kit, context)?);
+        let image = Some(image.write(&kit, rclone.program.as_deref(), context)?);
         KitRecord { image, ..KitRecord::for_manifest(&manifest, context).unwrap_or(record) }.save(context)?;
     }
     Ok(CreatedKit {
@@ -410,6 +423,7 @@ struct KitContents<'a> {
     site: Option<&'a SiteFiles>,
     credentials: Option<Vec<u8>>,
     ssh_keys: Option<Vec<u8>>,
+    rclone: &'a RcloneContents,
     secrets: Option<Vec<u8>>,
     programs: ForeignExecutables,
 }
@@ -424,9 +438,12 @@ impl KitContents<'_> {
     }
 
     fn append_entries(&self, archive: &mut tar::Builder<impl Write>, page: &str) -> io::Result<()> {
-        let mut program = File::open(SELF_EXE)?;
-        let mut header = self.header(0o755, program.metadata()?.len());
-        archive.append_data(&mut header, format!("{KIT_DIR}/{PROGRAM}"), &mut program)?;
+        let rclone = self.rclone.program.iter().map(|path| (RCLONE_PROGRAM, path.as_path()));
+        for (name, path) in [(PROGRAM, Path::new(SELF_EXE))].into_iter().chain(rclone) {
+            let mut program = File::open(path)?;
+            let mut header = self.header(0o755, program.metadata()?.len());
+            archive.append_data(&mut header, format!("{KIT_DIR}/{name}"), &mut program)?;
+        }
         for (processor, program) in &self.programs {
             archive.append_data(
                 &mut self.header(0o755, program.len() as u64),
@@ -447,6 +464,9 @@ impl KitContents<'_> {
         }
         if let Some(keys) = &self.ssh_keys {
             add(SSH_KEYS_FILE, keys)?;
+        }
+        if let Some(remotes) = &self.rclone.sealed_remotes {
+            add(REMOTES_FILE, remotes)?;
         }
         if let Some(secrets) = &self.secrets {
             add(SECRETS_FILE, secrets)?;

@@ -26,7 +26,7 @@ pub struct BackedUpJob {
 /// Something that a new machine cannot do with the kit alone. The data can still be restored.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct KitLimitation {
-    /// `notify`, `runbook`, `database` or `configuration`.
+    /// `notify`, `runbook`, `database`, `login` or `configuration`.
     pub kind: String,
     pub text: String,
 }

@@ -11,6 +11,7 @@ pub(crate) mod needs;
 pub mod open;
 mod page;
 mod programs;
+pub(crate) mod rclone;
 pub mod reach;
 mod record;
 pub(crate) mod sealing;
@@ -43,6 +44,9 @@ pub(crate) const MANIFEST_FILE: &str = "kit.json";
 const PASSPHRASE_FILE: &str = "passphrase";
 const CREDENTIALS_FILE: &str = "aws-credentials.age";
 const SITE_DIR: &str = "site";
+/// rclone, and the sealed settings of its remotes.
+const RCLONE_PROGRAM: &str = "rclone";
+const REMOTES_FILE: &str = "rclone-remotes.age";
 
 const SCHEMA: &str = "lifeboat.kit/1";
 /// Maximum size of a kit file that is read into memory.
@@ -123,6 +127,7 @@ pub(crate) struct KitArchive {
     pub passphrase: Option<Vec<u8>>,
     pub credentials: Option<Vec<u8>>,
     pub ssh_keys: Option<Vec<u8>>,
+    pub rclone_remotes: Option<Vec<u8>>,
     /// The sealed secrets of channels and runbooks.
     pub secrets: Option<Vec<u8>>,
     /// Whether it has any file that is sealed with its passphrase.
@@ -145,7 +150,8 @@ impl KitArchive {
         };
         let not_a_kit = || Failure::usage(format!("{} is not a kit", escape::path(path)));
         let (mut manifest, mut passphrase, mut credentials, mut ssh_keys) = (None, None, None, None);
-        let (mut secrets, mut has_sealed_files, mut has_site) = (None, false, false);
+        let (mut rclone_remotes, mut secrets, mut has_sealed_files, mut has_site) =
+            (None, None, false, false);
         for entry in tar::Archive::new(file).entries().map_err(|_| not_a_kit())? {
             let mut entry = entry.map_err(|_| not_a_kit())?;
             let name = entry.path().map_err(|_| not_a_kit())?.into_owned();
@@ -157,6 +163,7 @@ impl KitArchive {
                 Some(PASSPHRASE_FILE) => &mut passphrase,
                 Some(CREDENTIALS_FILE) => &mut credentials,
                 Some(SSH_KEYS_FILE) => &mut ssh_keys,
+                Some(REMOTES_FILE) => &mut rclone_remotes,
                 Some(SECRETS_FILE) => &mut secrets,
                 _ => continue,
             };
@@ -167,6 +174,15 @@ impl KitArchive {
         }
         let manifest =
             manifest.and_then(|bytes| serde_json::from_slice(&bytes).ok()).ok_or_else(not_a_kit)?;
-        Ok(Some(Self { manifest, passphrase, credentials, ssh_keys, secrets, has_sealed_files, has_site }))
+        Ok(Some(Self {
+            manifest,
+            passphrase,
+            credentials,
+            ssh_keys,
+            rclone_remotes,
+            secrets,
+            has_sealed_files,
+            has_site,
+        }))
     }
 }

@@ -21,7 +21,7 @@ use crate::bootstrap;
 use crate::bootstrap::BootstrapReport;
 use crate::kit::{
     CREDENTIALS_FILE, FILE_MAX_BYTES, KIT_DIR, KitManifest, MANIFEST_FILE, PASSPHRASE_FILE, SITE_DIR, access,
-    key, sealing,
+    key, rclone, sealing,
 };
 
 /// The options of `lifeboat kit open`, whose help explains them.
@@ -62,7 +62,9 @@ pub fn open(
     let opened = install_credentials(&dir, &passphrase, context).and_then(|()| {
         access::install(&dir, &manifest, &passphrase, context)?;
         install_certificates(&manifest, context)?;
+        rclone::install(&dir, &passphrase, context)?;
         with_first_reachable(&manifest, &dir, context, |url, context| {
+            rclone::renew_expired_login(url, context)?;
             let (should_recover, is_bucket) =
                 (request.recover, Scheme::of(url).is_bucket() && context.global.as_of.is_none());
             let request = bootstrap::BootstrapRequest {
@@ -214,6 +216,9 @@ pub(crate) fn with_first_reachable<T>(
         if manifest.urls.iter().all(|url| Scheme::of(url).is_bucket()) && context.global.as_of.is_none() {
             return Err(last_failure
                 .hint("the bucket shows no earlier version of it either; specify a copy with --repo"));
+        }
+        if !manifest.urls.iter().any(|url| Scheme::of(url).is_on_disk()) {
+            return Err(last_failure.hint("specify the repository's new location, or a copy, with --repo"));
         }
         let mounted = manifest.ways.iter().find_map(|connection| connection.mounted.as_deref());
         last_failure = last_failure.hint(format!(

@@ -12,7 +12,7 @@ use engine::sys::error::SysError;
 use engine::sys::file::read_bounded;
 use engine::text::escape;
 
-use crate::kit::{KIT_DIR, PROGRAM, SCHEMA};
+use crate::kit::{KIT_DIR, PROGRAM, RCLONE_PROGRAM, SCHEMA};
 
 const PROGRAM_MAX_BYTES: u64 = 512 << 20;
 /// ELF `e_machine` values, with the names that `uname -m` prints.
@@ -52,6 +52,9 @@ fn read_from_kit(kit: &Path) -> io::Result<ForeignExecutables> {
     let mut programs = ForeignExecutables::new();
     for entry in tar::Archive::new(File::open(kit)?).entries_with_seek()? {
         let (mut entry, mut program) = (entry?, Vec::new());
+        if entry.path()?.ends_with(RCLONE_PROGRAM) {
+            continue;
+        }
         entry.by_ref().take(20).read_to_end(&mut program)?;
         if let Some(arch) = architecture_of(&program).filter(|processor| *processor != ARCH) {
             entry.take(PROGRAM_MAX_BYTES).read_to_end(&mut program)?;

@@ -2,13 +2,13 @@
 //!
 //! It only connects: the credentials are sealed until somebody types the kit's passphrase.
 
-use std::net::{TcpStream, ToSocketAddrs as _};
+use std::net::{TcpStream, ToSocketAddrs as _, UdpSocket};
 use std::time::Duration;
 
 use context::Context;
 use context::exit::Failure;
 use engine::base::error_kind::ErrorKind;
-use engine::store::location::{self, StoreLocation};
+use engine::store::location::{self, Scheme, StoreLocation};
 
 use crate::kit::connection::StoreConnection;
 use crate::kit::{KIT_DIR, open};
@@ -34,10 +34,23 @@ pub fn reach_port(host: &str, port: u16) -> Result<(), Failure> {
 pub fn reach_store(url: &str, context: &Context) -> Result<(), Failure> {
     let dir = context.environment.path("HOME").unwrap_or_default().join(KIT_DIR);
     let connections = open::read_manifest(&dir, context).map(|kit| kit.ways).unwrap_or_default();
-    first_server(url, &connections)?.map_or(Ok(()), |(host, port)| reach_port(&host, port))
+    match first_server(url, &connections)? {
+        Some((host, port)) => reach_port(&host, port),
+        None if Scheme::of(url) == Scheme::Rclone => ensure_default_route(),
+        None => Ok(()),
+    }
 }
 
-/// The host and port to which a client of `url` connects; `None` for a directory.
+/// For a server whose name only rclone knows. Connecting a UDP socket chooses a route, and sends nothing.
+fn ensure_default_route() -> Result<(), Failure> {
+    let has_route =
+        |own: &str, other: &str| UdpSocket::bind(own).and_then(|socket| socket.connect(other)).is_ok();
+    // Addresses for documentation (RFC 5737 and RFC 3849).
+    let is_found = has_route("0.0.0.0:0", "203.0.113.1:9") || has_route("[::]:0", "[2001:db8::1]:9");
+    is_found.then_some(()).ok_or_else(|| Failure::new(ErrorKind::Failed, "there is no default route"))
+}
+
+/// The host and port to which a client of `url` connects; `None` for a directory, or if it is not known.
 fn first_server(url: &str, connections: &[StoreConnection]) -> Result<Option<(String, u16)>, Failure> {
     Ok(match location::parse(url).map_err(|error| Failure::from_error(error.kind(), &error))? {
         StoreLocation::Directory(_) => None,
@@ -46,6 +59,10 @@ fn first_server(url: &str, connections: &[StoreConnection]) -> Result<Option<(St
             Some(saved.map_or((address.host, address.port.unwrap_or(SSH_PORT)), |server| {
                 (server.host.clone(), server.port.parse().unwrap_or(SSH_PORT))
             }))
+        }
+        StoreLocation::Rclone(_) => {
+            let login = connections.iter().find(|one| one.url == url).and_then(|one| one.rclone.as_ref());
+            login.and_then(|login| login.endpoint.as_deref()).map(host_and_port)
         }
         StoreLocation::S3(options) => {
             let amazon = format!("s3.{}.amazonaws.com", options.region.as_deref().unwrap_or("us-east-1"));

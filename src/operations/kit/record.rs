@@ -14,6 +14,7 @@ use engine::repo::keys::slots::list_slots;
 use engine::repo::keys::slots::name::SlotName;
 use engine::store::client::Client;
 use engine::store::location;
+use engine::store::rclone::RcloneStore;
 use engine::sys::file::{atomic_write, read_json};
 use engine::text::escape;
 use monitoring::health::kind::ProblemKind;
@@ -23,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use crate::kit::access;
 use crate::kit::bootable::BootImageRecord;
 use crate::kit::connection::StoreConnection;
+use crate::kit::rclone::RENEWAL_NOTICE;
 use crate::kit::sealing::SecretsRecord;
 use crate::kit::{FILE_MAX_BYTES, KitArchive, KitManifest};
 
@@ -71,6 +73,9 @@ pub(crate) struct KitRecord {
     /// A store that the kit does not open, although this machine does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub closed_store: Option<String>,
+    /// When the first of its tokens expires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub login_expires: Option<Timestamp>,
 }
 
 /// Begins the reason of a store's failed check if its data is at fault, which a new kit would not cure.
@@ -91,7 +96,12 @@ pub(crate) fn access_key_ids_hash(choice: &RepositoryChoice, client: &Client) ->
     let keys = choice.urls().filter_map(|url| {
         location::parse(url).ok()?.access_key(&choice.store_options, client).ok()??.credentials_text
     });
-    let ids: String = keys.filter_map(|key| key.expose().lines().next().map(str::to_owned)).collect();
+    let mut ids: String = keys.filter_map(|key| key.expose().lines().next().map(str::to_owned)).collect();
+    // A remote has no id, so all its settings count.
+    for (_, address) in choice.rclone_addresses() {
+        let store = RcloneStore::new(address, &choice.store_options.rclone, false);
+        ids += &client.block_on(store.settings()).ok()?.login_identity();
+    }
     (!ids.is_empty()).then(|| blake3::hash(ids.as_bytes()).to_hex().to_string())
 }
 
@@ -239,6 +249,9 @@ impl KitRecord {
         if self.lacks_login {
             return Some("the kit lacks the login of a store; renew it with --kit-passphrase-file");
         }
+        if self.needs_new_token(context) {
+            return Some("the kit's token expires within two weeks, or has expired");
+        }
         if self.has_failed {
             return Some("the kit did not open the repository in its last test");
         }
@@ -254,6 +267,10 @@ impl KitRecord {
             .then_some("the configuration, runbooks, plans or host name changed after the kit was created")
     }
 
+    fn needs_new_token(&self, context: &Context) -> bool {
+        self.login_expires.is_some_and(|time| time < context.clock.now().plus(RENEWAL_NOTICE))
+    }
+
     /// Whether the configuration, the runbooks or the plans have changed since the kit was made.
     pub(crate) fn is_outdated(&self, context: &Context) -> bool {
         let path = config::locate(context.global.config.as_deref(), &context.environment);
@@ -264,7 +281,11 @@ impl KitRecord {
     /// The command that recreates the kit.
     pub(crate) fn renewal_command(&self, context: &Context) -> String {
         let bootable = if self.image.is_some() { " --bootable" } else { "" };
-        let passphrase = if self.lacks_login { " --kit-passphrase-file FILE" } else { "" };
+        let passphrase = if self.lacks_login || self.needs_new_token(context) {
+            " --kit-passphrase-file FILE"
+        } else {
+            ""
+        };
         let command = format!(
             "lifeboat kit create{bootable}{passphrase} --output {}",
             escape::shell(&self.archive.to_string_lossy())

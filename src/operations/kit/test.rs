@@ -43,8 +43,8 @@ use crate::kit::needs::{local_runbooks, needed_secrets};
 use crate::kit::open::{read_manifest, with_first_reachable};
 use crate::kit::record::OPENS_BUT;
 use crate::kit::{
-    KIT_DIR, KitArchive, KitManifest, KitRecord, PASSPHRASE_FILE, PROGRAM, SITE_DIR, key,
-    not_covered_warning, stores,
+    KIT_DIR, KitArchive, KitManifest, KitRecord, PASSPHRASE_FILE, PROGRAM, RCLONE_PROGRAM, REMOTES_FILE,
+    SITE_DIR, key, not_covered_warning, rclone, stores,
 };
 use crate::kit_secrets::KitSecrets;
 
@@ -133,6 +133,12 @@ pub(crate) fn test_open(archive: &Path, passphrase: &SecretText, context: &Conte
         fs::create_dir(&home).and_then(|()| std::os::unix::fs::symlink(&current_exe, dir.join(PROGRAM)))
     };
     unpack().map_err(|error| SysError::at("unpack", archive, error))?;
+    if dir.join(REMOTES_FILE).exists()
+        && let Ok(program) = context.rclone_options().find_program()
+    {
+        let link = dir.join(RCLONE_PROGRAM);
+        std::os::unix::fs::symlink(program, &link).map_err(|error| SysError::at("create", &link, error))?;
+    }
     atomic_write(&dir.join(PASSPHRASE_FILE), passphrase.expose().as_bytes())?;
     run_kit_program::<BootstrapOutput>(&["kit", "open"], &dir, &dir, &home, context)
         .map_err(|refusal| refusal.failure)?;
@@ -279,6 +285,7 @@ fn add_gaps(
     let here = beside(config_path.as_ref().unwrap_or(&path));
     document.cannot = gaps::secret_limitations(&needs, (&unsealed.unwrap_or_default(), &here), context);
     document.cannot.extend(kit_settings.iter().flat_map(gaps::database_limitations));
+    document.cannot.extend(rclone::limitations(kit));
     if kit_settings.is_none() && path.exists() {
         let result =
             CheckResult::not_checked("this program cannot read the kit's configuration; renew the kit");
@@ -328,7 +335,9 @@ fn run_kit_program<T: DeserializeOwned>(
         .with_env("HOME", home)
         // Do not use this machine's instance role, which a replacement machine would not have.
         .with_env("AWS_EC2_METADATA_DISABLED", "true")
-        .with_env("PATH", "/usr/bin:/bin");
+        .with_env("PATH", "/usr/bin:/bin")
+        // Nor its rclone.
+        .with_env("LIFEBOAT_RCLONE", dir.join(RCLONE_PROGRAM));
     let home_config = home.join(CONFIG_NAME);
     // Keep the program from reading this machine's system-wide configuration.
     if Path::new(config::SYSTEM_FILE).exists() && (args == ["kit", "open"] || home_config.exists()) {

@@ -40,7 +40,8 @@ impl UserCrontab {
             let line = String::from_utf8_lossy(bytes);
             let task =
                 program_of(&line).and_then(|_| line.rsplit_once(" schedule run ")?.1.split(' ').next());
-            let is_variable = ["PATH=", "HOME=", "LIFEBOAT_"].iter().any(|name| line.starts_with(name));
+            let is_variable =
+                ["PATH=", "HOME=", "LIFEBOAT_", "RCLONE_CONFIG="].iter().any(|name| line.starts_with(name));
             if let Some(task) = task {
                 preamble_lines.drain(..).for_each(|at| lines[at].0 = Some(task.to_owned()));
             } else if line.starts_with(GENERATED_HEADER) {

@@ -20,7 +20,7 @@ use crate::schedule::heartbeat::{Liveness, SchedulerRecord};
 use crate::schedule::location::ScheduleLocation;
 use crate::schedule::tasks::escape_name;
 use crate::schedule::{
-    ScheduleOptions, installed, is_linger_enabled, is_selected, last_valid, needs, repository_of,
+    ScheduleOptions, installed, is_linger_enabled, is_selected, last_valid, needs, rclone, repository_of,
     select_tasks,
 };
 
@@ -112,6 +112,10 @@ pub fn install(request: &ScheduleOptions, context: &Context) -> CommandResult {
         tasks.iter().filter(|(_, is_chosen)| *is_chosen).map(|(task, _)| task).collect();
     if location.is_live {
         needs::ensure_keys_exist(&chosen, context)?;
+        let repositories = &context.settings()?.repository;
+        if chosen.iter().any(|task| rclone::is_used_by(&repositories[&task.repository])) {
+            rclone::link_program(context)?;
+        }
     }
     create_private_dir(&context.state_dir()?)?;
     for task in &chosen {

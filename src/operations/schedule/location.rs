@@ -22,7 +22,7 @@ use support::schedule::files::{
 use crate::notify::{self, Activity};
 use crate::schedule::crontab::UserCrontab;
 use crate::schedule::heartbeat::{ForegroundScheduler, Liveness};
-use crate::schedule::{ScheduleOptions, installed, normalized_path};
+use crate::schedule::{ScheduleOptions, installed, normalized_path, rclone};
 
 /// The directories in which systemd looks for plain and for encrypted credentials.
 const CREDENTIAL_DIRS: [(&str, &str); 2] =
@@ -167,19 +167,17 @@ impl ScheduleLocation {
             .and_then(|path| std::path::absolute(path).ok());
         let (state_dir, cache_dir) =
             (normalized_path(&context.state_dir()?), normalized_path(&context.cache_dir()?));
+        let repository = &context.settings()?.repository[&task.repository];
         // Give scheduled runs the directories that `lifeboat status` uses for the current user.
         let variables = [
             ("HOME", context.environment.path("HOME").as_deref().map(normalized_path)),
             ("LIFEBOAT_CONFIG", config),
             ("LIFEBOAT_STATE_DIR", Some(state_dir.clone())),
             ("LIFEBOAT_CACHE_DIR", Some(cache_dir.clone())),
+            ("RCLONE_CONFIG", rclone::config_variable(repository, context)),
         ];
         let variables = variables.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-        let credentials = if context.settings()?.repository[&task.repository].has_key_source() {
-            Vec::new()
-        } else {
-            self.credential_lines()
-        };
+        let credentials = if repository.has_key_source() { Vec::new() } else { self.credential_lines() };
         let uses_shared_dir = self.writes_to_shared_dir(task, [&state_dir, &cache_dir], context);
         Ok(Installation {
             program,

@@ -15,6 +15,7 @@ pub mod manifest;
 mod missed;
 mod needs;
 pub mod probe;
+mod rclone;
 pub mod start;
 pub mod tasks;
 pub(crate) mod trial;

@@ -12,6 +12,7 @@ use recovery::drill::boot::qemu;
 use support::schedule::files::ScheduledTask;
 
 use crate::kit;
+use crate::schedule::rclone;
 
 /// The configured host name, which a container must have: its own changes, and each name has its own retention.
 pub(crate) fn ensure_host(context: &Context) -> Result<String, Failure> {
@@ -55,6 +56,11 @@ pub(crate) fn warn(
         let mut urls = repository.replica.iter().map(|replica| &replica.url).chain([&repository.url]);
         if is_in_shell && urls.any(|url| Scheme::of(url).is_bucket()) {
             warn("will not get AWS_ACCESS_KEY_ID from this shell: put the key into ~/.aws/credentials");
+        }
+        if rclone::is_used_by(repository)
+            && let names @ [_, ..] = &rclone::shell_variables(context)[..]
+        {
+            warn(&format!("will not get {} from this shell: see `lifeboat man rclone`", names.join(", ")));
         }
     }
     if tasks.iter().any(|task| task.arguments.iter().any(|word| word == "--boot"))

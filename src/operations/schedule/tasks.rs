@@ -23,7 +23,7 @@ use monitoring::health::objectives::Objectives;
 use support::schedule::calendar::{CalendarSchedule, FORGET_DAILY, FORGET_WEEKLY, schedule_within};
 use support::schedule::files::{ONLY_NEW_OPTION, ScheduledTask, TaskPrivileges, WATCH_TASK};
 
-use crate::schedule::normalized_path;
+use crate::schedule::{normalized_path, rclone};
 use crate::status::health;
 
 /// When binary logs are archived. With the time that a run takes, at most five minutes of changes are lost.
@@ -215,20 +215,22 @@ fn task(
     // Configured programs may do anything, so they need full system privileges.
     let has_program = repository_settings.passphrase_command.is_some()
         || settings.channel.values().any(|channel| !channel.program.is_empty());
-    let privileges = if needs_system || has_program {
-        TaskPrivileges::System
-    } else {
-        let urls = std::iter::once(&repository_settings.url)
-            .chain(repository_settings.replica.iter().map(|replica| &replica.url));
-        let local_dirs = [context.state_dir()?, context.cache_dir()?];
-        TaskPrivileges::Files(
-            local_dirs
-                .into_iter()
-                .chain(urls.filter_map(|url| directory_of(url)))
-                .map(|dir| normalized_path(&dir))
-                .collect::<Vec<PathBuf>>(),
-        )
-    };
+    let privileges =
+        if needs_system || has_program || rclone::may_write_local_files(repository_settings, context) {
+            TaskPrivileges::System
+        } else {
+            let urls = std::iter::once(&repository_settings.url)
+                .chain(repository_settings.replica.iter().map(|replica| &replica.url));
+            let local_dirs = [context.state_dir()?, context.cache_dir()?];
+            TaskPrivileges::Files(
+                local_dirs
+                    .into_iter()
+                    .chain(urls.filter_map(|url| directory_of(url)))
+                    .chain(rclone::config_dir(repository_settings, context))
+                    .map(|dir| normalized_path(&dir))
+                    .collect::<Vec<PathBuf>>(),
+            )
+        };
     let calendar = CalendarSchedule::parse(&schedule).map_err(Failure::usage)?;
     let task = ScheduledTask {
         name,

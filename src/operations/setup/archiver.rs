@@ -38,6 +38,8 @@ use engine::sys::quote;
 use engine::text::escape;
 use zeroize::Zeroizing;
 
+use crate::setup::archiver_rclone;
+
 /// In a container: this program, its loader, and this machine's CA certificates.
 const PROGRAM: &str = "program";
 const LOADER: &str = "loader";
@@ -87,14 +89,20 @@ pub fn install(
     let credentials = credentials(repository, &choice)?;
     write("credentials", credentials.as_bytes())?;
     write(ADDRESSES_FILE, config_text(&choice, &layout).as_bytes())?;
+    let rclone = archiver_rclone::collect(&choice, repository.client(), container.is_some(), context)?;
+    rclone.secrets.iter().try_for_each(|(name, contents)| write(name, contents))?;
+    if let Some(path) = &rclone.program {
+        let file = File::open(path).map_err(|error| SysError::at("read", path, error))?;
+        installer.write(archiver_rclone::PROGRAM, file, true).map_err(failed)?;
+    }
     let program = environment::current_exe()?;
     let program =
         if container.is_some() { bundle_program(installer, &program)? } else { exec_line(&program)? };
     let wal_limit =
         job.database.iter().find(|one| one.name == source.spec.name).and_then(|one| one.waiting_wal_limit);
-    let push = wal_limit
-        .iter()
-        .fold(format!("{program} wal push"), |push, bytes| format!("{push} --waiting-limit {bytes}"));
+    let push = wal_limit.iter().fold(format!("{}{program} wal push", rclone.exports), |push, bytes| {
+        format!("{push} --waiting-limit {bytes}")
+    });
     write("push", script("wal setup --apply", &push, !credentials.is_empty(), context).as_bytes())?;
     let AccountIds { uid, gid } = installer.owner;
     let is_other_user = uid != process::uid_and_gid().0 && !dirs.is_empty();

@@ -8,6 +8,7 @@ mod action;
 mod addition;
 mod answers;
 pub mod archiver;
+mod archiver_rclone;
 mod bucket;
 mod change;
 mod document;

@@ -19,7 +19,7 @@ use engine::sys::owner::AccountIds;
 use engine::sys::process;
 use engine::text::escape;
 
-use crate::setup::archiver;
+use crate::setup::{archiver, archiver_rclone};
 
 /// The directory contains a restorer's key, so its name is one that every base backup tool excludes.
 const DIRECTORY: &str = "pgsql_tmp.lifeboat-standby";
@@ -36,7 +36,13 @@ pub fn install(data_dir: &Path, repository: &Repository, context: &Context) -> R
         .map_err(write_error)?;
     let (credentials, key) =
         (archiver::credentials(repository, &choice)?, repository.keyring().contents().encode());
-    let fetch = format!("{} wal fetch", archiver::exec_line(&environment::current_exe()?)?);
+    let rclone = archiver_rclone::collect(&choice, repository.client(), false, context)?;
+    let rclone_program = rclone
+        .program
+        .as_ref()
+        .map(|path| File::open(path).map_err(|error| SysError::at("read", path, error)));
+    let rclone_program = rclone_program.transpose()?;
+    let fetch = format!("{}{} wal fetch", rclone.exports, archiver::exec_line(&environment::current_exe()?)?);
     let script = archiver::script("database restore --standby", &fetch, !credentials.is_empty(), context);
     let config_text = archiver::config_text(&choice, &ClusterLayout::default());
     let files = [
@@ -47,6 +53,14 @@ pub fn install(data_dir: &Path, repository: &Repository, context: &Context) -> R
     ];
     let write = || {
         DirBuilder::new().mode(0o700).create(&dir)?;
+        if let Some(mut program) = rclone_program.as_ref() {
+            let path = dir.join(archiver_rclone::PROGRAM);
+            io::copy(
+                &mut program,
+                &mut File::options().write(true).create_new(true).mode(0o700).open(path)?,
+            )?;
+        }
+        rclone.secrets.iter().try_for_each(|(name, contents)| append(&dir.join(name), contents))?;
         files.iter().try_for_each(|(name, contents)| append(&dir.join(name), contents))
     };
     let setting = configuration::format_setting(

@@ -259,7 +259,11 @@ pub(crate) fn record_exposure(context: &Context, choice: &RepositoryChoice, repo
     if let Some(state) = context.state_dir().ok().filter(|_| is_stored_locally)
         && let Some(guard) = delete_protection::evaluate(&state, repository)
     {
+        let mut exposure = Exposure::new(&choice.title(), repository.keyring().role(), guard);
+        if choice.rclone_addresses().next().is_some() {
+            exposure = exposure.with_rclone_limits();
+        }
         // An unusable state directory is reported with the record of the run.
-        let _ = Exposure::new(&choice.title(), repository.keyring().role(), guard).save(&state);
+        let _ = exposure.save(&state);
     }
 }

@@ -96,13 +96,19 @@ impl RescueSystemBuilder {
         }
     }
 
-    /// Writes `KERNEL` and `INITRD` into the directory `dir`.
-    pub fn build(&self, dir: &Path, interrupt: &Interrupt) -> Result<(), BootImageError> {
+    /// Writes `KERNEL` and `INITRD` into the directory `dir`, with the program `rclone` if one is given.
+    pub fn build(
+        &self,
+        dir: &Path,
+        rclone: Option<&Path>,
+        interrupt: &Interrupt,
+    ) -> Result<(), BootImageError> {
         let script = Invocation::shell(include_str!("system.sh"))
             .with_env("version", &self.kernel_release)
             .with_env("kernel", &self.kernel)
             .with_env("installer", self.installer)
             .with_env("program", format!("/proc/{}/exe", std::process::id()))
+            .with_env("rclone", rclone.unwrap_or(Path::new("")))
             .with_env("init", include_str!("init.sh"));
         run(script, dir, interrupt).map(drop)
     }

@@ -17,7 +17,7 @@ programs='sh cat chmod chroot cp cut date dd df dirname dmesg env find flock gre
   mkswap mkfs.ext2 mkfs.ext3 mkfs.ext4 dumpe2fs e2fsck mkfs.xfs xfs_info xfs_spaceman mkfs.btrfs btrfs mkfs.vfat ntfs-3g mount.ntfs
   mdadm cryptsetup dmsetup thin_check lvm pvs vgs lvs pvcreate pvresize vgcreate vgchange vgcfgbackup vgcfgrestore lvcreate lvextend'
 files=$(for name in $programs; do command -v "$name" || :; done
-  ldd "$program" | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p'
+  ldd "$program" ${rclone:+"$rclone"} 2> /dev/null | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p'
   # The libraries are loaded on demand, so no program names them.
   libc=$(ldd /bin/sh | sed -n 's/.*=> \(.*\)\/libc\.so.*/\1/p')
   ls /lib/systemd/systemd-udevd /lib/udev/ata_id /lib/udev/scsi_id "$libc"/libnss_dns.so.2 "$libc"/libnss_files.so.2 \
@@ -71,6 +71,7 @@ ln -s /proc/mounts tree/etc/mtab
 printf '%s' "$init" > tree/init
 cp "$program" tree/usr/bin/lifeboat
 chmod 755 tree/init tree/usr/bin/lifeboat
+[ -z "$rclone" ] || install -m 755 "$rclone" tree/usr/bin/rclone
 
 cp "$kernel" kernel
 squeeze=gzip

@@ -6,10 +6,11 @@ use engine::base::error_kind::ErrorKind;
 use engine::store;
 use engine::store::client::Client;
 use engine::store::error::StoreError;
-use engine::store::location;
+use engine::store::location::{self, Scheme};
 use engine::store::probe::{self, PropertyResult, StoreProperty};
 use engine::store::s3::S3Store;
 use engine::store::s3::features::{FeatureSupport, S3Features};
+use engine::store::ssh::ServerCapabilities;
 use engine::text::table::TextTable;
 use engine::text::{escape, format};
 use serde::Serialize;
@@ -23,6 +24,8 @@ struct StoreProbeReport {
     findings: Vec<PropertyResult>,
     /// The optional features of an S3 server.
     features: Option<S3Features>,
+    /// What is known of a remote of rclone.
+    remote: Option<ServerCapabilities>,
     /// True if the address asks for locks.
     needs_locks: bool,
 }
@@ -81,8 +84,14 @@ fn probe_store(url: &str, context: &Context) -> Result<StoreProbeReport, Failure
     let store_options = context.store_options(None);
     let client = store::open(url, false, &store_options).and_then(Client::new).map_err(to_failure)?;
     let findings = probe::probe(&client).map_err(to_failure)?;
-    let mut report =
-        StoreProbeReport { location: client.location(), findings, features: None, needs_locks: false };
+    let remote = client.store().server_capabilities().filter(|_| Scheme::of(url) == Scheme::Rclone);
+    let mut report = StoreProbeReport {
+        location: client.location(),
+        findings,
+        features: None,
+        remote,
+        needs_locks: false,
+    };
     if let Some(Ok(options)) = location::bucket(url) {
         report.needs_locks = options.lock.is_some();
         let test_key = probe::unused_key(&client).map_err(to_failure)?;
@@ -120,11 +129,13 @@ fn document(report: &StoreProbeReport) -> impl Serialize {
         exclusive_create: report.has_exclusive_create(),
         protocol: report.is_safe().then_some(protocol),
         properties: properties.collect::<Vec<_>>(),
-        checksums: feature_flag(|features| features.checksums),
+        checksums: feature_flag(|features| features.checksums)
+            .or(report.remote.as_ref().map(|remote| remote.verifies_checksums)),
         versioning: feature_flag(|features| features.versioning),
         batch_deletes: feature_flag(|features| features.batch_deletes),
         undeletes: feature_flag(|features| features.undeletes),
-        object_lock: feature_flag(|features| features.object_lock),
+        object_lock: feature_flag(|features| features.object_lock).or(report.remote.as_ref().map(|_| false)),
+        write_only_hosts: report.remote.as_ref().map(|_| false),
         default_retention: default.map(|(mode, days)| object! { mode: mode.as_str(), days }),
         retention: trial.map(|trial| object! {
             honoured: to_bool(trial.honoured),
@@ -162,6 +173,15 @@ fn show(report: &StoreProbeReport, context: &Context) -> CommandResult {
             table.add_row([name, result, what]);
         }
         show_retention(features, &mut table);
+    }
+    if let Some(remote) = &report.remote {
+        table.add_row(if remote.verifies_checksums {
+            ["checksums", "yes", "uploads are checked against their checksums, so parity is off by default"]
+        } else {
+            ["checksums", "no", "only the size of an upload is checked, so parity is on by default"]
+        });
+        table.add_row(["write-only-hosts", "no", "a host that can back up can also delete every backup"]);
+        table.add_row(["object-lock", "no", "rclone cannot lock objects, nor bring back deleted ones"]);
     }
     context.output.table(&table)?;
     if let Some(key) =

@@ -15,6 +15,7 @@ use crate::sys::error::SysError;
 use crate::sys::file::{
     atomic_write, create_private_dir, read_bounded, read_json, remove_if_present, write_json,
 };
+use crate::sys::home::is_url;
 
 const FILE_MAX_BYTES: u64 = 4096;
 
@@ -61,7 +62,7 @@ impl LocationPin {
     /// Uses the record in the state directory `state` for the repository at `location`.
     pub fn of(state: &Path, location: &str) -> Self {
         // Make paths absolute, so that the pin does not depend on the working directory.
-        let is_path = !location.contains("://");
+        let is_path = !is_url(location);
         let absolute = is_path.then(|| std::path::absolute(location).ok()).flatten();
         let absolute = absolute.as_deref().unwrap_or(Path::new(location));
         let location_hash = blake3::hash(absolute.as_os_str().as_encoded_bytes()).to_hex()[..32].to_owned();

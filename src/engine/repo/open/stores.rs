@@ -23,7 +23,7 @@ use crate::store::options::StoreOptions;
 use crate::store::replicas::handshake::{IdentityObject, no_repository_message};
 use crate::store::replicas::spec::{ReplicaSetOptions, ReplicaSpec};
 use crate::store::replicas::{OpenedReplica, ReplicaSetError, ReplicatedStore};
-use crate::store::sidecar::ratio::ParityRatio;
+use crate::store::sidecar::ratio::ParityChoice;
 use crate::store::{self, Store};
 use crate::sys::error::SysError;
 use crate::sys::file::create_private_dir;
@@ -118,11 +118,7 @@ impl<'a> StoreSelection<'a> {
     }
 
     fn client(&self, store: Arc<dyn Store>, interrupt: &Interrupt) -> Result<Client, StoreError> {
-        let parity = self.store_options.parity.unwrap_or(if self.are_buckets() {
-            ParityRatio::OFF
-        } else {
-            ParityRatio::DEFAULT
-        });
+        let parity = self.store_options.parity.map_or(ParityChoice::ByStore, ParityChoice::Fixed);
         Ok(Client::new(store)?
             .with_interrupt(interrupt)
             .with_sidecars(parity, self.store_options.repair_observer.clone()))

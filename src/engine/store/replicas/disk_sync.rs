@@ -21,7 +21,8 @@ use crate::sys::space;
 impl Replica {
     /// Whether the replica is a directory, local or over SFTP.
     pub(crate) fn is_disk(&self) -> bool {
-        !Scheme::of(&self.spec.url).has_policy()
+        let scheme = Scheme::of(&self.spec.url);
+        scheme.is_on_disk() && !scheme.has_policy()
     }
 
     pub fn is_disk_mirror(&self) -> bool {

@@ -69,7 +69,7 @@ impl ServedStore {
         let subject = if key.is_empty() { "its objects" } else { key };
         let response_future = self.pool.run((action, subject), bytes, move |connection| async move {
             self.capabilities
-                .get_or_init(|| ServerCapabilities { lacks_sync: false, roles: connection.roles.clone() });
+                .get_or_init(|| ServerCapabilities { roles: connection.roles.clone(), ..Default::default() });
             let (reply, body) = match connection.request(request, body, max_bytes).await {
                 // Only reads can be resumed.
                 Err(RemoteError::Lost { why, .. }) if !matches!(op, ServeOp::Get | ServeOp::Range) => {

@@ -68,7 +68,10 @@ impl Store for SftpStore {
     }
 
     fn server_capabilities(&self) -> Option<ServerCapabilities> {
-        Some(ServerCapabilities { lacks_sync: self.shared.lacks_sync.load(Ordering::Relaxed), roles: None })
+        Some(ServerCapabilities {
+            lacks_sync: self.shared.lacks_sync.load(Ordering::Relaxed),
+            ..Default::default()
+        })
     }
 
     fn create<'a>(&'a self, key: &'a ObjectKey, body: Bytes) -> StoreFuture<'a, ()> {

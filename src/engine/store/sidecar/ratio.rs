@@ -7,6 +7,13 @@ const PERCENT_MAX: u8 = 25;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ParityRatio(u8);
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ParityChoice {
+    Fixed(ParityRatio),
+    /// The default ratio, unless the stores verify checksums. That is known only once they have been used.
+    ByStore,
+}
+
 impl ParityRatio {
     pub(crate) const OFF: Self = Self(0);
     pub const DEFAULT: Self = Self(3);

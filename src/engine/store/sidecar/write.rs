@@ -13,7 +13,7 @@ use crate::store::sidecar::layout::ShardLayout;
 impl Client {
     /// The sidecar layout for an object of this size; `None` if the parity setting gives it no sidecar.
     pub(crate) fn sidecar_layout(&self, sidecar: SidecarKind, object_bytes: u64) -> Option<ShardLayout> {
-        ShardLayout::choose(sidecar, self.parity_ratio?, object_bytes)
+        ShardLayout::choose(sidecar, self.parity_ratio()?, object_bytes)
     }
 
     /// Like [`Client::sidecar_layout`], for a new object.

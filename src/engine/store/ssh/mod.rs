@@ -31,6 +31,8 @@ pub struct SshOptions {
 pub struct ServerCapabilities {
     /// The server has no fsync, so a power failure may lose acknowledged writes.
     pub lacks_sync: bool,
+    /// The server keeps a checksum of each object, against which uploads are verified.
+    pub verifies_checksums: bool,
     /// The roles that this login is restricted to; `None` if it is unrestricted.
     pub roles: Option<Vec<Role>>,
 }

@@ -76,7 +76,7 @@ search() {
 # What the user has typed.
 elsewhere() {
   case $1 in
-    *://* | sftp:*) at_address "$1" ;;
+    *://* | sftp:* | rclone:*) at_address "$1" ;;
     //*) on_share cifs "$1" '' ;;
     *:/*) on_share nfs "$1" '' ;;
     *) if [ -d "$1/keys" ]; then open_at "$1"; else on_disk '' "/${1#/}"; fi ;;

@@ -16,7 +16,7 @@ use monitoring::notify::model::SecretSource;
 use support::schedule::files::ScheduledTask;
 
 use crate::schedule::manifest::{CACHE_VOLUME, STATE_VOLUME};
-use crate::schedule::normalized_path;
+use crate::schedule::{normalized_path, rclone};
 
 /// A mount at or above one of these would break the image, or be hidden by a mount of the runtime.
 const IMAGE_PATHS: [&str; 19] = [
@@ -96,6 +96,7 @@ impl Requirements {
         }
         for name in tasks.iter().map(|task| &task.repository).collect::<BTreeSet<_>>() {
             all.add_repository(name, &settings.repository[name])?;
+            all.add_rclone(&settings.repository[name], context);
         }
         for (name, channel) in &settings.channel {
             all.add_channel(name, channel.clone())?;
@@ -203,6 +204,7 @@ impl Requirements {
                     let names = key.chain(BUCKET_VARIABLES.into_iter().filter(is_set));
                     self.secret_variables.extend(names.map(|name| (name.to_owned(), false)));
                 }
+                StoreLocation::Rclone(_) => {}
                 StoreLocation::Ssh(address) => {
                     self.add_files(
                         address.identity.iter().chain(&address.known_hosts).chain(&address.ssh_config),
@@ -222,6 +224,24 @@ impl Requirements {
             }
         }
         Ok(())
+    }
+
+    fn add_rclone(&mut self, repository: &RepositorySettings, context: &Context) {
+        if !rclone::is_used_by(repository) {
+            return;
+        }
+        let file =
+            context::rclone::config_file(&context.environment).and_then(|file| file.canonicalize().ok());
+        if let Some((file, dir)) = file.zip(rclone::config_dir(repository, context)) {
+            // The whole directory, because rclone replaces the file when it renews a token.
+            self.add_data(&dir, true);
+            self.variables.insert("RCLONE_CONFIG", file.display().to_string());
+        }
+        self.secret_variables.extend(rclone::shell_variables(context).into_iter().map(|name| (name, true)));
+        let warning = "the image needs rclone: build it with the program in its build context".to_owned();
+        if !self.warnings.contains(&warning) {
+            self.warnings.push(warning);
+        }
     }
 
     fn add_channel(&mut self, name: &str, mut channel: ChannelSettings) -> Result<(), Failure> {

@@ -81,6 +81,7 @@ pub(crate) fn add_mirror(
             address.host.split('.').next().filter(|name| name.parse::<u8>().is_err()).map(str::to_owned)
         }
         Ok(StoreLocation::S3(options)) => Some(options.bucket),
+        Ok(StoreLocation::Rclone(address)) => Some(address.remote),
         Err(_) => None,
     };
     let start = start

@@ -72,7 +72,7 @@ pub(crate) fn provide_rescue_system(
         return Ok(Ok("its rescue system"));
     }
     context.monitor.event(MonitorEvent::Stage("building a rescue system"));
-    match RescueSystemBuilder::find(&[]).and_then(|maker| maker.build(vm_dir, context.interrupt)) {
+    match RescueSystemBuilder::find(&[]).and_then(|maker| maker.build(vm_dir, None, context.interrupt)) {
         Err(BootImageError::Interrupted) => Err(PlanError::Interrupted.into()),
         made => {
             Ok(made.map(|()| "a rescue system built on the drilling machine").map_err(|error| chain(&error)))

@@ -34,7 +34,7 @@ use crate::repo::validity::epoch_store;
 use crate::repo::validity::visible::{UndeleteOutcome, Visibility};
 use crate::store::client::Client;
 use crate::store::memory::MemoryStore;
-use crate::store::sidecar::ratio::ParityRatio;
+use crate::store::sidecar::ratio::{ParityChoice, ParityRatio};
 use crate::store::{BlockingStore as _, Store, sidecar};
 
 /// A rule of the protocol that is left out, to see whether the simulation finds it.
@@ -109,7 +109,8 @@ impl Run<'_> {
                 replicas: client_with_rights(stores, away, process >= BACKUPS),
             }),
         };
-        let client = Client::new(store).unwrap().with_sidecars(ParityRatio::DEFAULT, None);
+        let client =
+            Client::new(store).unwrap().with_sidecars(ParityChoice::Fixed(ParityRatio::DEFAULT), None);
         self.world.repository_of(keyring, &process.to_string(), client)
     }
 

@@ -1,0 +1,149 @@
+//! How this machine runs rclone: where the program and its configuration are, and which variables it gets.
+
+use std::path::{Path, PathBuf};
+
+use config::environment::{self, ProcessEnvironment};
+use engine::store::client::Client;
+use engine::store::rclone::RcloneStore;
+use engine::store::rclone::address::RcloneAddress;
+use engine::store::rclone::program::RcloneOptions;
+use engine::store::rclone::settings::RemoteSettings;
+use engine::sys::file::absolute;
+use machine::programs::PATH;
+
+use crate::exit::Failure;
+use crate::{Context, RepositoryChoice};
+
+const CONFIG_BELOW_HOME: &str = ".config/rclone/rclone.conf";
+/// Where `kit open` and `schedule install` leave an rclone that later commands would not find otherwise.
+const PROGRAM_BELOW_HOME: &str = ".local/lib/lifeboat/rclone";
+
+/// rclone takes a variable for each of its flags, and a filter or `--dry-run` would lose data. So only those pass that say
+/// how to reach a remote: `RCLONE_` with one of these words, alone or before `_`.
+const FORWARDED_WORDS: &str = "CONFIG PASSWORD_COMMAND CA_CERT CLIENT_CERT CLIENT_KEY CLIENT_PASS NO_CHECK_CERTIFICATE \
+    BIND BWLIMIT TPSLIMIT TIMEOUT CONTIMEOUT USER_AGENT HTTP_PROXY DISABLE_HTTP2 ALIAS AZUREBLOB AZUREFILES B2 BOX CHUNKER \
+    CRYPT DRIVE DROPBOX FTP GCS HIDRIVE JOTTACLOUD KOOFR MAILRU MEGA ONEDRIVE OOS OPENDRIVE PCLOUD PROTONDRIVE S3 SEAFILE \
+    SFTP SMB STORJ SWIFT UNION WEBDAV YANDEX ZOHO";
+
+/// Whether rclone gets the variable `name`. `RCLONE_CONFIG` is not among them, because Lifeboat sets it.
+pub fn is_forwarded(name: &str) -> bool {
+    let Some(rest) = name.strip_prefix("RCLONE_").filter(|rest| *rest != "CONFIG") else { return false };
+    let begins_with =
+        |word| rest.strip_prefix(word).is_some_and(|end: &str| end.is_empty() || end.starts_with('_'));
+    FORWARDED_WORDS.split(' ').any(begins_with)
+}
+
+pub fn saved_program_path(environment: &ProcessEnvironment) -> Option<PathBuf> {
+    environment.path("HOME").map(|home| home.join(PROGRAM_BELOW_HOME))
+}
+
+/// Whether every account and every scheduler finds `program` by itself.
+pub fn is_system_program(program: &Path) -> bool {
+    PATH.split(':').any(|dir| program == Path::new(dir).join("rclone"))
+}
+
+/// The configuration that rclone itself would choose.
+pub fn config_file(environment: &ProcessEnvironment) -> Option<PathBuf> {
+    let xdg = environment.path("XDG_CONFIG_HOME").map(|dir| dir.join("rclone/rclone.conf"));
+    let chosen = || first_existing(xdg.into_iter().chain(config_files_in_home(environment)).collect());
+    environment.path("RCLONE_CONFIG").or_else(chosen).map(absolute)
+}
+
+/// The configuration that a process would choose whose only variable is `HOME`.
+pub fn default_config_file(environment: &ProcessEnvironment) -> Option<PathBuf> {
+    first_existing(config_files_in_home(environment).collect()).map(absolute)
+}
+
+fn config_files_in_home(environment: &ProcessEnvironment) -> impl Iterator<Item = PathBuf> {
+    environment
+        .path("HOME")
+        .into_iter()
+        .flat_map(|home| [home.join(CONFIG_BELOW_HOME), home.join(".rclone.conf")])
+}
+
+/// The first of `paths` that exists, or else the first.
+fn first_existing(paths: Vec<PathBuf>) -> Option<PathBuf> {
+    paths.iter().find(|path| path.exists()).or(paths.first()).cloned()
+}
+
+impl Context {
+    pub fn rclone_options(&self) -> RcloneOptions {
+        let environment = &self.environment;
+        let programs = match environment.path("LIFEBOAT_RCLONE") {
+            Some(program) => vec![absolute(program)],
+            None => {
+                let own_path = environment::named("PATH").unwrap_or_default();
+                let dirs = std::env::split_paths(&own_path).chain(std::env::split_paths(PATH));
+                let programs = dirs.filter(|dir| dir.is_absolute()).map(|dir| dir.join("rclone"));
+                programs.chain(saved_program_path(environment)).collect()
+            }
+        };
+        let names = environment::variable_names().filter_map(|name| name.into_string().ok());
+        let (forwarded, removed): (Vec<String>, Vec<String>) = names
+            .filter(|name| {
+                ["RCLONE_", "LIFEBOAT_", "RESTIC_", "LISTEN_"].iter().any(|start| name.starts_with(start))
+            })
+            .partition(|name| is_forwarded(name));
+        let with_value =
+            |name: String| environment::named(&name)?.into_string().ok().map(|value| (name, value));
+        RcloneOptions {
+            programs,
+            config_file: config_file(environment),
+            variables: forwarded.into_iter().filter_map(with_value).collect(),
+            removed_variables: removed.into_iter().map(Into::into).collect(),
+            work_dirs: self
+                .cache_dir()
+                .ok()
+                .into_iter()
+                .chain(environment.path("TMPDIR"))
+                .chain(["/tmp".into()])
+                .collect(),
+        }
+    }
+}
+
+impl RepositoryChoice {
+    /// The addresses of the stores that rclone reaches, each as it is written and as it is read.
+    pub fn rclone_addresses(&self) -> impl Iterator<Item = (&str, RcloneAddress)> {
+        self.urls().filter_map(|url| Some((url, RcloneAddress::parse(url)?.ok()?)))
+    }
+
+    /// The settings of the remote of `address`, with the files that they name. The lookup runs on the runtime of `client`.
+    pub fn remote_settings(
+        &self,
+        address: RcloneAddress,
+        client: &Client,
+        context: &Context,
+    ) -> Result<RemoteSettings, Failure> {
+        let options = &self.store_options.rclone;
+        let settings = client.block_on(RcloneStore::new(address, options, false).settings())?;
+        let config_dir = options.config_file.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
+        Ok(settings.embed_files(&context.environment.home(), config_dir)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_variable_reaches_rclone_that_changes_what_it_lists_or_writes() {
+        for name in
+            ["CONFIG_PASS", "CONFIG_MY_TYPE", "DRIVE_USE_TRASH", "TPSLIMIT", "TPSLIMIT_BURST", "CA_CERT"]
+        {
+            assert!(is_forwarded(&format!("RCLONE_{name}")), "{name}");
+        }
+        for name in [
+            "DRY_RUN",
+            "EXCLUDE",
+            "MAX_AGE",
+            "MAX_DEPTH",
+            "IGNORE_EXISTING",
+            "RC_ADDR",
+            "BACKUP_DIR",
+            "CONFIG",
+        ] {
+            assert!(!is_forwarded(&format!("RCLONE_{name}")), "{name}");
+        }
+    }
+}
