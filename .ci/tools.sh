@@ -26,6 +26,12 @@ conda LIFEBOAT_TEST_VALKEY valkey-9 valkey-server valkey-server=9
 conda LIFEBOAT_TEST_SQLITE sqlite-3.53 sqlite3 sqlite=3.53
 # The server of tests/buckets.
 conda LIFEBOAT_TEST_MINIO minio minio minio-server=2025.01.20 minio-client
+# The remotes of tests/rclone: a new rclone, the oldest that is accepted, and Microsoft's emulator of Azure.
+conda LIFEBOAT_TEST_RCLONE rclone-1.73 rclone rclone=1.73
+conda LIFEBOAT_TEST_OLD_RCLONE rclone-1.69 rclone rclone=1.69
+conda LIFEBOAT_TEST_AZURITE azurite node nodejs=20
+[ -x "$LIFEBOAT_TEST_AZURITE/azurite-blob" ] || PATH=$LIFEBOAT_TEST_AZURITE:$PATH \
+  npm install --global --prefix "${LIFEBOAT_TEST_AZURITE%/bin}" azurite@3.35.0
 # Docker and compose, for tests/suite/compose.rs. Debian's packages are only unpacked, so that no daemon starts.
 export LIFEBOAT_TEST_DOCKER=/opt/lifeboat-ci/docker
 if [ ! -x "$LIFEBOAT_TEST_DOCKER/usr/sbin/dockerd" ]; then

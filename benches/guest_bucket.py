@@ -14,6 +14,8 @@ ADDRESS = "192.0.2.9"
 URL = f"s3://backups/lost?endpoint=http://{ADDRESS}:9000&region=us-east-1"
 USER, SECRET = "owner", "secret-of-the-owner"
 CREDENTIALS = f"[default]\naws_access_key_id = {USER}\naws_secret_access_key = {SECRET}\n"
+RCLONE_URL = "rclone:minio:backups/lost"
+RCLONE_CONFIG = f"[minio]\ntype = s3\nprovider = Minio\nendpoint = http://{ADDRESS}:9000\naccess_key_id = {USER}\nsecret_access_key = {SECRET}\n"
 CLONE_NEWNET = 0x40000000
 START_SECONDS = 300
 

@@ -160,7 +160,10 @@ class Site:
     def install_here(self, base: Path, image: Path) -> None:
         shutil.copy(SCRIPTS / "stick.sh", self.work / "disk")
         (self.work / "disk/credentials").write_text(guest_bucket.CREDENTIALS)
-        (self.work / "disk/url").write_text(guest_bucket.URL)
+        (self.work / "disk/url").write_text(guest_bucket.RCLONE_URL if self.args.rclone else guest_bucket.URL)
+        if self.args.rclone:
+            shutil.copy(self.args.rclone, self.work / "disk/rclone")
+            (self.work / "disk/rclone.conf").write_text(guest_bucket.RCLONE_CONFIG)
         (self.work / "known_hosts").write_text(f"lost {(base / 'etc/ssh/ssh_host_ed25519_key.pub').read_text()}")
         (self.work / "login").unlink(missing_ok=True)
         run("ssh-keygen", "-qt", "ed25519", "-N", "", "-f", self.work / "login")
@@ -279,6 +282,7 @@ def main() -> int:
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the disks and the logs there")
     parser.add_argument("--stages", nargs="+", choices=[*STAGES, "drill"], default=STAGES, help="with --keep, go on from an earlier run")
     parser.add_argument("--minio", type=Path, default=Path("/opt/lifeboat-ci/minio/bin"), metavar="DIR", help="has minio and mc")
+    parser.add_argument("--rclone", type=Path, metavar="PROGRAM", help="with --here, reach MinIO through this rclone")
     args, wrong = parser.parse_args(), 0
     if args.here:
         # Debian's mirror is out of reach afterwards.

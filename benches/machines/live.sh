@@ -20,6 +20,7 @@ setup() { lifeboat setup --whole-machine --notify nobody --yes "$@"; }
 if [ -e kit.iso ]; then
   install -D -m 600 login.pub /root/.ssh/authorized_keys
   install -D -m 600 credentials /root/.aws/credentials
+  [ ! -e rclone.conf ] || install -D -m 600 rclone.conf /root/.config/rclone/rclone.conf
   install -D -m 600 early/.config/lifeboat/lifeboat.key /root/.config/lifeboat/lifeboat.key
   # The next backup is due at the next start. /run is not backed up, so what stands there holds for this start only.
   timer=systemd/system/lifeboat-backup-files.timer.d

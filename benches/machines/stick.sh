@@ -1,6 +1,10 @@
 # shellcheck shell=sh
 # Run in a system that has not started yet: makes a kit that boots, for a bucket with one directory, and examines it.
 install -D -m 600 /mnt/credentials "$HOME/.aws/credentials"
+if [ -e /mnt/rclone ]; then
+  install /mnt/rclone /usr/local/bin
+  install -D -m 600 /mnt/rclone.conf "$HOME/.config/rclone/rclone.conf"
+fi
 cd "$HOME" || exit
 echo 'a long passphrase for the kit' > kit.pass
 lifeboat setup /home --repo "$(cat /mnt/url)" --notify nobody --schedule never --kit kit.tar --new-passphrase-file kit.pass --yes

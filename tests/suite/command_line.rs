@@ -187,7 +187,7 @@ fn addresses_of_other_tools_are_not_treated_as_directories() {
         "S3://bucket/x",
         "b2:bucket:path",
         "rest:http://host:8000/",
-        "rclone:remote:path",
+        "rclone:path",
         "gs:bucket:/",
         "azure:c:/",
         "a:b",

@@ -15,10 +15,14 @@ fn the_printed_compose_file_backs_up_prunes_and_drills_on_schedule_and_stops_cle
     let Ok(inputs) = std::env::var("LIFEBOAT_TEST_IMAGE_INPUTS") else {
         return skip("LIFEBOAT_TEST_IMAGE_INPUTS does not name a base system and a mirror; see .ci/tools.sh");
     };
-    if are_there(&["busybox", "faketime", "sshd"]) {
+    if let Some(rclone) = crate::rclone::program().filter(|_| are_there(&["busybox", "faketime", "sshd"])) {
+        let rclone = for_script(rclone.to_str().unwrap());
         let file = for_script(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/Containerfile"));
         let script = include_str!("container_image/docker.sh");
-        play("docker", &format!("INPUTS={} CONTAINERFILE={file}\n{script}", for_script(&inputs)));
+        play(
+            "docker",
+            &format!("INPUTS={} CONTAINERFILE={file} RCLONE={rclone}\n{script}", for_script(&inputs)),
+        );
     }
 }
 

@@ -96,6 +96,7 @@ fn every_setting_that_a_guide_mentions_exists() {
         "max_allowed_packet",
         "counts_in_order",
         "lifeboat_",
+        "use_trash",
         "before_upgrade",
     ];
     let files = manual::pages(Cli::command()).into_iter().filter(|page| page.section == 5);

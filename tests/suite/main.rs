@@ -206,6 +206,7 @@ mod progress;
 mod properties;
 mod quoting;
 mod random_histories;
+mod rclone;
 mod regrouping;
 mod releases;
 mod remedies;

@@ -47,6 +47,7 @@ const LAYERS: &[(&str, &[&[&str]])] = &[
 /// Every backend and wrapper of `store` that is shipped, and the file in which the contract is run on it.
 const STORES: &[(&str, &str)] = &[
     ("DirectoryStore", "src/engine/store/tests.rs"),
+    ("RcloneStore", "tests/suite/rclone.rs"),
     ("RemoteStore", "src/engine/store/remote/tests.rs"),
     ("ReplicatedStore", "src/engine/store/replicas/tests.rs"),
     ("S3Store", "src/engine/store/s3/tests/mod.rs"),

@@ -154,3 +154,25 @@ soon warned
 # As PID 1, without the image's init.
 docker stop bare
 test "$(docker inspect --format '{{.State.ExitCode}}' bare)" = 0
+
+# With rclone in the build context, the printed file reaches a remote, and a kit holds the image's rclone.
+cp "$RCLONE" context/
+ends 0 docker build --network host --build-arg BASE=base --build-arg PACKAGES=postgresql --tag lifeboat --file context/Containerfile context
+mkdir -p /srv/served /srv/cloud/rclone
+"$RCLONE" serve webdav --config /dev/null --addr 127.0.0.1:8080 /srv/served &
+servers="$servers $!"
+printf '%s\n' '[cloud]' 'type = webdav' 'url = http://127.0.0.1:8080' > /srv/cloud/rclone/rclone.conf
+echo 'correct horse battery' > /srv/cloud/kit.pass
+chown -R "$user" /srv/cloud
+soon "$RCLONE" --config /srv/cloud/rclone/rclone.conf lsf cloud:
+with_rclone() {
+  docker run --rm --read-only --network host --user "$user" --hostname nas --volume /srv/cloud:/srv/cloud --workdir /srv/cloud \
+    --env LIFEBOAT_CONFIG=/srv/cloud/lifeboat.toml --env RCLONE_CONFIG=/srv/cloud/rclone/rclone.conf --volume "$data:$data:ro" \
+    --volume cloud_state:/var/lib/lifeboat --volume cloud_cache:/var/cache/lifeboat --volume /var/tmp --tmpfs /tmp lifeboat "$@"
+}
+ends 0 with_rclone setup "$data" --repo rclone:cloud:repo --yes --kit kit.tar --new-passphrase-file kit.pass
+tar -tf /srv/cloud/kit.tar lifeboat-kit/rclone
+with_rclone schedule print --with compose --image lifeboat > cloud.yaml
+ends 0 docker-compose --project-name cloud --file cloud.yaml run --rm -T lifeboat backup files
+"$LB" --config /dev/null --repo /srv/served/repo --identity /srv/cloud/lifeboat.key restore "latest@nas/files:$data" --target from-cloud
+diff -r "$data" from-cloud
