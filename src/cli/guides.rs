@@ -29,7 +29,7 @@ pub const GUIDES: &[Guide] = guides! {
         "postgres", "mysql", "sqlite", "redis", "containers", "container-image", "disks";
     "Run": "monitoring", "retention", "checks", "parity", "copies", "drills", "pipelines", "memory", "large";
     "Recover": "disaster", "browsing", "versions", "mounting", "point-in-time", "binary-log", "rebuild", "network", "plans", "runbooks";
-    "Stores": "stores", "ssh", "rotating-disks", "replicas", "object-lock", "cold-storage", "file-systems";
+    "Stores": "stores", "ssh", "rclone", "rotating-disks", "replicas", "object-lock", "cold-storage", "file-systems";
     "Reference": "input", "json";
 };
 
