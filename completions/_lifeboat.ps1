@@ -21,8 +21,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
 
     $completions = @(switch ($command) {
         'lifeboat' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -144,8 +144,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--keep-tag', '--keep-tag', [CompletionResultType]::ParameterName, 'Keep all snapshots with this tag, or with any of several tags')
             [CompletionResult]::new('--time-zone', '--time-zone', [CompletionResultType]::ParameterName, 'Use this time zone for calendar periods, such as Europe/Berlin, instead of this machine''s')
             [CompletionResult]::new('--max-forget', '--max-forget', [CompletionResultType]::ParameterName, 'Forget at most this percentage of a job''s snapshots at once, the youngest first; 25% if not given')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -192,8 +192,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--other-passphrase-file', '--other-passphrase-file', [CompletionResultType]::ParameterName, 'Read the other repository''s passphrase from the first line of a file')
             [CompletionResult]::new('--other-passphrase-command', '--other-passphrase-command', [CompletionResultType]::ParameterName, 'Read the other repository''s passphrase from the first line a command prints')
             [CompletionResult]::new('--label', '--label', [CompletionResultType]::ParameterName, 'A comment on the first key slots, shown by `key list`')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -238,8 +238,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--read-concurrency', '--read-concurrency', [CompletionResultType]::ParameterName, 'Read this many files at once')
             [CompletionResult]::new('--stdin-name', '--stdin-name', [CompletionResultType]::ParameterName, 'The name of standard input in the snapshot')
             [CompletionResult]::new('--command', '--command', [CompletionResultType]::ParameterName, 'Back up the output of PROGRAM under this name; if the program fails, so does the backup')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -280,8 +280,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;wal' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -314,8 +314,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;wal;setup' {
             [CompletionResult]::new('--wait', '--wait', [CompletionResultType]::ParameterName, 'How long to wait for the segment')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -343,8 +343,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;wal;list' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -373,8 +373,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--around', '--around', [CompletionResultType]::ParameterName, 'The time in the middle of the period [default: now]')
             [CompletionResult]::new('--within', '--within', [CompletionResultType]::ParameterName, 'How far the period reaches to either side')
             [CompletionResult]::new('--grep', '--grep', [CompletionResultType]::ParameterName, 'Only transactions with this text in a statement, in any case')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -401,8 +401,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;wal;archive' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -430,8 +430,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;wal;push' {
             [CompletionResult]::new('--key', '--key', [CompletionResultType]::ParameterName, 'Use the key that `wal setup` has written to this file')
             [CompletionResult]::new('--waiting-limit', '--waiting-limit', [CompletionResultType]::ParameterName, 'Drop the file, with exit status 0, if this much WAL is queued after it; this leaves a gap')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -461,8 +461,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;wal;fetch' {
             [CompletionResult]::new('--system', '--system', [CompletionResultType]::ParameterName, 'The cluster''s system identifier [default: read from the data directory, which is the working directory]')
             [CompletionResult]::new('--key', '--key', [CompletionResultType]::ParameterName, 'Use the key that `database restore --standby` has written to this file')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -489,8 +489,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;schedule' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -524,8 +524,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;schedule;install' {
             [CompletionResult]::new('--with', '--with', [CompletionResultType]::ParameterName, 'Use systemd or cron (default: systemd if it is running)')
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'Write the files to this directory, and start or stop nothing')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -555,8 +555,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'The directory that the files of systemd or cron are meant for')
             [CompletionResult]::new('--image', '--image', [CompletionResultType]::ParameterName, 'The container image, for compose and cronjob')
             [CompletionResult]::new('--node', '--node', [CompletionResultType]::ParameterName, 'The Kubernetes node that runs the CronJobs, and has their sources (default: the configured host)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -584,8 +584,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;schedule;remove' {
             [CompletionResult]::new('--with', '--with', [CompletionResultType]::ParameterName, 'Use systemd or cron (default: systemd if it is running)')
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'Write the files to this directory, and start or stop nothing')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -613,8 +613,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;schedule;list' {
             [CompletionResult]::new('--with', '--with', [CompletionResultType]::ParameterName, 'Use systemd or cron (default: systemd if it is running)')
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'Write the files to this directory, and start or stop nothing')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -640,8 +640,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;schedule;run' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -667,8 +667,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;schedule;health' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -695,8 +695,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;config' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -724,8 +724,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;config;check' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -751,8 +751,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;config;publish' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -778,8 +778,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;key' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -812,8 +812,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;key;list' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -846,8 +846,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--recipient', '--recipient', [CompletionResultType]::ParameterName, 'An age or ssh public key, or a file with one per line; may be given several times')
             [CompletionResult]::new('--new-passphrase-file', '--new-passphrase-file', [CompletionResultType]::ParameterName, 'Read the new passphrase from the first line of a file')
             [CompletionResult]::new('--new-passphrase-command', '--new-passphrase-command', [CompletionResultType]::ParameterName, 'Read the new passphrase from the first line that a command prints')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -874,8 +874,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;key;remove' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -902,8 +902,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;key;rotate' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -931,8 +931,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;key;passwd' {
             [CompletionResult]::new('--new-passphrase-file', '--new-passphrase-file', [CompletionResultType]::ParameterName, 'Read the new passphrase from the first line of a file')
             [CompletionResult]::new('--new-passphrase-command', '--new-passphrase-command', [CompletionResultType]::ParameterName, 'Read the new passphrase from the first line that a command prints')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -961,8 +961,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;key;export' {
             [CompletionResult]::new('-o', '-o', [CompletionResultType]::ParameterName, 'The file to write, readable by its owner only; it must not exist. `-` is standard output')
             [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'The file to write, readable by its owner only; it must not exist. `-` is standard output')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -988,8 +988,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;key;trust' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1015,8 +1015,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;host' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1055,8 +1055,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--ssh-key', '--ssh-key', [CompletionResultType]::ParameterName, 'The host''s public SSH key for `lifeboat serve`, used in its authorized_keys line')
             [CompletionResult]::new('--quota', '--quota', [CompletionResultType]::ParameterName, 'The host''s storage quota for `lifeboat serve`, used in its authorized_keys line')
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Share stored data with the other hosts of this group; see `lifeboat key add`')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1083,8 +1083,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;host;list' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1111,8 +1111,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;host;retire' {
             [CompletionResult]::new('--reason', '--reason', [CompletionResultType]::ParameterName, 'A comment, shown by `host list`')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1141,8 +1141,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--reason', '--reason', [CompletionResultType]::ParameterName, 'A comment, shown by `host list`')
             [CompletionResult]::new('--for', '--for', [CompletionResultType]::ParameterName, 'For how long, such as 14d')
             [CompletionResult]::new('--until', '--until', [CompletionResultType]::ParameterName, 'Until the end of this day or minute')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1169,8 +1169,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;host;resume' {
             [CompletionResult]::new('--reason', '--reason', [CompletionResultType]::ParameterName, 'A comment, shown by `host list`')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1196,8 +1196,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;host;rename' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1223,8 +1223,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;kit' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1262,8 +1262,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--kit-passphrase-file', '--kit-passphrase-file', [CompletionResultType]::ParameterName, 'Read the present passphrase of the kit that is renewed; it is needed to add the login of a new store')
             [CompletionResult]::new('--new-passphrase-file', '--new-passphrase-file', [CompletionResultType]::ParameterName, 'Read the new passphrase from the first line of a file')
             [CompletionResult]::new('--new-passphrase-command', '--new-passphrase-command', [CompletionResultType]::ParameterName, 'Read the new passphrase from the first line that a command prints')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1298,8 +1298,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;kit;open' {
             [CompletionResult]::new('--shares-file', '--shares-file', [CompletionResultType]::ParameterName, 'Read the shares from a file, instead of asking')
             [CompletionResult]::new('--host', '--host', [CompletionResultType]::ParameterName, 'The lost host, if it is not the one that made the kit')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1328,8 +1328,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;kit;test' {
             [CompletionResult]::new('--shares-file', '--shares-file', [CompletionResultType]::ParameterName, 'Read the shares from a file, instead of asking')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1356,8 +1356,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;kit;lease' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1383,8 +1383,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;kit;reach' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1417,8 +1417,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--since', '--since', [CompletionResultType]::ParameterName, 'Only snapshots from this time on, such as 2026-11-01 or "30 days ago"')
             [CompletionResult]::new('--until', '--until', [CompletionResultType]::ParameterName, 'Only snapshots up to this time; a date means the end of that day')
             [CompletionResult]::new('--last', '--last', [CompletionResultType]::ParameterName, 'Only the newest N')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1448,8 +1448,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--job', '--job', [CompletionResultType]::ParameterName, 'Only snapshots of this job; may be given several times')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Only snapshots with this tag; if given several times, with all of them')
             [CompletionResult]::new('--path', '--path', [CompletionResultType]::ParameterName, 'Only snapshots with a source at or above this path; may be given several times')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1483,8 +1483,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--job', '--job', [CompletionResultType]::ParameterName, 'Only snapshots of this job; may be given several times')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Only snapshots with this tag; if given several times, with all of them')
             [CompletionResult]::new('--path', '--path', [CompletionResultType]::ParameterName, 'Only snapshots with a source at or above this path; may be given several times')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1516,8 +1516,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--path', '--path', [CompletionResultType]::ParameterName, 'Only snapshots with a source at or above this path; may be given several times')
             [CompletionResult]::new('-o', '-o', [CompletionResultType]::ParameterName, 'Write to this file instead of standard output; it must not exist')
             [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'Write to this file instead of standard output; it must not exist')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1547,8 +1547,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--job', '--job', [CompletionResultType]::ParameterName, 'Only snapshots of this job; may be given several times')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Only snapshots with this tag; if given several times, with all of them')
             [CompletionResult]::new('--path', '--path', [CompletionResultType]::ParameterName, 'Only snapshots with a source at or above this path; may be given several times')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1579,8 +1579,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--expires', '--expires', [CompletionResultType]::ParameterName, 'Exit after this time, such as 8h; downloads in progress may finish')
             [CompletionResult]::new('--listen', '--listen', [CompletionResultType]::ParameterName, 'The address to listen on; port 0 selects any free port')
             [CompletionResult]::new('--url', '--url', [CompletionResultType]::ParameterName, 'The server''s public URL, if it is behind a reverse proxy or has another host name')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1618,8 +1618,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--older', '--older', [CompletionResultType]::ParameterName, 'Only entries modified before this time')
             [CompletionResult]::new('--larger', '--larger', [CompletionResultType]::ParameterName, 'Only files of at least this size')
             [CompletionResult]::new('--smaller', '--smaller', [CompletionResultType]::ParameterName, 'Only files smaller than this')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1650,8 +1650,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--job', '--job', [CompletionResultType]::ParameterName, 'Only snapshots of this job; may be given several times')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Only snapshots with this tag; if given several times, with all of them')
             [CompletionResult]::new('--path', '--path', [CompletionResultType]::ParameterName, 'Only snapshots with a source at or above this path; may be given several times')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1681,8 +1681,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--job', '--job', [CompletionResultType]::ParameterName, 'Only snapshots of this job; may be given several times')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Only snapshots with this tag; if given several times, with all of them')
             [CompletionResult]::new('--path', '--path', [CompletionResultType]::ParameterName, 'Only snapshots with a source at or above this path; may be given several times')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1713,8 +1713,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--job', '--job', [CompletionResultType]::ParameterName, 'Only snapshots of this job; may be given several times')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Only snapshots with this tag; if given several times, with all of them')
             [CompletionResult]::new('--path', '--path', [CompletionResultType]::ParameterName, 'Only snapshots with a source at or above this path; may be given several times')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1749,8 +1749,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--job', '--job', [CompletionResultType]::ParameterName, 'Only snapshots of this job; may be given several times')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Only snapshots with this tag; if given several times, with all of them')
             [CompletionResult]::new('--path', '--path', [CompletionResultType]::ParameterName, 'Only snapshots with a source at or above this path; may be given several times')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1776,8 +1776,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;system' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1810,8 +1810,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'Write to this file; or to this new or empty directory, with the captured files (end it with /)')
             [CompletionResult]::new('--root', '--root', [CompletionResultType]::ParameterName, 'Capture the system below this directory instead of the running one')
             [CompletionResult]::new('--timeout', '--timeout', [CompletionResultType]::ParameterName, 'Timeout for each part, such as 30s (default: two minutes)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1846,8 +1846,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('-s', '-s', [CompletionResultType]::ParameterName, 'Show only this section; may be given several times')
             [CompletionResult]::new('--section', '--section', [CompletionResultType]::ParameterName, 'Show only this section; may be given several times')
             [CompletionResult]::new('--format', '--format', [CompletionResultType]::ParameterName, 'The format')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1881,8 +1881,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--section', '--section', [CompletionResultType]::ParameterName, 'Compare only this section; may be given several times')
             [CompletionResult]::new('--severity', '--severity', [CompletionResultType]::ParameterName, 'Omit less severe differences')
             [CompletionResult]::new('--format', '--format', [CompletionResultType]::ParameterName, 'The format')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1929,8 +1929,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--warm-up-days', '--warm-up-days', [CompletionResultType]::ParameterName, 'Number of days for which warmed-up packs stay readable')
             [CompletionResult]::new('--warm-up-poll', '--warm-up-poll', [CompletionResultType]::ParameterName, 'How often to check whether the packs can be read, such as 10m')
             [CompletionResult]::new('--warm-up-command', '--warm-up-command', [CompletionResultType]::ParameterName, 'Run this command with `sh -c` instead of sending requests to the store; the command reads the object keys')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -1984,8 +1984,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--secret', '--secret', [CompletionResultType]::ParameterName, 'Read the passphrase of a LUKS container from a file, as in luks-root=FILE; repeatable')
             [CompletionResult]::new('--before', '--before', [CompletionResultType]::ParameterName, 'Use the newest snapshots up to this time, such as the last hour before an attack')
             [CompletionResult]::new('--confirm', '--confirm', [CompletionResultType]::ParameterName, 'Confirm in advance, by name, that this machine may be changed or a disk overwritten; repeatable')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2018,8 +2018,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;database' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2051,8 +2051,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--job', '--job', [CompletionResultType]::ParameterName, 'Only snapshots of this job; may be given several times')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Only snapshots with this tag; if given several times, with all of them')
             [CompletionResult]::new('--path', '--path', [CompletionResultType]::ParameterName, 'Only snapshots with a source at or above this path; may be given several times')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2098,8 +2098,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--password-env', '--password-env', [CompletionResultType]::ParameterName, 'Read the password from an environment variable')
             [CompletionResult]::new('--password-command', '--password-command', [CompletionResultType]::ParameterName, 'Read the password from the first line that a command prints')
             [CompletionResult]::new('--credentials-file', '--credentials-file', [CompletionResultType]::ParameterName, 'A file in the database''s own format with user and password: PGPASSFILE, or a mysql option file')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2135,8 +2135,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;bootstrap' {
             [CompletionResult]::new('--host', '--host', [CompletionResultType]::ParameterName, 'The lost host, if several have published a configuration (default: this machine''s name, or ask)')
             [CompletionResult]::new('--fingerprint', '--fingerprint', [CompletionResultType]::ParameterName, 'Refuse a repository with a different fingerprint; `lifeboat init` printed the expected fingerprint')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2163,8 +2163,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;plan' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2206,8 +2206,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--name', '--name', [CompletionResultType]::ParameterName, 'The plan''s name (default: the snapshot''s host)')
             [CompletionResult]::new('-o', '-o', [CompletionResultType]::ParameterName, 'Write the plan file to this new file (default: standard output)')
             [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'Write the plan file to this new file (default: standard output)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2235,8 +2235,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;plan;build' {
             [CompletionResult]::new('-o', '-o', [CompletionResultType]::ParameterName, 'Write the plan to this file as well')
             [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'Write the plan to this file as well')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2264,8 +2264,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;plan;show' {
             [CompletionResult]::new('--format', '--format', [CompletionResultType]::ParameterName, 'The format')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2292,8 +2292,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;plan;diff' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2319,8 +2319,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;plan;verify' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2346,8 +2346,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;plan;runs' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2386,8 +2386,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--warm-up-days', '--warm-up-days', [CompletionResultType]::ParameterName, 'Number of days for which warmed-up packs stay readable')
             [CompletionResult]::new('--warm-up-poll', '--warm-up-poll', [CompletionResultType]::ParameterName, 'How often to check whether the packs can be read, such as 10m')
             [CompletionResult]::new('--warm-up-command', '--warm-up-command', [CompletionResultType]::ParameterName, 'Run this command with `sh -c` instead of sending requests to the store; the command reads the object keys')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2420,8 +2420,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;runbook' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2464,8 +2464,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;runbook;init' {
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2492,8 +2492,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;runbook;list' {
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2520,8 +2520,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;runbook;lint' {
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2551,8 +2551,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('-o', '-o', [CompletionResultType]::ParameterName, 'Write the output to a file')
             [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'Write the output to a file')
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2584,8 +2584,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--reason', '--reason', [CompletionResultType]::ParameterName, 'The reason for starting another run, for the journal and the report')
             [CompletionResult]::new('--as', '--as', [CompletionResultType]::ParameterName, 'Your name (default: your user name)')
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2620,8 +2620,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--repeat', '--repeat', [CompletionResultType]::ParameterName, 'Rerun a step whose outcome is unknown, or that a take-over has reopened')
             [CompletionResult]::new('--reason', '--reason', [CompletionResultType]::ParameterName, 'The reason for the takeover, for the journal and the report')
             [CompletionResult]::new('--as', '--as', [CompletionResultType]::ParameterName, 'Your name (default: your user name)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2651,8 +2651,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;runbook;status' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2682,8 +2682,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;runbook;approve' {
             [CompletionResult]::new('--note', '--note', [CompletionResultType]::ParameterName, 'A note for the journal')
             [CompletionResult]::new('--as', '--as', [CompletionResultType]::ParameterName, 'Your name (default: your user name)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2714,8 +2714,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--file', '--file', [CompletionResultType]::ParameterName, 'A file as evidence; its name, length and hash are recorded')
             [CompletionResult]::new('--choose', '--choose', [CompletionResultType]::ParameterName, 'The option you choose')
             [CompletionResult]::new('--as', '--as', [CompletionResultType]::ParameterName, 'Your name (default: your user name)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2744,8 +2744,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;runbook;abort' {
             [CompletionResult]::new('--reason', '--reason', [CompletionResultType]::ParameterName, 'The reason')
             [CompletionResult]::new('--as', '--as', [CompletionResultType]::ParameterName, 'Your name (default: your user name)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2771,8 +2771,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;runbook;history' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2802,8 +2802,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--format', '--format', [CompletionResultType]::ParameterName, 'The format; --json prints a JSON document')
             [CompletionResult]::new('-o', '-o', [CompletionResultType]::ParameterName, 'Write the report to a file')
             [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'Write the report to a file')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2831,8 +2831,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;runbook;publish' {
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2860,8 +2860,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;runbook;fetch' {
             [CompletionResult]::new('--version', '--version', [CompletionResultType]::ParameterName, 'An older version of one runbook')
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2891,8 +2891,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--for', '--for', [CompletionResultType]::ParameterName, 'The person who gets the links')
             [CompletionResult]::new('--within', '--within', [CompletionResultType]::ParameterName, 'How long the links are valid')
             [CompletionResult]::new('--public-url', '--public-url', [CompletionResultType]::ParameterName, 'The URL of the server (default: that of the running server)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2920,8 +2920,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;runbook;serve' {
             [CompletionResult]::new('--listen', '--listen', [CompletionResultType]::ParameterName, 'The address to listen on')
             [CompletionResult]::new('--public-url', '--public-url', [CompletionResultType]::ParameterName, 'The server''s public URL, for links in messages')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2948,8 +2948,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;status' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -2982,8 +2982,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--max-time', '--max-time', [CompletionResultType]::ParameterName, 'Start no new pack reads after this time, such as 1h; the next run reads the remaining packs')
             [CompletionResult]::new('--shard', '--shard', [CompletionResultType]::ParameterName, 'Only read the i-th of n parts of the packs, counted from 1, and leave the rest to --merge')
             [CompletionResult]::new('--accept', '--accept', [CompletionResultType]::ParameterName, 'Accept the current damage to this object (as named in the output) for all hosts and later checks; `none` withdraws all acceptances; `mended` resets the count of repaired objects, such as after replacing a disk')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3028,8 +3028,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--by', '--by', [CompletionResultType]::ParameterName, 'Who runs the drill (default: the current user)')
             [CompletionResult]::new('--approved-by', '--approved-by', [CompletionResultType]::ParameterName, 'Who approved the drill')
             [CompletionResult]::new('--owner', '--owner', [CompletionResultType]::ParameterName, 'Who is responsible for the findings (default: the person who runs the drill)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3065,8 +3065,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;drill;list' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3095,8 +3095,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;drill;show' {
             [CompletionResult]::new('--format', '--format', [CompletionResultType]::ParameterName, 'The format')
             [CompletionResult]::new('--fingerprint', '--fingerprint', [CompletionResultType]::ParameterName, 'The fingerprint of the repository that must have signed the record')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3125,8 +3125,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;drill;report' {
             [CompletionResult]::new('--format', '--format', [CompletionResultType]::ParameterName, 'The format')
             [CompletionResult]::new('--fingerprint', '--fingerprint', [CompletionResultType]::ParameterName, 'The fingerprint of the repository that must have signed the record')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3154,8 +3154,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;drill;verify' {
             [CompletionResult]::new('--fingerprint', '--fingerprint', [CompletionResultType]::ParameterName, 'The repository''s fingerprint, if this machine does not know it')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3181,8 +3181,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;ci' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3210,8 +3210,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;ci;init' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3237,8 +3237,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;ci;prepare' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3265,8 +3265,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;watch' {
             [CompletionResult]::new('--interval', '--interval', [CompletionResultType]::ParameterName, 'How often to check')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3295,8 +3295,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;monitor' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3328,8 +3328,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--textfile', '--textfile', [CompletionResultType]::ParameterName, 'Write lifeboat.prom into this directory, from which node_exporter reads')
             [CompletionResult]::new('--push', '--push', [CompletionResultType]::ParameterName, 'Push to this Pushgateway, replacing earlier metrics')
             [CompletionResult]::new('--listen', '--listen', [CompletionResultType]::ParameterName, 'Serve the metrics at http://ADDRESS:PORT/metrics until stopped')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3361,8 +3361,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--warning', '--warning', [CompletionResultType]::ParameterName, 'Warn if the newest backup is older than this')
             [CompletionResult]::new('-c', '-c', [CompletionResultType]::ParameterName, 'The state is critical if the newest backup is older than this; the objectives also apply')
             [CompletionResult]::new('--critical', '--critical', [CompletionResultType]::ParameterName, 'The state is critical if the newest backup is older than this; the objectives also apply')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3390,8 +3390,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;monitor;zabbix' {
             [CompletionResult]::new('--server', '--server', [CompletionResultType]::ParameterName, 'The server or proxy to send to; the default port is 10051')
             [CompletionResult]::new('--host', '--host', [CompletionResultType]::ParameterName, 'This machine''s name in Zabbix, if it differs')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3419,8 +3419,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;notify' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3453,8 +3453,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;notify;test' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3480,8 +3480,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;notify;outbox' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3511,8 +3511,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;notify;outbox;show' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3538,8 +3538,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;notify;outbox;retry' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3565,8 +3565,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;notify;outbox;drop' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3593,8 +3593,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;notify;flush' {
             [CompletionResult]::new('--wait', '--wait', [CompletionResultType]::ParameterName, 'Longest time to keep trying')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3622,8 +3622,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;notify;ack' {
             [CompletionResult]::new('--by', '--by', [CompletionResultType]::ParameterName, 'Your name, as the person who handles the problem (default: your user name)')
             [CompletionResult]::new('--note', '--note', [CompletionResultType]::ParameterName, 'A note for the other recipients')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3656,8 +3656,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--severity', '--severity', [CompletionResultType]::ParameterName, 'The severity (default: depends on the outcome)')
             [CompletionResult]::new('--key', '--key', [CompletionResultType]::ParameterName, 'A key that identifies the problem: it is reported once, and the same people are notified when it is resolved')
             [CompletionResult]::new('--escalation', '--escalation', [CompletionResultType]::ParameterName, 'The escalation to follow if nobody acknowledges')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3685,8 +3685,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;notify;digest' {
             [CompletionResult]::new('--to', '--to', [CompletionResultType]::ParameterName, 'Send the digest to this contact, group or channel; may be given several times')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3714,8 +3714,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;notify;call-tree' {
             [CompletionResult]::new('--wait', '--wait', [CompletionResultType]::ParameterName, 'How long to wait for acknowledgements')
             [CompletionResult]::new('--text', '--text', [CompletionResultType]::ParameterName, 'The text of the message')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3754,8 +3754,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--keep-tag', '--keep-tag', [CompletionResultType]::ParameterName, 'Keep all snapshots with this tag, or with any of several tags')
             [CompletionResult]::new('--time-zone', '--time-zone', [CompletionResultType]::ParameterName, 'Use this time zone for calendar periods, such as Europe/Berlin, instead of this machine''s')
             [CompletionResult]::new('--max-forget', '--max-forget', [CompletionResultType]::ParameterName, 'Forget at most this percentage of a job''s snapshots at once, the youngest first; 25% if not given')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3788,8 +3788,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;protect' {
             [CompletionResult]::new('--until', '--until', [CompletionResultType]::ParameterName, 'Protect them only until the end of this day, or until this time')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3816,8 +3816,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;undelete' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3847,8 +3847,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--max-unused', '--max-unused', [CompletionResultType]::ParameterName, 'Repack partly used packs until at most this percentage of the repository is unneeded data')
             [CompletionResult]::new('--max-repack', '--max-repack', [CompletionResultType]::ParameterName, 'Rewrite at most this much in one run, such as 50G; without --max-unused, 5% may stay unused')
             [CompletionResult]::new('--grace-period', '--grace-period', [CompletionResultType]::ParameterName, 'Do not wait for backups that began longer ago than this')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3881,8 +3881,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;repair' {
             [CompletionResult]::new('--slot', '--slot', [CompletionResultType]::ParameterName, 'Restore this key slot, which is missing but was not removed with `key remove`')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3915,8 +3915,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;recover' {
             [CompletionResult]::new('--to', '--to', [CompletionResultType]::ParameterName, 'Copy the recovered repository to this directory or address; with --as-of, nothing newer is copied')
             [CompletionResult]::new('--replica', '--replica', [CompletionResultType]::ParameterName, 'Only this replica')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3945,7 +3945,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;copy' {
-            [CompletionResult]::new('--to', '--to', [CompletionResultType]::ParameterName, 'The repository to copy to: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration')
+            [CompletionResult]::new('--to', '--to', [CompletionResultType]::ParameterName, 'The repository to copy to: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration')
             [CompletionResult]::new('--host', '--host', [CompletionResultType]::ParameterName, 'Only snapshots of this host; may be given several times')
             [CompletionResult]::new('--job', '--job', [CompletionResultType]::ParameterName, 'Only snapshots of this job; may be given several times')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Only snapshots with this tag; if given several times, with all of them')
@@ -3953,8 +3953,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--other-identity', '--other-identity', [CompletionResultType]::ParameterName, 'Open the other repository with this age identity file or ssh key; may be given several times')
             [CompletionResult]::new('--other-passphrase-file', '--other-passphrase-file', [CompletionResultType]::ParameterName, 'Read the other repository''s passphrase from the first line of a file')
             [CompletionResult]::new('--other-passphrase-command', '--other-passphrase-command', [CompletionResultType]::ParameterName, 'Read the other repository''s passphrase from the first line a command prints')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -3983,8 +3983,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;import' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4019,8 +4019,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--path', '--path', [CompletionResultType]::ParameterName, 'Only snapshots with a path at or above this one; may be given several times')
             [CompletionResult]::new('--since', '--since', [CompletionResultType]::ParameterName, 'Only snapshots from this time on')
             [CompletionResult]::new('--until', '--until', [CompletionResultType]::ParameterName, 'Only snapshots up to this time')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4053,8 +4053,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--host', '--host', [CompletionResultType]::ParameterName, 'Record the snapshot under this host name instead of the machine''s own')
             [CompletionResult]::new('--time', '--time', [CompletionResultType]::ParameterName, 'The snapshot''s time (default: when the file was written; for a pipe, the time of its newest member)')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Tag the snapshot; may be given several times')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4084,8 +4084,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--exclude', '--exclude', [CompletionResultType]::ParameterName, 'Remove files and directories that match this pattern; may be given several times')
             [CompletionResult]::new('--tag', '--tag', [CompletionResultType]::ParameterName, 'Add this tag; may be given several times')
             [CompletionResult]::new('--untag', '--untag', [CompletionResultType]::ParameterName, 'Remove this tag; may be given several times')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4114,8 +4114,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;disk' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4144,8 +4144,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;disk;add' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4172,8 +4172,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;disk;list' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4199,8 +4199,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;disk;remove' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4226,8 +4226,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;replica' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4260,8 +4260,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;replica;list' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4287,8 +4287,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;replica;status' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4316,8 +4316,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;replica;sync' {
             [CompletionResult]::new('--from', '--from', [CompletionResultType]::ParameterName, 'Also copy objects that only this replica has, if it is not known whether the others have lost them')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4344,8 +4344,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;replica;remove' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4375,8 +4375,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--url', '--url', [CompletionResultType]::ParameterName, 'The replica''s location, unless it is in the configuration already')
             [CompletionResult]::new('--zone', '--zone', [CompletionResultType]::ParameterName, 'The replica''s failure domain')
             [CompletionResult]::new('--weight', '--weight', [CompletionResultType]::ParameterName, 'The replica''s share of the reads')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4403,8 +4403,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;replica;heal' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4430,8 +4430,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;replica;verify' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4458,8 +4458,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;lock' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4489,8 +4489,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;lock;status' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4517,8 +4517,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;lock;extend' {
             [CompletionResult]::new('--window', '--window', [CompletionResultType]::ParameterName, 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4549,8 +4549,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;lock;audit' {
             [CompletionResult]::new('--within', '--within', [CompletionResultType]::ParameterName, 'Report locks that expire within this time (default: a week, but no more than a quarter of `lock_for`)')
             [CompletionResult]::new('--window', '--window', [CompletionResultType]::ParameterName, 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4577,8 +4577,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;lock;sweep' {
             [CompletionResult]::new('--older-than', '--older-than', [CompletionResultType]::ParameterName, 'Keep versions that were hidden more recently than this')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4607,8 +4607,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;store' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4637,8 +4637,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;store;probe' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4671,8 +4671,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--server', '--server', [CompletionResultType]::ParameterName, 'The kind of server (default: Amazon without an endpoint, otherwise detected from the server''s response)')
             [CompletionResult]::new('--user', '--user', [CompletionResultType]::ParameterName, 'The user on the server who gets the permissions (default: the name of the host, or of the role)')
             [CompletionResult]::new('--partition', '--partition', [CompletionResultType]::ParameterName, 'The AWS partition: aws, aws-cn or aws-us-gov')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4701,8 +4701,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;store;lifecycle' {
             [CompletionResult]::new('--class', '--class', [CompletionResultType]::ParameterName, 'The storage class to move to')
             [CompletionResult]::new('--after-days', '--after-days', [CompletionResultType]::ParameterName, 'The age at which a pack is moved')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4732,8 +4732,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--host', '--host', [CompletionResultType]::ParameterName, 'The host whose key this is; a writer adds snapshots under this name only')
             [CompletionResult]::new('--quota', '--quota', [CompletionResultType]::ParameterName, 'Limit the total size of the data that this host has added and that is still stored')
             [CompletionResult]::new('--object-max', '--object-max', [CompletionResultType]::ParameterName, 'Reject objects larger than this; each object is buffered in memory until it is complete')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4760,8 +4760,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;demo' {
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'Work in this directory, which must not exist, instead of a new one below $TMPDIR')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4788,8 +4788,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;help' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4817,8 +4817,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         'lifeboat;man' {
             [CompletionResult]::new('-d', '-d', [CompletionResultType]::ParameterName, 'Write all pages below this directory, as man1/lifeboat.1 and so on')
             [CompletionResult]::new('--directory', '--directory', [CompletionResultType]::ParameterName, 'Write all pages below this directory, as man1/lifeboat.1 and so on')
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4845,8 +4845,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;completions' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
@@ -4872,8 +4872,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;version' {
-            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
-            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]')
             [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
             [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')

@@ -18,8 +18,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
     }
     var completions = [
         &'lifeboat'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -140,8 +140,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --keep-tag 'Keep all snapshots with this tag, or with any of several tags'
             cand --time-zone 'Use this time zone for calendar periods, such as Europe/Berlin, instead of this machine''s'
             cand --max-forget 'Forget at most this percentage of a job''s snapshots at once, the youngest first; 25% if not given'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -187,8 +187,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --other-passphrase-file 'Read the other repository''s passphrase from the first line of a file'
             cand --other-passphrase-command 'Read the other repository''s passphrase from the first line a command prints'
             cand --label 'A comment on the first key slots, shown by `key list`'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -232,8 +232,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --read-concurrency 'Read this many files at once'
             cand --stdin-name 'The name of standard input in the snapshot'
             cand --command 'Back up the output of PROGRAM under this name; if the program fails, so does the backup'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -273,8 +273,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;wal'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -306,8 +306,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;wal;setup'= {
             cand --wait 'How long to wait for the segment'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -334,8 +334,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;wal;list'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -363,8 +363,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --around 'The time in the middle of the period [default: now]'
             cand --within 'How far the period reaches to either side'
             cand --grep 'Only transactions with this text in a statement, in any case'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -390,8 +390,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;wal;archive'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -418,8 +418,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;wal;push'= {
             cand --key 'Use the key that `wal setup` has written to this file'
             cand --waiting-limit 'Drop the file, with exit status 0, if this much WAL is queued after it; this leaves a gap'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -448,8 +448,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;wal;fetch'= {
             cand --system 'The cluster''s system identifier [default: read from the data directory, which is the working directory]'
             cand --key 'Use the key that `database restore --standby` has written to this file'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -475,8 +475,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;schedule'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -509,8 +509,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;schedule;install'= {
             cand --with 'Use systemd or cron (default: systemd if it is running)'
             cand --dir 'Write the files to this directory, and start or stop nothing'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -539,8 +539,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --dir 'The directory that the files of systemd or cron are meant for'
             cand --image 'The container image, for compose and cronjob'
             cand --node 'The Kubernetes node that runs the CronJobs, and has their sources (default: the configured host)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -567,8 +567,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;schedule;remove'= {
             cand --with 'Use systemd or cron (default: systemd if it is running)'
             cand --dir 'Write the files to this directory, and start or stop nothing'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -595,8 +595,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;schedule;list'= {
             cand --with 'Use systemd or cron (default: systemd if it is running)'
             cand --dir 'Write the files to this directory, and start or stop nothing'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -621,8 +621,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;schedule;run'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -647,8 +647,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;schedule;health'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -674,8 +674,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;config'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -702,8 +702,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand publish 'Store the configuration in the repository, for `lifeboat bootstrap`'
         }
         &'lifeboat;config;check'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -728,8 +728,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;config;publish'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -754,8 +754,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;key'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -787,8 +787,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand trust 'Accept a repository by its fingerprint'
         }
         &'lifeboat;key;list'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -820,8 +820,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --recipient 'An age or ssh public key, or a file with one per line; may be given several times'
             cand --new-passphrase-file 'Read the new passphrase from the first line of a file'
             cand --new-passphrase-command 'Read the new passphrase from the first line that a command prints'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -847,8 +847,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;key;remove'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -874,8 +874,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;key;rotate'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -902,8 +902,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;key;passwd'= {
             cand --new-passphrase-file 'Read the new passphrase from the first line of a file'
             cand --new-passphrase-command 'Read the new passphrase from the first line that a command prints'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -931,8 +931,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;key;export'= {
             cand -o 'The file to write, readable by its owner only; it must not exist. `-` is standard output'
             cand --output 'The file to write, readable by its owner only; it must not exist. `-` is standard output'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -957,8 +957,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;key;trust'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -983,8 +983,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;host'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1022,8 +1022,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --ssh-key 'The host''s public SSH key for `lifeboat serve`, used in its authorized_keys line'
             cand --quota 'The host''s storage quota for `lifeboat serve`, used in its authorized_keys line'
             cand --group 'Share stored data with the other hosts of this group; see `lifeboat key add`'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1049,8 +1049,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;host;list'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1076,8 +1076,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;host;retire'= {
             cand --reason 'A comment, shown by `host list`'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1105,8 +1105,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --reason 'A comment, shown by `host list`'
             cand --for 'For how long, such as 14d'
             cand --until 'Until the end of this day or minute'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1132,8 +1132,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;host;resume'= {
             cand --reason 'A comment, shown by `host list`'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1158,8 +1158,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;host;rename'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1184,8 +1184,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;kit'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1222,8 +1222,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --kit-passphrase-file 'Read the present passphrase of the kit that is renewed; it is needed to add the login of a new store'
             cand --new-passphrase-file 'Read the new passphrase from the first line of a file'
             cand --new-passphrase-command 'Read the new passphrase from the first line that a command prints'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1257,8 +1257,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;kit;open'= {
             cand --shares-file 'Read the shares from a file, instead of asking'
             cand --host 'The lost host, if it is not the one that made the kit'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1286,8 +1286,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;kit;test'= {
             cand --shares-file 'Read the shares from a file, instead of asking'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1313,8 +1313,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;kit;lease'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1339,8 +1339,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;kit;reach'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1372,8 +1372,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --since 'Only snapshots from this time on, such as 2026-11-01 or "30 days ago"'
             cand --until 'Only snapshots up to this time; a date means the end of that day'
             cand --last 'Only the newest N'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1402,8 +1402,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --job 'Only snapshots of this job; may be given several times'
             cand --tag 'Only snapshots with this tag; if given several times, with all of them'
             cand --path 'Only snapshots with a source at or above this path; may be given several times'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1436,8 +1436,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --job 'Only snapshots of this job; may be given several times'
             cand --tag 'Only snapshots with this tag; if given several times, with all of them'
             cand --path 'Only snapshots with a source at or above this path; may be given several times'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1468,8 +1468,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --path 'Only snapshots with a source at or above this path; may be given several times'
             cand -o 'Write to this file instead of standard output; it must not exist'
             cand --output 'Write to this file instead of standard output; it must not exist'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1498,8 +1498,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --job 'Only snapshots of this job; may be given several times'
             cand --tag 'Only snapshots with this tag; if given several times, with all of them'
             cand --path 'Only snapshots with a source at or above this path; may be given several times'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1529,8 +1529,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --expires 'Exit after this time, such as 8h; downloads in progress may finish'
             cand --listen 'The address to listen on; port 0 selects any free port'
             cand --url 'The server''s public URL, if it is behind a reverse proxy or has another host name'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1567,8 +1567,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --older 'Only entries modified before this time'
             cand --larger 'Only files of at least this size'
             cand --smaller 'Only files smaller than this'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1598,8 +1598,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --job 'Only snapshots of this job; may be given several times'
             cand --tag 'Only snapshots with this tag; if given several times, with all of them'
             cand --path 'Only snapshots with a source at or above this path; may be given several times'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1628,8 +1628,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --job 'Only snapshots of this job; may be given several times'
             cand --tag 'Only snapshots with this tag; if given several times, with all of them'
             cand --path 'Only snapshots with a source at or above this path; may be given several times'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1659,8 +1659,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --job 'Only snapshots of this job; may be given several times'
             cand --tag 'Only snapshots with this tag; if given several times, with all of them'
             cand --path 'Only snapshots with a source at or above this path; may be given several times'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1694,8 +1694,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --job 'Only snapshots of this job; may be given several times'
             cand --tag 'Only snapshots with this tag; if given several times, with all of them'
             cand --path 'Only snapshots with a source at or above this path; may be given several times'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1720,8 +1720,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;system'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1753,8 +1753,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --output 'Write to this file; or to this new or empty directory, with the captured files (end it with /)'
             cand --root 'Capture the system below this directory instead of the running one'
             cand --timeout 'Timeout for each part, such as 30s (default: two minutes)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1788,8 +1788,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand -s 'Show only this section; may be given several times'
             cand --section 'Show only this section; may be given several times'
             cand --format 'The format'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1822,8 +1822,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --section 'Compare only this section; may be given several times'
             cand --severity 'Omit less severe differences'
             cand --format 'The format'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1869,8 +1869,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --warm-up-days 'Number of days for which warmed-up packs stay readable'
             cand --warm-up-poll 'How often to check whether the packs can be read, such as 10m'
             cand --warm-up-command 'Run this command with `sh -c` instead of sending requests to the store; the command reads the object keys'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1923,8 +1923,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --secret 'Read the passphrase of a LUKS container from a file, as in luks-root=FILE; repeatable'
             cand --before 'Use the newest snapshots up to this time, such as the last hour before an attack'
             cand --confirm 'Confirm in advance, by name, that this machine may be changed or a disk overwritten; repeatable'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1956,8 +1956,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;database'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -1988,8 +1988,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --job 'Only snapshots of this job; may be given several times'
             cand --tag 'Only snapshots with this tag; if given several times, with all of them'
             cand --path 'Only snapshots with a source at or above this path; may be given several times'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2034,8 +2034,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --password-env 'Read the password from an environment variable'
             cand --password-command 'Read the password from the first line that a command prints'
             cand --credentials-file 'A file in the database''s own format with user and password: PGPASSFILE, or a mysql option file'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2070,8 +2070,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;bootstrap'= {
             cand --host 'The lost host, if several have published a configuration (default: this machine''s name, or ask)'
             cand --fingerprint 'Refuse a repository with a different fingerprint; `lifeboat init` printed the expected fingerprint'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2097,8 +2097,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;plan'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2139,8 +2139,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --name 'The plan''s name (default: the snapshot''s host)'
             cand -o 'Write the plan file to this new file (default: standard output)'
             cand --output 'Write the plan file to this new file (default: standard output)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2167,8 +2167,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;plan;build'= {
             cand -o 'Write the plan to this file as well'
             cand --output 'Write the plan to this file as well'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2195,8 +2195,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;plan;show'= {
             cand --format 'The format'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2222,8 +2222,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;plan;diff'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2248,8 +2248,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;plan;verify'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2274,8 +2274,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;plan;runs'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2313,8 +2313,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --warm-up-days 'Number of days for which warmed-up packs stay readable'
             cand --warm-up-poll 'How often to check whether the packs can be read, such as 10m'
             cand --warm-up-command 'Run this command with `sh -c` instead of sending requests to the store; the command reads the object keys'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2346,8 +2346,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;runbook'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2389,8 +2389,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;runbook;init'= {
             cand --dir 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2416,8 +2416,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;runbook;list'= {
             cand --dir 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2443,8 +2443,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;runbook;lint'= {
             cand --dir 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2473,8 +2473,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand -o 'Write the output to a file'
             cand --output 'Write the output to a file'
             cand --dir 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2505,8 +2505,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --reason 'The reason for starting another run, for the journal and the report'
             cand --as 'Your name (default: your user name)'
             cand --dir 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2540,8 +2540,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --repeat 'Rerun a step whose outcome is unknown, or that a take-over has reopened'
             cand --reason 'The reason for the takeover, for the journal and the report'
             cand --as 'Your name (default: your user name)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2570,8 +2570,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;runbook;status'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2600,8 +2600,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;runbook;approve'= {
             cand --note 'A note for the journal'
             cand --as 'Your name (default: your user name)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2631,8 +2631,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --file 'A file as evidence; its name, length and hash are recorded'
             cand --choose 'The option you choose'
             cand --as 'Your name (default: your user name)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2660,8 +2660,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;runbook;abort'= {
             cand --reason 'The reason'
             cand --as 'Your name (default: your user name)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2686,8 +2686,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;runbook;history'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2716,8 +2716,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --format 'The format; --json prints a JSON document'
             cand -o 'Write the report to a file'
             cand --output 'Write the report to a file'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2744,8 +2744,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;runbook;publish'= {
             cand --dir 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2772,8 +2772,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;runbook;fetch'= {
             cand --version 'An older version of one runbook'
             cand --dir 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2802,8 +2802,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --for 'The person who gets the links'
             cand --within 'How long the links are valid'
             cand --public-url 'The URL of the server (default: that of the running server)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2830,8 +2830,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;runbook;serve'= {
             cand --listen 'The address to listen on'
             cand --public-url 'The server''s public URL, for links in messages'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2857,8 +2857,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;status'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2890,8 +2890,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --max-time 'Start no new pack reads after this time, such as 1h; the next run reads the remaining packs'
             cand --shard 'Only read the i-th of n parts of the packs, counted from 1, and leave the rest to --merge'
             cand --accept 'Accept the current damage to this object (as named in the output) for all hosts and later checks; `none` withdraws all acceptances; `mended` resets the count of repaired objects, such as after replacing a disk'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2935,8 +2935,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --by 'Who runs the drill (default: the current user)'
             cand --approved-by 'Who approved the drill'
             cand --owner 'Who is responsible for the findings (default: the person who runs the drill)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -2971,8 +2971,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand verify 'Verify the signed record of a drill, without the repository'
         }
         &'lifeboat;drill;list'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3000,8 +3000,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;drill;show'= {
             cand --format 'The format'
             cand --fingerprint 'The fingerprint of the repository that must have signed the record'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3029,8 +3029,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;drill;report'= {
             cand --format 'The format'
             cand --fingerprint 'The fingerprint of the repository that must have signed the record'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3057,8 +3057,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;drill;verify'= {
             cand --fingerprint 'The repository''s fingerprint, if this machine does not know it'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3083,8 +3083,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;ci'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3111,8 +3111,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand prepare 'Install the database programs that a drill of this repository needs'
         }
         &'lifeboat;ci;init'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3137,8 +3137,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;ci;prepare'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3164,8 +3164,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;watch'= {
             cand --interval 'How often to check'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3193,8 +3193,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;monitor'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3225,8 +3225,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --textfile 'Write lifeboat.prom into this directory, from which node_exporter reads'
             cand --push 'Push to this Pushgateway, replacing earlier metrics'
             cand --listen 'Serve the metrics at http://ADDRESS:PORT/metrics until stopped'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3257,8 +3257,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --warning 'Warn if the newest backup is older than this'
             cand -c 'The state is critical if the newest backup is older than this; the objectives also apply'
             cand --critical 'The state is critical if the newest backup is older than this; the objectives also apply'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3285,8 +3285,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;monitor;zabbix'= {
             cand --server 'The server or proxy to send to; the default port is 10051'
             cand --host 'This machine''s name in Zabbix, if it differs'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3313,8 +3313,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;notify'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3346,8 +3346,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand call-tree 'Drill the contact list: see who acknowledges, and how fast'
         }
         &'lifeboat;notify;test'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3372,8 +3372,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;notify;outbox'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3402,8 +3402,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand drop 'Cancel undelivered messages'
         }
         &'lifeboat;notify;outbox;show'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3428,8 +3428,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;notify;outbox;retry'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3454,8 +3454,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;notify;outbox;drop'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3481,8 +3481,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;notify;flush'= {
             cand --wait 'Longest time to keep trying'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3509,8 +3509,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;notify;ack'= {
             cand --by 'Your name, as the person who handles the problem (default: your user name)'
             cand --note 'A note for the other recipients'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3542,8 +3542,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --severity 'The severity (default: depends on the outcome)'
             cand --key 'A key that identifies the problem: it is reported once, and the same people are notified when it is resolved'
             cand --escalation 'The escalation to follow if nobody acknowledges'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3570,8 +3570,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;notify;digest'= {
             cand --to 'Send the digest to this contact, group or channel; may be given several times'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3598,8 +3598,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;notify;call-tree'= {
             cand --wait 'How long to wait for acknowledgements'
             cand --text 'The text of the message'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3637,8 +3637,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --keep-tag 'Keep all snapshots with this tag, or with any of several tags'
             cand --time-zone 'Use this time zone for calendar periods, such as Europe/Berlin, instead of this machine''s'
             cand --max-forget 'Forget at most this percentage of a job''s snapshots at once, the youngest first; 25% if not given'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3670,8 +3670,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;protect'= {
             cand --until 'Protect them only until the end of this day, or until this time'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3697,8 +3697,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;undelete'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3727,8 +3727,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --max-unused 'Repack partly used packs until at most this percentage of the repository is unneeded data'
             cand --max-repack 'Rewrite at most this much in one run, such as 50G; without --max-unused, 5% may stay unused'
             cand --grace-period 'Do not wait for backups that began longer ago than this'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3760,8 +3760,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;repair'= {
             cand --slot 'Restore this key slot, which is missing but was not removed with `key remove`'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3793,8 +3793,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;recover'= {
             cand --to 'Copy the recovered repository to this directory or address; with --as-of, nothing newer is copied'
             cand --replica 'Only this replica'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3822,7 +3822,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;copy'= {
-            cand --to 'The repository to copy to: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration'
+            cand --to 'The repository to copy to: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration'
             cand --host 'Only snapshots of this host; may be given several times'
             cand --job 'Only snapshots of this job; may be given several times'
             cand --tag 'Only snapshots with this tag; if given several times, with all of them'
@@ -3830,8 +3830,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --other-identity 'Open the other repository with this age identity file or ssh key; may be given several times'
             cand --other-passphrase-file 'Read the other repository''s passphrase from the first line of a file'
             cand --other-passphrase-command 'Read the other repository''s passphrase from the first line a command prints'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3859,8 +3859,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;import'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3894,8 +3894,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --path 'Only snapshots with a path at or above this one; may be given several times'
             cand --since 'Only snapshots from this time on'
             cand --until 'Only snapshots up to this time'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3927,8 +3927,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --host 'Record the snapshot under this host name instead of the machine''s own'
             cand --time 'The snapshot''s time (default: when the file was written; for a pipe, the time of its newest member)'
             cand --tag 'Tag the snapshot; may be given several times'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3957,8 +3957,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --exclude 'Remove files and directories that match this pattern; may be given several times'
             cand --tag 'Add this tag; may be given several times'
             cand --untag 'Remove this tag; may be given several times'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -3986,8 +3986,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;disk'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4015,8 +4015,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand remove 'Remove a lost, broken or retired disk from the rotation'
         }
         &'lifeboat;disk;add'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4042,8 +4042,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;disk;list'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4068,8 +4068,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;disk;remove'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4094,8 +4094,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;replica'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4127,8 +4127,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand verify 'Compare the replicas, with exit status 4 if one lacks an object; see `replica status`'
         }
         &'lifeboat;replica;list'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4153,8 +4153,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;replica;status'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4181,8 +4181,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;replica;sync'= {
             cand --from 'Also copy objects that only this replica has, if it is not known whether the others have lost them'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4208,8 +4208,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;replica;remove'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4238,8 +4238,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --url 'The replica''s location, unless it is in the configuration already'
             cand --zone 'The replica''s failure domain'
             cand --weight 'The replica''s share of the reads'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4265,8 +4265,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;replica;heal'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4291,8 +4291,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;replica;verify'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4318,8 +4318,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;lock'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4348,8 +4348,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand sweep 'Permanently delete old hidden versions that are no longer locked'
         }
         &'lifeboat;lock;status'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4375,8 +4375,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;lock;extend'= {
             cand --window 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4406,8 +4406,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;lock;audit'= {
             cand --within 'Report locks that expire within this time (default: a week, but no more than a quarter of `lock_for`)'
             cand --window 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4433,8 +4433,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;lock;sweep'= {
             cand --older-than 'Keep versions that were hidden more recently than this'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4462,8 +4462,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;store'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4491,8 +4491,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand lifecycle 'Print the lifecycle rules that move old file contents to a cheaper storage class'
         }
         &'lifeboat;store;probe'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4524,8 +4524,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --server 'The kind of server (default: Amazon without an endpoint, otherwise detected from the server''s response)'
             cand --user 'The user on the server who gets the permissions (default: the name of the host, or of the role)'
             cand --partition 'The AWS partition: aws, aws-cn or aws-us-gov'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4553,8 +4553,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;store;lifecycle'= {
             cand --class 'The storage class to move to'
             cand --after-days 'The age at which a pack is moved'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4583,8 +4583,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --host 'The host whose key this is; a writer adds snapshots under this name only'
             cand --quota 'Limit the total size of the data that this host has added and that is still stored'
             cand --object-max 'Reject objects larger than this; each object is buffered in memory until it is complete'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4610,8 +4610,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;demo'= {
             cand --dir 'Work in this directory, which must not exist, instead of a new one below $TMPDIR'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4637,8 +4637,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;help'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4665,8 +4665,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         &'lifeboat;man'= {
             cand -d 'Write all pages below this directory, as man1/lifeboat.1 and so on'
             cand --directory 'Write all pages below this directory, as man1/lifeboat.1 and so on'
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4692,8 +4692,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;completions'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
@@ -4718,8 +4718,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;version'= {
-            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
-            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand -r 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]'
             cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
             cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'

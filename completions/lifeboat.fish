@@ -24,7 +24,7 @@ function __fish_lifeboat_using_subcommand
     contains -- $cmd[1] $argv
 end
 
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -145,7 +145,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-yearly 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l keep-tag -d 'Keep all snapshots with this tag, or with any of several tags' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l time-zone -d 'Use this time zone for calendar periods, such as Europe/Berlin, instead of this machine\'s' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l max-forget -d 'Forget at most this percentage of a job\'s snapshots at once, the youngest first; 25% if not given' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -185,7 +185,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l other-identit
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l other-passphrase-file -d 'Read the other repository\'s passphrase from the first line of a file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l other-passphrase-command -d 'Read the other repository\'s passphrase from the first line a command prints' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l label -d 'A comment on the first key slots, shown by `key list`' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -224,7 +224,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l compression
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l read-concurrency -d 'Read this many files at once' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l stdin-name -d 'The name of standard input in the snapshot' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l command -d 'Back up the output of PROGRAM under this name; if the program fails, so does the backup' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -258,7 +258,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -s q -l quiet 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list show archive push fetch" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list show archive push fetch" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list show archive push fetch" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list show archive push fetch" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list show archive push fetch" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -286,7 +286,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list show archive push fetch" -f -a "push" -d 'Store a WAL file: PostgreSQL\'s archive_command'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list show archive push fetch" -f -a "fetch" -d 'Fetch a WAL file: PostgreSQL\'s restore_command'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l wait -d 'How long to wait for the segment' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -309,7 +309,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -333,7 +333,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from show" -l around -d 'The time in the middle of the period [default: now]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from show" -l within -d 'How far the period reaches to either side' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from show" -l grep -d 'Only transactions with this text in a statement, in any case' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from show" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from show" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -355,7 +355,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from show" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from show" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from archive" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from archive" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from archive" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from archive" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from archive" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -378,7 +378,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from archive" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l key -d 'Use the key that `wal setup` has written to this file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l waiting-limit -d 'Drop the file, with exit status 0, if this much WAL is queued after it; this leaves a gap' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -403,7 +403,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l system -d 'The cluster\'s system identifier [default: read from the data directory, which is the working directory]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l key -d 'Use the key that `database restore --standby` has written to this file' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -425,7 +425,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run health" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run health" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run health" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run health" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run health" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -454,7 +454,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fi
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run health" -f -a "health" -d 'Check that the foreground scheduler runs and that its backups work, as a container\'s health check'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l with -d 'Use systemd or cron (default: systemd if it is running)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l dir -d 'Write the files to this directory, and start or stop nothing' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -479,7 +479,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l dir -d 'The directory that the files of systemd or cron are meant for' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l image -d 'The container image, for compose and cronjob' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l node -d 'The Kubernetes node that runs the CronJobs, and has their sources (default: the configured host)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -502,7 +502,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l with -d 'Use systemd or cron (default: systemd if it is running)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l dir -d 'Write the files to this directory, and start or stop nothing' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -525,7 +525,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l with -d 'Use systemd or cron (default: systemd if it is running)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l dir -d 'Write the files to this directory, and start or stop nothing' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -546,7 +546,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -567,7 +567,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from health" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from health" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from health" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from health" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from health" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -589,7 +589,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from health" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from health" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from health" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -612,7 +612,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -f -a "check" -d 'List every error in the configuration, with its line number'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -f -a "publish" -d 'Store the configuration in the repository, for `lifeboat bootstrap`'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -633,7 +633,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -654,7 +654,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -682,7 +682,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "passwd" -d 'Change a passphrase'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "export" -d 'Write the repository\'s own private keys to a file, for recovery with standard tools'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "trust" -d 'Accept a repository by its fingerprint'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -712,7 +712,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l recipient -d 'An age or ssh public key, or a file with one per line; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -734,7 +734,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -756,7 +756,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -779,7 +779,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -802,7 +802,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s o -l output -d 'The file to write, readable by its owner only; it must not exist. `-` is standard output' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -823,7 +823,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -844,7 +844,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -877,7 +877,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l ssh-key -d 'The host\'s public SSH key for `lifeboat serve`, used in its authorized_keys line' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l quota -d 'The host\'s storage quota for `lifeboat serve`, used in its authorized_keys line' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l group -d 'Share stored data with the other hosts of this group; see `lifeboat key add`' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -899,7 +899,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -921,7 +921,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -l reason -d 'A comment, shown by `host list`' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -945,7 +945,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l reason -d 'A comment, shown by `host list`' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l for -d 'For how long, such as 14d' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l until -d 'Until the end of this day or minute' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -967,7 +967,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l reason -d 'A comment, shown by `host list`' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -988,7 +988,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1009,7 +1009,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test lease reach" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1041,7 +1041,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l kit-passphrase-file -d 'Read the present passphrase of the kit that is renewed; it is needed to add the login of a new store' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1071,7 +1071,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l shares-file -d 'Read the shares from a file, instead of asking' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l host -d 'The lost host, if it is not the one that made the kit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1095,7 +1095,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l shares-file -d 'Read the shares from a file, instead of asking' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1117,7 +1117,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from lease" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from lease" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from lease" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from lease" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from lease" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1138,7 +1138,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from lease" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from lease" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from lease" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from reach" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1166,7 +1166,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l path -d 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l since -d 'Only snapshots from this time on, such as 2026-11-01 or "30 days ago"' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l until -d 'Only snapshots up to this time; a date means the end of that day' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l last -d 'Only the newest N' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1191,7 +1191,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l host -d 'Only s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1218,7 +1218,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l host -d 'Only 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1244,7 +1244,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l job -d 'Only 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -s o -l output -d 'Write to this file instead of standard output; it must not exist' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1269,7 +1269,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l host -d 'Onl
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1295,7 +1295,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l only -d 'Se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l expires -d 'Exit after this time, such as 8h; downloads in progress may finish' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l listen -d 'The address to listen on; port 0 selects any free port' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l url -d 'The server\'s public URL, if it is behind a reverse proxy or has another host name' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand browse" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1333,7 +1333,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l newer -d 'Onl
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l older -d 'Only entries modified before this time' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l larger -d 'Only files of at least this size' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l smaller -d 'Only files smaller than this' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1359,7 +1359,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l host -d 'O
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1384,7 +1384,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l host -d 'Only
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1410,7 +1410,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l host -d 'Onl
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1440,7 +1440,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l host -d 'On
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1461,7 +1461,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -s q -l quiet 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1488,7 +1488,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s o -l output -d 'Write to this file; or to this new or empty directory, with the captured files (end it with /)' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l root -d 'Capture the system below this directory instead of the running one' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l timeout -d 'Timeout for each part, such as 30s (default: two minutes)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1529,7 +1529,7 @@ collectors\t'Results of the capture itself'
 files\t'Files that are kept with the state'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l format -d 'The format' -r -f -a "text\t'Tables and trees'
 html\t'A self-contained HTML page'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1572,7 +1572,7 @@ major\t'A service or connection works differently'
 critical\t'May not boot, or needs other disks'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l format -d 'The format' -r -f -a "text\t'Tables and trees'
 html\t'A self-contained HTML page'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1618,7 +1618,7 @@ bulk\t'Half a day to two days; the cheapest'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l warm-up-days -d 'Number of days for which warmed-up packs stay readable' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l warm-up-poll -d 'How often to check whether the packs can be read, such as 10m' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l warm-up-command -d 'Run this command with `sh -c` instead of sending requests to the store; the command reads the object keys' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1664,7 +1664,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l size -d 'Th
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l secret -d 'Read the passphrase of a LUKS container from a file, as in luks-root=FILE; repeatable' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l before -d 'Use the newest snapshots up to this time, such as the last hour before an attack' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l confirm -d 'Confirm in advance, by name, that this machine may be changed or a disk overwritten; repeatable' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1691,7 +1691,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s q -l quiet 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1718,7 +1718,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1759,7 +1759,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l password-env -d 'Read the password from an environment variable' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l password-command -d 'Read the password from the first line that a command prints' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l credentials-file -d 'A file in the database\'s own format with user and password: PGPASSFILE, or a mysql option file' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1789,7 +1789,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l host -d 'The lost host, if several have published a configuration (default: this machine\'s name, or ask)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l fingerprint -d 'Refuse a repository with a different fingerprint; `lifeboat init` printed the expected fingerprint' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1811,7 +1811,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -s q -l qui
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1848,7 +1848,7 @@ running-system\t'The freshly installed system that is running'
 sandbox\t'An isolated location that is removed at the end'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l name -d 'The plan\'s name (default: the snapshot\'s host)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s o -l output -d 'Write the plan file to this new file (default: standard output)' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1870,7 +1870,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s o -l output -d 'Write the plan to this file as well' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1895,7 +1895,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l format -d 'The format' -r -f -a "tree\t'Components and their steps'
 timeline\t'Steps by time'
 html\t'An HTML page with a chart'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1917,7 +1917,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1938,7 +1938,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1959,7 +1959,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -1995,7 +1995,7 @@ bulk\t'Half a day to two days; the cheapest'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up-days -d 'Number of days for which warmed-up packs stay readable' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up-poll -d 'How often to check whether the packs can be read, such as 10m' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up-command -d 'Run this command with `sh -c` instead of sending requests to the store; the command reads the object keys' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2022,7 +2022,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2060,7 +2060,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fis
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -f -a "link" -d 'Create links for answering a question'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -f -a "serve" -d 'Receive answers by link'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l dir -d 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2082,7 +2082,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l dir -d 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2104,7 +2104,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -l dir -d 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2131,7 +2131,7 @@ html\t'An HTML page'
 mermaid\t'A Mermaid diagram'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -s o -l output -d 'Write the output to a file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l dir -d 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2158,7 +2158,7 @@ drill\t'A rehearsal: messages say so, and in schema 2 it skips steps that can ch
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l reason -d 'The reason for starting another run, for the journal and the report' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l as -d 'Your name (default: your user name)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l dir -d 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2187,7 +2187,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l repeat -d 'Rerun a step whose outcome is unknown, or that a take-over has reopened' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l reason -d 'The reason for the takeover, for the journal and the report' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l as -d 'Your name (default: your user name)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2212,7 +2212,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2236,7 +2236,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l note -d 'A note for the journal' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l as -d 'Your name (default: your user name)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2262,7 +2262,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l file -d 'A file as evidence; its name, length and hash are recorded' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l choose -d 'The option you choose' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l as -d 'Your name (default: your user name)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2286,7 +2286,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l reason -d 'The reason' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l as -d 'Your name (default: your user name)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2307,7 +2307,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2333,7 +2333,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 html\t'An HTML page'
 json\t'A JSON document'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -s o -l output -d 'Write the report to a file' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2356,7 +2356,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -l dir -d 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2379,7 +2379,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l version -d 'An older version of one runbook' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l dir -d 'The directory of the runbooks (default: `runbooks` beside lifeboat.toml)' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2404,7 +2404,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l for -d 'The person who gets the links' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l within -d 'How long the links are valid' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l public-url -d 'The URL of the server (default: that of the running server)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2427,7 +2427,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l listen -d 'The address to listen on' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l public-url -d 'The server\'s public URL, for links in messages' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2449,7 +2449,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2477,7 +2477,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l max-age -d '
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l max-time -d 'Start no new pack reads after this time, such as 1h; the next run reads the remaining packs' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l shard -d 'Only read the i-th of n parts of the packs, counted from 1, and leave the rest to --merge' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l accept -d 'Accept the current damage to this object (as named in the output) for all hosts and later checks; `none` withdraws all acceptances; `mended` resets the count of repaired objects, such as after replacing a disk' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2517,7 +2517,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l by -d 'Who runs the drill (default: the current user)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l approved-by -d 'Who approved the drill' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l owner -d 'Who is responsible for the findings (default: the person who runs the drill)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2548,7 +2548,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -a "show" -d 'Show one drill, or write a report on it'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -a "report" -d 'Show one drill, or write a report on it'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -a "verify" -d 'Verify the signed record of a drill, without the repository'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2577,7 +2577,7 @@ json\t'The record as JSON'
 junit\t'JUnit XML'
 signed\t'The signed record itself, for `drill verify` and auditors'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -l fingerprint -d 'The fingerprint of the repository that must have signed the record' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2606,7 +2606,7 @@ json\t'The record as JSON'
 junit\t'JUnit XML'
 signed\t'The signed record itself, for `drill verify` and auditors'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l fingerprint -d 'The fingerprint of the repository that must have signed the record' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2629,7 +2629,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l fingerprint -d 'The repository\'s fingerprint, if this machine does not know it' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2650,7 +2650,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init prepare" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init prepare" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init prepare" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init prepare" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init prepare" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2673,7 +2673,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init prepare" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init prepare" -f -a "init" -d 'Print a pipeline that restores the newest snapshots and compares them'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init prepare" -f -a "prepare" -d 'Install the database programs that a drill of this repository needs'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2694,7 +2694,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_su
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from prepare" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from prepare" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from prepare" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from prepare" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from prepare" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2716,7 +2716,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_su
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from prepare" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from prepare" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l interval -d 'How often to check' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2740,7 +2740,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s q -l quiet -
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2767,7 +2767,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fis
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l textfile -d 'Write lifeboat.prom into this directory, from which node_exporter reads' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l push -d 'Push to this Pushgateway, replacing earlier metrics' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l listen -d 'Serve the metrics at http://ADDRESS:PORT/metrics until stopped' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2792,7 +2792,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s w -l warning -d 'Warn if the newest backup is older than this' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s c -l critical -d 'The state is critical if the newest backup is older than this; the objectives also apply' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2815,7 +2815,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l server -d 'The server or proxy to send to; the default port is 10051' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l host -d 'This machine\'s name in Zabbix, if it differs' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2838,7 +2838,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2866,7 +2866,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -f -a "send" -d 'Send a message of your own'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -f -a "digest" -d 'Show the daily digest: one message about all hosts'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -f -a "call-tree" -d 'Drill the contact list: see who acknowledges, and how fast'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2887,7 +2887,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2913,7 +2913,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -f -a "retry" -d 'Resend messages that failed or may not have arrived'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -f -a "drop" -d 'Cancel undelivered messages'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l wait -d 'Longest time to keep trying' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2936,7 +2936,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l by -d 'Your name, as the person who handles the problem (default: your user name)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l note -d 'A note for the other recipients' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2974,7 +2974,7 @@ error\t''
 critical\t''"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l key -d 'A key that identifies the problem: it is reported once, and the same people are notified when it is resolved' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l escalation -d 'The escalation to follow if nobody acknowledges' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -2997,7 +2997,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -l to -d 'Send the digest to this contact, group or channel; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3020,7 +3020,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l wait -d 'How long to wait for acknowledgements' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l text -d 'The text of the message' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3054,7 +3054,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-yearly
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-tag -d 'Keep all snapshots with this tag, or with any of several tags' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l time-zone -d 'Use this time zone for calendar periods, such as Europe/Berlin, instead of this machine\'s' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l max-forget -d 'Forget at most this percentage of a job\'s snapshots at once, the youngest first; 25% if not given' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3081,7 +3081,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s v -l verbos
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l until -d 'Protect them only until the end of this day, or until this time' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3103,7 +3103,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s q -l quiet
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3128,7 +3128,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-time -d 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-unused -d 'Repack partly used packs until at most this percentage of the repository is unneeded data' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-repack -d 'Rewrite at most this much in one run, such as 50G; without --max-unused, 5% may stay unused' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l grace-period -d 'Do not wait for backups that began longer ago than this' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3155,7 +3155,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s v -l verbose
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l slot -d 'Restore this key slot, which is missing but was not removed with `key remove`' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3182,7 +3182,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l no-progress
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l to -d 'Copy the recovered repository to this directory or address; with --as-of, nothing newer is copied' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l replica -d 'Only this replica' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3206,7 +3206,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s q -l quiet
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l to -d 'The repository to copy to: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l to -d 'The repository to copy to: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l host -d 'Only snapshots of this host; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
@@ -3214,7 +3214,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l path -d 'Only
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l other-identity -d 'Open the other repository with this age identity file or ssh key; may be given several times' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l other-passphrase-file -d 'Read the other repository\'s passphrase from the first line of a file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l other-passphrase-command -d 'Read the other repository\'s passphrase from the first line a command prints' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3237,7 +3237,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s q -l quiet -d
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3267,7 +3267,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l path -d 'Only snapshots with a path at or above this one; may be given several times' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l since -d 'Only snapshots from this time on' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l until -d 'Only snapshots up to this time' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3294,7 +3294,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l host -d 'Record the snapshot under this host name instead of the machine\'s own' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l time -d 'The snapshot\'s time (default: when the file was written; for a pipe, the time of its newest member)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l tag -d 'Tag the snapshot; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3318,7 +3318,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s e -l exclude -d 'Remove files and directories that match this pattern; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l tag -d 'Add this tag; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l untag -d 'Remove this tag; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3341,7 +3341,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s q -l quiet
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3365,7 +3365,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -f -a "add" -d 'Add the empty disk that is mounted at the repository\'s location to the rotation'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -f -a "list" -d 'Show the age of each disk\'s last backup, and which disk is due next'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and not __fish_seen_subcommand_from add list remove" -f -a "remove" -d 'Remove a lost, broken or retired disk from the rotation'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3387,7 +3387,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3408,7 +3408,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3429,7 +3429,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand disk; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3457,7 +3457,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fis
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -f -a "add" -d 'Fill a new replica from the others; see `replica sync`'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -f -a "heal" -d 'Replace damaged copies with good ones; see `replica sync --deep`'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -f -a "verify" -d 'Compare the replicas, with exit status 4 if one lacks an object; see `replica status`'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3478,7 +3478,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3501,7 +3501,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l from -d 'Also copy objects that only this replica has, if it is not known whether the others have lost them' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3523,7 +3523,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3548,7 +3548,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l url -d 'The replica\'s location, unless it is in the configuration already' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l zone -d 'The replica\'s failure domain' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l weight -d 'The replica\'s share of the reads' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3570,7 +3570,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3591,7 +3591,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3613,7 +3613,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3638,7 +3638,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "extend" -d 'Renew the locks of everything that must be kept'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "audit" -d 'Report snapshots and objects whose locks expire soon or are missing'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "sweep" -d 'Permanently delete old hidden versions that are no longer locked'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3660,7 +3660,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l window -d 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3685,7 +3685,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l within -d 'Report locks that expire within this time (default: a week, but no more than a quarter of `lock_for`)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l window -d 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3707,7 +3707,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l older-than -d 'Keep versions that were hidden more recently than this' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3730,7 +3730,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3754,7 +3754,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -f -a "probe" -d 'Test whether a store is safe for a repository'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -f -a "policy" -d 'Print the policy that a role needs, for the bucket\'s kind of server'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -f -a "lifecycle" -d 'Print the lifecycle rules that move old file contents to a cheaper storage class'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3788,7 +3788,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l partition -d 'The AWS partition: aws, aws-cn or aws-us-gov' -r -f -a "aws\t''
 aws-cn\t''
 aws-us-gov\t''"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3817,7 +3817,7 @@ GLACIER_IR\t''
 GLACIER\t''
 DEEP_ARCHIVE\t''"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l after-days -d 'The age at which a pack is moved' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3845,7 +3845,7 @@ all\t'Full access, as required by `repair` and an administrator\'s machine'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l host -d 'The host whose key this is; a writer adds snapshots under this name only' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l quota -d 'Limit the total size of the data that this host has added and that is still stored' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l object-max -d 'Reject objects larger than this; each object is buffered in memory until it is complete' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3867,7 +3867,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -s v -l verbose
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l dir -d 'Work in this directory, which must not exist, instead of a new one below $TMPDIR' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3889,7 +3889,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -s q -l quiet -d
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3911,7 +3911,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s v -l verbose 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s d -l directory -d 'Write all pages below this directory, as man1/lifeboat.1 and so on' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3933,7 +3933,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s q -l quiet -d 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
@@ -3954,7 +3954,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s q -l q
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s v -l verbose -d 'Print more detail; repeat to increase verbosity'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -s r -l repo -d 'The repository: a directory, an s3://, sftp://, ssh:// or rclone: address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l config -d 'Read this configuration file instead of the default one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F

@@ -256,7 +256,7 @@ fn every_mistake_is_found_at_its_place() {
             &[(3, 1, "unclosed array", None)],
         ),
         ("[repository.a]", &[(1, 13, "lacks the key `url`", None)]),
-        ("[repository.a]\nurl = 'ftp://x'", &[(2, 7, "ftp is not supported", None)]),
+        ("[repository.a]\nurl = 'ftp://x'", &[(2, 7, "for FTP, create a remote", None)]),
         ("[repository.a]\nurl = ''", &[(2, 7, "is empty", None)]),
         ("[repository.a]\nurl = 5", &[(2, 7, "cannot be an integer", None)]),
         ("[repository]\na = '/r'", &[(2, 5, "`repository.a` must be a table", None)]),

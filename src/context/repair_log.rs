@@ -9,7 +9,7 @@ use engine::base::warnings;
 use engine::repo::read::repair_log::RepairLog;
 use engine::store::error::StoreError;
 use engine::store::location;
-use engine::store::location::Scheme;
+use engine::store::scheme::Scheme;
 use engine::store::sidecar::tracker::{RepairEvent, RepairObserver};
 use engine::store::{directory_of, sidecar};
 use engine::sys::clock::SystemClock;

@@ -72,7 +72,7 @@ fn the_configuration_check_lists_all_errors_with_their_locations() {
     assert_eq!(
         text,
         "HOME/lifeboat.toml:2:7: `url` cannot be an integer\n  2 | url = 5\n    |       ^\n  \
-         expected a directory, or an s3://, sftp:// or ssh:// address, in quotes\n\
+         expected a directory, or an s3://, sftp://, ssh:// or rclone: address, in quotes\n\
          HOME/lifeboat.toml:3:6: [job.home] lacks the key `sources`, `stream` or `database`\n  \
          3 | [job.home]\n    |      ^^^^\n  \
          expected a list of paths, such as [\"/etc\", \"/home\"]\n\

@@ -35,6 +35,7 @@ pub mod replicas;
 mod reserve;
 pub mod s3;
 mod salvage;
+pub mod scheme;
 pub mod serve;
 pub mod sftp;
 pub mod sidecar;

@@ -22,7 +22,7 @@ use engine::base::monitor::{Interrupt, LocalDir};
 use engine::maintain::replicas::catch_up;
 use engine::repo::open::prefetch::OpenPurpose;
 use engine::repo::snapshot::object_key;
-use engine::store::location::Scheme;
+use engine::store::scheme::Scheme;
 use engine::sys::file::create_private_dir;
 use engine::sys::lock::{FileLock, FileLockError};
 use engine::sys::parallel::lock;

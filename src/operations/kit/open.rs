@@ -13,7 +13,8 @@ use context::exit::{CommandResult, Failure};
 use engine::base::error_kind::ErrorKind;
 use engine::base::secret::SecretText;
 use engine::crypto::identities::IdentitySet;
-use engine::store::location::{self, Scheme};
+use engine::store::location;
+use engine::store::scheme::Scheme;
 use engine::sys::file::{atomic_write, create_private, create_private_dir, read_bounded, remove_if_present};
 use engine::text::escape;
 

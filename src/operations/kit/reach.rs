@@ -8,7 +8,8 @@ use std::time::Duration;
 use context::Context;
 use context::exit::Failure;
 use engine::base::error_kind::ErrorKind;
-use engine::store::location::{self, Scheme, StoreLocation};
+use engine::store::location::{self, StoreLocation};
+use engine::store::scheme::Scheme;
 
 use crate::kit::connection::StoreConnection;
 use crate::kit::{KIT_DIR, open};

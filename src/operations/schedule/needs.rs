@@ -7,7 +7,7 @@ use config::environment;
 use context::Context;
 use context::exit::Failure;
 use engine::base::error_kind::ErrorKind;
-use engine::store::location::Scheme;
+use engine::store::scheme::Scheme;
 use recovery::drill::boot::qemu;
 use support::schedule::files::ScheduledTask;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use config::repository::RepositorySettings;
 use context::exit::Failure;
 use context::{Context, rclone};
-use engine::store::location::Scheme;
+use engine::store::scheme::Scheme;
 use engine::sys::error::SysError;
 use engine::sys::file::{create_private_dir, remove_if_present};
 

@@ -13,7 +13,8 @@ use context::join_file::JoinFile;
 use context::secrets::OtherKeys;
 use engine::base::role::Role;
 use engine::store::directory_of;
-use engine::store::location::{self, Scheme};
+use engine::store::location;
+use engine::store::scheme::Scheme;
 use engine::sys::file::absolute;
 use support::schedule::postpone::is_laptop;
 

@@ -4,7 +4,8 @@
 //! write either meaning, so it can always be silenced.
 
 use engine::base::{duration, size, text_decode};
-use engine::store::location::{self, Scheme};
+use engine::store::location;
+use engine::store::scheme::Scheme;
 use engine::store::ssh::address::SshAddress;
 use engine::sys::home::{find_placeholder, unknown_user};
 

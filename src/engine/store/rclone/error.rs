@@ -5,7 +5,6 @@ use std::io;
 
 use crate::store::error::StoreError;
 use crate::store::operation::StoreOperation;
-use crate::store::rclone::session::RcloneSession;
 use crate::sys::error::show_path;
 
 const MESSAGE_MAX_CHARS: usize = 400;
@@ -21,6 +20,14 @@ pub(super) enum RcloneError {
     /// The daemon has closed the connection, or accepts none.
     Disconnected,
     Store(StoreError),
+}
+
+/// What a message says about the store that has failed.
+pub(super) struct ErrorOrigin {
+    pub location: String,
+    /// The remote that holds the login, and the command with which the user logs in again.
+    pub login_remote: String,
+    pub login_command: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -179,11 +186,12 @@ impl RcloneError {
 
     pub(super) fn into_store_error(
         self,
-        session: &RcloneSession,
+        origin: ErrorOrigin,
         action: StoreOperation,
         key: &str,
     ) -> StoreError {
-        let (location, key, action) = (session.address.location(), key.to_owned(), action.as_str());
+        let ErrorOrigin { location, login_remote, login_command } = origin;
+        let (key, action) = (key.to_owned(), action.as_str());
         let class = self.class();
         let message = match self {
             Self::NotFound => return StoreError::NotFound { location, key },
@@ -208,14 +216,10 @@ impl RcloneError {
         };
         match class {
             ErrorClass::LoginExpired => {
-                let remote = session.settings.token_remote().unwrap_or(&session.address.remote).to_owned();
-                StoreError::LoginExpired { location, command: session.login_command(), remote }
+                StoreError::LoginExpired { location, command: login_command, remote: login_remote }
             }
             ErrorClass::Unauthorized => {
-                let why = format!(
-                    "the login was refused ({message}); correct it with `{}`",
-                    session.login_command()
-                );
+                let why = format!("the login was refused ({message}); correct it with `{login_command}`");
                 StoreError::Expired { location, why }
             }
             ErrorClass::Full => StoreError::Full { location, key },

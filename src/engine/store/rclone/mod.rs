@@ -68,7 +68,8 @@ impl RcloneStore {
     ) -> StoreFuture<'a, T> {
         Box::pin(async move {
             let session = self.slot.current().await?;
-            let to_store_error = |error: RcloneError| error.into_store_error(&session, action, subject);
+            let to_store_error =
+                |error: RcloneError| error.into_store_error(session.error_origin(), action, subject);
             session.connect().await.map_err(to_store_error)?;
             work(Arc::clone(&session)).await.map_err(to_store_error)
         })

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::store::error::StoreError;
 use crate::store::rclone::address::RcloneAddress;
 use crate::store::rclone::daemon::RcloneDaemon;
-use crate::store::rclone::error::{ErrorClass, RcloneError};
+use crate::store::rclone::error::{ErrorClass, ErrorOrigin, RcloneError};
 use crate::store::rclone::program::RcloneOptions;
 use crate::store::rclone::settings::RemoteSettings;
 use crate::store::run_blocking;
@@ -161,12 +161,14 @@ impl RcloneSession {
         json!({ "fs": self.address.fs(), "remote": path })
     }
 
-    /// The command with which the user logs in again.
-    pub(super) fn login_command(&self) -> String {
-        match self.settings.token_remote() {
-            Some(remote) => self.daemon.command_line(&["config", "reconnect", &format!("{remote}:")]),
-            None => self.daemon.command_line(&["config"]),
-        }
+    pub(super) fn error_origin(&self) -> ErrorOrigin {
+        let (remote, login_command) = match self.settings.token_remote() {
+            Some(remote) => {
+                (remote, self.daemon.command_line(&["config", "reconnect", &format!("{remote}:")]))
+            }
+            None => (&self.address.remote, self.daemon.command_line(&["config"])),
+        };
+        ErrorOrigin { location: self.address.location(), login_remote: remote.clone(), login_command }
     }
 }
 

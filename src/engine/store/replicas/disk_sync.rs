@@ -12,10 +12,10 @@ use std::sync::atomic::Ordering;
 use crate::store::directory_of;
 use crate::store::key::ObjectKey;
 use crate::store::kind::{CopyOrder, ObjectKind};
-use crate::store::location::Scheme;
 use crate::store::replicas::breaker::BreakerState;
 use crate::store::replicas::compare::{Liveness, ReplicaListings};
 use crate::store::replicas::{Replica, ReplicaSet, SyncContext, SyncStats};
+use crate::store::scheme::Scheme;
 use crate::sys::space;
 
 impl Replica {
