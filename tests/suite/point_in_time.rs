@@ -44,7 +44,9 @@ fn every_kind_of_target_is_reached_exactly_on_both_sides_of_a_fork() {
     assert_eq!(pg.recover(&["--at", &position]).0, ids(&first[..7]));
     assert_eq!(pg.recover(&["--at", "before_upgrade"]).0, ids(&first[..9]));
     pg.refuses(&["--at", &early[0].1], 2, "earliest recovery point is");
-    pg.refuses(&["--at", &first[20].1], 2, "--at latest");
+    assert_eq!(pg.recover(&["--at", &first[20].1]).0, ids(&first), "its segment was closed after it");
+    let unarchived = pg.sql("SELECT now()");
+    pg.refuses(&["--at", &unarchived], 2, "--at latest");
     pg.refuses(&["--at", "before_lunch"], 2, "\"before_upgrade\"");
 
     // The original is recovered in place, and continues archiving on a new timeline.
@@ -66,7 +68,7 @@ fn every_kind_of_target_is_reached_exactly_on_both_sides_of_a_fork() {
         "the abandoned timeline was in use then"
     );
     assert_eq!(pg.recover(&["--at", "latest"]).0, ids(first[..13].iter().chain(&second)));
-    pg.refuses(&["--at", &first[20].1], 2, "--timeline 1");
+    pg.refuses(&["--at", &unarchived], 2, "--timeline 1");
     let last = pg.json(&["database", "restore", "main", "--at", "latest", "--timeline", "1", "--dry-run"]);
     assert_eq!(last["recovery"]["timeline"], 1);
     let listed = pg.json(&["wal", "list"]);
