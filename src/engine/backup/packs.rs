@@ -14,6 +14,7 @@ use crate::crypto::stream::{PieceBatch, StreamSealer};
 use crate::index::rows::PackRow;
 use crate::pack::block::BlockFrame;
 use crate::pack::directory::PackDirectory;
+use crate::pack::folders::PackFolders;
 use crate::pack::reader::pack_key;
 use crate::pack::writer::{PackLayout, capacity_for, new_name};
 use crate::repo::open::Repository;
@@ -48,8 +49,12 @@ pub(crate) struct FinishedPack {
 }
 
 impl OpenPack {
-    pub(crate) fn create(repository: &Repository, kind: ChunkKind) -> Result<Self, BackupError> {
-        let (name, in_memory_bytes) = (new_name(kind), MemoryBudget::current().pack_bytes());
+    pub(crate) fn create(
+        repository: &Repository,
+        kind: ChunkKind,
+        folders: &PackFolders,
+    ) -> Result<Self, BackupError> {
+        let (name, in_memory_bytes) = (folders.place(new_name(kind)), MemoryBudget::current().pack_bytes());
         let key =
             ObjectKey::new(pack_key(&name)).map_err(|source| BackupError::Pack { pack: name, source })?;
         let sealer =

@@ -14,7 +14,7 @@ use crate::backup::error::BackupError;
 use crate::backup::packs::{FinishedPack, OpenPack, PackPart};
 use crate::backup::unpublished::PackJournal;
 use crate::base::budget::MemoryBudget;
-use crate::base::ids::{ChunkId, ChunkKind, PackName};
+use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::limits;
 use crate::base::monitor::{Monitor, MonitorEvent, NullMonitor};
 use crate::base::time::Clock;
@@ -24,9 +24,11 @@ use crate::index::segment::SegmentRows;
 use crate::index::session::SessionChunks;
 use crate::pack::block::BlockFrame;
 use crate::pack::directory::PackDirectory;
+use crate::pack::folders::PackFolders;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::session::WriteSession;
 use crate::store::client::PendingCreate;
+use crate::sys::parallel::lock;
 
 /// Maximum concurrent pack uploads. For a remote store, each pack is held in memory.
 const UPLOADS_MAX: usize = 3;
@@ -54,9 +56,12 @@ pub(crate) struct PackUploader<'a> {
     /// The target size of the next data block, based on the compression ratio of the last one.
     pub(super) block_bytes: AtomicUsize,
     claimed: SessionChunks,
+    folders: PackFolders,
     data_pack: Mutex<Option<OpenPack>>,
     meta_pack: Mutex<Option<OpenPack>>,
     uploads: Mutex<VecDeque<PackUpload>>,
+    /// Stored packs that wait for their sidecars. They are no longer in memory, so they do not count as uploads.
+    sidecars: Mutex<VecDeque<PackUpload>>,
     durable: Mutex<DurablePacks>,
     /// Rows of segments that could not be stored.
     unpublished: Mutex<Vec<SegmentRows>>,
@@ -92,10 +97,12 @@ impl<'a> PackUploader<'a> {
             chunker,
             level,
             claimed: SessionChunks::default(),
+            folders: PackFolders::new(repository.repository().client(), || repository.index().packs().len()),
             block_bytes: AtomicUsize::new(limits::BLOCK_TARGET_BYTES),
             data_pack: Mutex::default(),
             meta_pack: Mutex::default(),
             uploads: Mutex::default(),
+            sidecars: Mutex::default(),
             durable: Mutex::new(DurablePacks {
                 rows: SegmentRows::default(),
                 last_published: clock.elapsed(),
@@ -147,7 +154,7 @@ impl<'a> PackUploader<'a> {
             // This blocks the other workers too, which limits the number of packs in memory.
             None => {
                 self.wait_for_uploads(UPLOADS_MAX - 1)?;
-                open.insert(OpenPack::create(self.repository.repository(), kind)?)
+                open.insert(OpenPack::create(self.repository.repository(), kind, &self.folders)?)
             }
         };
         let part = pack.push(frame);
@@ -174,13 +181,9 @@ impl<'a> PackUploader<'a> {
         self.journal.record(row, &directory);
         let pending = draft.create_in_background(self.repository.repository().client(), row.sealed_len);
         let pending = pending.map_err(|source| BackupError::Pack { pack: row.name, source })?;
-        self.uploads().push_back(PackUpload { pending, pack: row, directory });
+        lock(&self.uploads).push_back(PackUpload { pending, pack: row, directory });
         self.wait_for_uploads(UPLOADS_MAX)?;
         self.publish_if_due()
-    }
-
-    fn uploads(&self) -> MutexGuard<'_, VecDeque<PackUpload>> {
-        self.uploads.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn durable(&self) -> MutexGuard<'_, DurablePacks> {
@@ -194,17 +197,26 @@ impl<'a> PackUploader<'a> {
 
     /// Waits until at most `max_pending` packs are being stored, and collects those that are finished.
     fn wait_for_uploads(&self, max_pending: usize) -> Result<(), BackupError> {
+        self.collect(&self.uploads, max_pending)?;
+        self.collect(&self.sidecars, 2 * max_pending)
+    }
+
+    /// Takes the finished writes from the front of `queue`, and waits for more while it is longer than `max_pending`.
+    fn collect(&self, queue: &Mutex<VecDeque<PackUpload>>, max_pending: usize) -> Result<(), BackupError> {
         loop {
             let upload = {
-                let mut uploads = self.uploads();
+                let mut uploads = lock(queue);
                 let is_done = uploads.front_mut().is_some_and(|upload| upload.pending.is_done());
                 if uploads.len() > max_pending || is_done { uploads.pop_front() } else { None }
             };
-            let Some(upload) = upload else { return Ok(()) };
-            let pack: PackName = upload.pack.name;
-            upload.pending.wait().map_err(|source| BackupError::Pack { pack, source })?;
-            self.counts.durable_bytes.fetch_add(upload.pack.sealed_len, Ordering::Relaxed);
-            self.durable().rows.add_pack(upload.pack, &upload.directory);
+            let Some(PackUpload { pending, pack, directory }) = upload else { return Ok(()) };
+            match pending.wait_for_object().map_err(|source| BackupError::Pack { pack: pack.name, source })? {
+                Some(pending) => lock(&self.sidecars).push_back(PackUpload { pending, pack, directory }),
+                None => {
+                    self.counts.durable_bytes.fetch_add(pack.sealed_len, Ordering::Relaxed);
+                    self.durable().rows.add_pack(pack, &directory);
+                }
+            }
         }
     }
 
@@ -248,8 +260,9 @@ impl<'a> PackUploader<'a> {
     /// original failure is the one reported.
     pub(crate) fn salvage(&self) {
         drop((self.lock_pack(ChunkKind::Data).take(), self.lock_pack(ChunkKind::Meta).take()));
-        let uploads = std::mem::take(&mut *self.uploads());
-        for upload in uploads {
+        for upload in
+            [&self.sidecars, &self.uploads].into_iter().flat_map(|queue| std::mem::take(&mut *lock(queue)))
+        {
             if upload.pending.wait().is_ok() {
                 self.durable().rows.add_pack(upload.pack, &upload.directory);
             }

@@ -22,6 +22,9 @@ pub(crate) const PACK_MAX_CHUNKS: usize = 1 << 24;
 /// The hexadecimal digit that starts the name of every tree pack, and of no data pack. It lets a store keep
 /// tree packs immediately readable while moving data packs to an archive class.
 pub const META_PACK_DIGIT: char = '0';
+/// The folders that new packs of trees and of contents go into, on a store where few are cheaper (`pack::folders`).
+pub(crate) const FEW_FOLDERS_META: u8 = 0x00;
+pub(crate) const FEW_DATA_FOLDERS: std::ops::Range<u8> = 0x10..0x20;
 
 pub(crate) const PACK_DIRECTORY_MAX_BYTES: usize = 640 << 20;
 

@@ -5,6 +5,7 @@
 
 pub(crate) mod block;
 pub mod directory;
+pub(crate) mod folders;
 pub(crate) mod grouping;
 pub mod padding;
 pub mod reader;

@@ -25,11 +25,11 @@ use crate::base::time::Timestamp;
 use crate::store::archive::BillingTerms;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
-use crate::store::location::Scheme;
 use crate::store::object_cache::ObjectCache;
 use crate::store::prefetch::{Prefetch, PrefetchRequest, PrefetchResponse};
 use crate::store::replicas::ReplicaSet;
 use crate::store::reserve;
+use crate::store::scheme::Scheme;
 use crate::store::sidecar::file;
 use crate::store::sidecar::ratio::{ParityChoice, ParityRatio};
 use crate::store::sidecar::tracker::{RepairObserver, RepairTracker};
@@ -426,16 +426,24 @@ impl Client {
         };
         self.prefetch.invalidate(&key);
         let ((sender, receiver), store, contents) = (mpsc::channel(), Arc::clone(&self.store), body.clone());
-        // The receiver is gone if the run was interrupted.
-        executor.runtime().spawn(async move { drop(sender.send(store.create(&key, body).await)) });
-        let pending =
-            PendingCreate { receiver, result: None, client: self.clone(), key: name.to_string(), bytes };
-        let Some(layout) = self.sidecar_layout_of(&name, bytes as u64) else { return pending };
-        self.spawn_create(&name.clone(), bytes, move || {
-            let sidecar = file::encode(layout, &contents);
-            drop(contents);
-            pending.wait().map(|()| client.warn_if_unprotected(client.store_sidecar(&name, sidecar)))
-        })
+        let (on_stored, stored) = mpsc::channel();
+        executor.runtime().spawn(async move {
+            let result = store.create(&key, body).await;
+            // The receivers are gone if the run was interrupted.
+            let _ = (on_stored.send(result.is_ok()), sender.send(result));
+        });
+        let sidecar = self.sidecar_layout_of(&name, bytes as u64).map(|layout| {
+            let key = name.clone();
+            self.spawn_create(&name, layout.file_bytes() as usize, move || {
+                let sidecar = file::encode(layout, &contents);
+                drop(contents);
+                if stored.recv() == Ok(true) {
+                    client.warn_if_unprotected(client.store_sidecar(&key, sidecar));
+                }
+                Ok(())
+            })
+        });
+        PendingCreate { sidecar: sidecar.map(Box::new), ..PendingCreate::new(receiver, self, &name, bytes) }
     }
 
     /// Runs `create` on a new thread. `key` and `bytes` are the object's name and size.
@@ -448,7 +456,7 @@ impl Client {
         let (sender, receiver) = mpsc::channel();
         // If the thread cannot start, the sender is dropped and the receiver reports the failure.
         let _ = thread::Builder::new().name("store-create".into()).spawn(move || drop(sender.send(create())));
-        PendingCreate { receiver, result: None, client: self.clone(), key: key.to_string(), bytes }
+        PendingCreate::new(receiver, self, key, bytes)
     }
 
     /// Blocks until `operation` completes or is abandoned after an interrupt.
@@ -546,15 +554,31 @@ pub struct PendingCreate {
     client: Client,
     key: String,
     bytes: usize,
+    /// The write that follows this one on a remote store.
+    sidecar: Option<Box<PendingCreate>>,
 }
 
 impl PendingCreate {
-    /// Blocks until the object is durable, or the write fails or is abandoned after an interrupt.
-    pub fn wait(mut self) -> Result<(), StoreError> {
+    fn new(
+        receiver: Receiver<Result<(), StoreError>>,
+        client: &Client,
+        key: &ObjectKey,
+        bytes: usize,
+    ) -> Self {
+        Self { receiver, result: None, client: client.clone(), key: key.to_string(), bytes, sidecar: None }
+    }
+
+    /// Blocks until the object and its sidecar are durable, or the write fails or is abandoned after an interrupt.
+    pub fn wait(self) -> Result<(), StoreError> {
+        self.wait_for_object()?.map_or(Ok(()), Self::wait)
+    }
+
+    /// Like `wait`, but returns the write of the sidecar, if that may still be going on.
+    pub(crate) fn wait_for_object(mut self) -> Result<Option<Self>, StoreError> {
         let mut interrupted_at = None;
         loop {
             if let Some(result) = self.poll_outcome(POLL_INTERVAL) {
-                return result;
+                return result.map(|()| self.sidecar.map(|sidecar| *sidecar));
             }
             if self.client.grace_period.has_expired(&mut interrupted_at, self.bytes) {
                 return Err(StoreError::Interrupted { location: self.client.location() });
@@ -562,6 +586,7 @@ impl PendingCreate {
         }
     }
 
+    /// Whether `wait_for_object` would return at once.
     pub(crate) fn is_done(&mut self) -> bool {
         self.result = self.poll_outcome(Duration::ZERO);
         self.result.is_some()
@@ -600,8 +625,10 @@ mod tests {
     use crate::store::faulty::{Fault, FaultPlan, FaultyStore};
     use crate::store::key::ObjectKey;
     use crate::store::memory::MemoryStore;
+    use crate::store::operation::StoreOperation;
     use crate::store::recording::RecordingStore;
-    use crate::store::{BlockingStore, ObjectMeta};
+    use crate::store::sidecar::ratio::{ParityChoice, ParityRatio};
+    use crate::store::{BlockingStore, ObjectMeta, sidecar};
 
     fn key() -> ObjectKey {
         ObjectKey::new("packs/00/a").unwrap()
@@ -627,6 +654,31 @@ mod tests {
             drop(client);
             pending.wait().unwrap();
         }
+    }
+
+    #[test]
+    fn a_sidecar_follows_its_object_and_can_be_awaited_apart() {
+        let client_of = |plan: FaultPlan| {
+            let store = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new()), plan));
+            Client::new(store).unwrap().with_sidecars(ParityChoice::Fixed(ParityRatio::DEFAULT), None)
+        };
+        let pack = ObjectKey::new(format!("packs/ab/{}", "ab".repeat(16))).unwrap();
+        let create = |client: &Client| client.create_in_background(pack.clone(), vec![7; 100_000].into());
+        let failing =
+            |prefix, fault| FaultPlan::new(1).chance(1.0, fault).only(StoreOperation::Create).under(prefix);
+
+        let client = client_of(FaultPlan::new(1));
+        create(&client).wait().unwrap();
+        assert_eq!(client.list("").unwrap().len(), 2);
+
+        let client = client_of(failing(sidecar::PREFIX, Fault::Stall));
+        assert!(!create(&client).wait_for_object().unwrap().unwrap().is_done());
+        client.stat(&pack).unwrap();
+
+        let client = client_of(failing("packs/", Fault::Deny));
+        let mut pending = create(&client);
+        pending.sidecar.take().unwrap().wait().unwrap();
+        assert!(pending.wait().is_err() && client.list("").unwrap().is_empty());
     }
 
     #[test]

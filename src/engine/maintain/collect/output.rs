@@ -10,6 +10,7 @@ use crate::index::segment::SegmentRows;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::segments;
 use crate::pack::directory::PackDirectory;
+use crate::pack::folders::PackFolders;
 use crate::pack::grouping::PackGrouping;
 use crate::pack::reader::{PackReader, pack_key};
 use crate::pack::writer::PackWriter;
@@ -35,6 +36,7 @@ pub(super) struct PackOutput<'a> {
     indexed: &'a IndexedRepository,
     reads_back: bool,
     pack_bytes: usize,
+    folders: PackFolders,
     unpublished: Mutex<PendingPacks>,
 }
 
@@ -72,7 +74,14 @@ impl<'a> PackOutput<'a> {
     pub(crate) fn new(survey: &'a IndexAndPacks) -> Self {
         let pack_bytes = (survey.stored_packs.values().sum::<u64>() / PACK_SIZE_DIVISOR).max(PACK_MIN_BYTES);
         let pack_bytes = pack_bytes.min(MemoryBudget::current().pack_bytes() as u64) as usize;
-        Self { indexed: &survey.indexed, reads_back: false, pack_bytes, unpublished: Mutex::default() }
+        let folders = PackFolders::new(survey.indexed.repository().client(), || survey.stored_packs.len());
+        Self {
+            indexed: &survey.indexed,
+            reads_back: false,
+            pack_bytes,
+            folders,
+            unpublished: Mutex::default(),
+        }
     }
 
     /// Like [`Self::new`], but publishes a pack only after reading it back from the store and verifying every chunk.
@@ -104,7 +113,7 @@ impl<'a> PackOutput<'a> {
         let (client, keyring) = (self.indexed.repository().client(), self.indexed.repository().keyring());
         let sealed = pack.finish(keyring.pack_recipient(kind)).map_err(CollectError::Seal)?;
         let row = PackRow {
-            name: grouping.encode_in_name(sealed.name),
+            name: grouping.encode_in_name(self.folders.place(sealed.name)),
             kind,
             sealed_len: sealed.body.len() as u64,
         };

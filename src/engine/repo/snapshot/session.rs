@@ -26,10 +26,11 @@ use crate::repo::objects::delete;
 use crate::repo::objects::record::{self, RecordError};
 use crate::repo::snapshot::{self, Snapshot, SnapshotError};
 use crate::repo::validity::epoch_store::{self, EpochError, EpochState};
-use crate::store::client::Client;
+use crate::store::client::{Client, PendingCreate};
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
+use crate::sys::parallel::lock;
 use crate::sys::process::ProcessIdentity;
 
 pub(crate) const SESSIONS_PREFIX: &str = ObjectKind::Session.prefix();
@@ -199,6 +200,8 @@ pub struct WriteSession {
     keyring: Keyring,
     /// True once the last segment may be in the store.
     is_announced: AtomicBool,
+    /// The sidecar of the last segment, which a remote store gets at the same time as the snapshot.
+    last_sidecar: Mutex<Option<PendingCreate>>,
 }
 
 /// A session whose record is stored, but which has not read the epoch record yet.
@@ -237,7 +240,7 @@ impl PendingSession {
             }
             Ok((epoch_state, epoch)) => {
                 let (client, keyring) = (client.clone(), keyring.clone());
-                let (chain, state_file, is_announced) = Default::default();
+                let (chain, state_file, is_announced, last_sidecar) = Default::default();
                 Ok(WriteSession {
                     client,
                     id,
@@ -249,6 +252,7 @@ impl PendingSession {
                     state_file,
                     keyring,
                     is_announced,
+                    last_sidecar,
                 })
             }
             Err(error) => {
@@ -373,7 +377,12 @@ impl WriteSession {
         let name = segment::new_name(&self.id);
         let key = ObjectKey::new(segment::segment_key(&name)).map_err(SessionError::Store)?;
         let hash = ObjectHash(*blake3::hash(&object).as_bytes());
-        self.client.create(&key, object).map_err(SessionError::Store)?;
+        if is_last && self.client.is_remote() {
+            let pending = self.client.create_in_background(key, object);
+            *lock(&self.last_sidecar) = pending.wait_for_object().map_err(SessionError::Store)?;
+        } else {
+            self.client.create(&key, object).map_err(SessionError::Store)?;
+        }
         chain.last = Some(hash);
         chain.names.push(name);
         Ok(name)
@@ -389,6 +398,7 @@ impl WriteSession {
             self.client.join(|| self.client.add_sidecar(&key, &object), || self.confirm(snapshot)).1?;
             Ok(ObjectHash(*blake3::hash(&object).as_bytes()))
         });
+        self.wait_for_sidecar();
         // The session ends only now: a void record that no session explains counts as a loss.
         // One that too few replicas have is not acknowledged, so nobody may miss it.
         if stored.is_ok() && !self.client.is_in_fallback() {
@@ -397,6 +407,11 @@ impl WriteSession {
             self.abandon()
         }
         stored
+    }
+
+    fn wait_for_sidecar(&self) {
+        // The write reports its own failure, as a warning.
+        let _ = lock(&self.last_sidecar).take().map(PendingCreate::wait);
     }
 
     /// Fails unless the stored `snapshot` is valid. Any later prune will see it before deleting anything.
@@ -432,6 +447,7 @@ impl WriteSession {
 
     /// Ends without a snapshot; the next backup uses the published segments.
     pub fn abandon(self) {
+        self.wait_for_sidecar();
         let is_announced = self.is_announced.load(Ordering::Relaxed);
         // If the failure cannot be recorded, keep the session's own record, which also explains the missing snapshot.
         if !is_announced || record_failure(&self.client, &self.keyring, &self.host, self.id).is_ok() {

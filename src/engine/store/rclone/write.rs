@@ -11,6 +11,7 @@ use bytes::Bytes;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
+use crate::base::limits::{FEW_DATA_FOLDERS, FEW_FOLDERS_META};
 use crate::base::time::Clock as _;
 use crate::store::directory::ABANDONED_AFTER;
 use crate::store::error::StoreError;
@@ -200,7 +201,7 @@ impl RcloneSession {
     }
 
     /// Creates the store's bucket or folders. Two hosts that each create a folder on first use would get two of them on
-    /// Google Drive, so there all those of packs are created too.
+    /// Google Drive, so there those of new packs are created too.
     pub(super) async fn create_folders(&self) -> Result<(), RcloneError> {
         let mut folders = vec![String::new()];
         if self.has_feature("CanHaveEmptyDirectories") && self.uses_drafts() {
@@ -208,7 +209,8 @@ impl RcloneSession {
             folders.extend(KINDS_WITH_FOLDERS.map(|kind| kind.prefix().trim_end_matches('/').to_owned()));
         }
         if self.has_feature("DuplicateFiles") {
-            folders.extend((0..=u8::MAX).map(|shard| format!("{}{shard:02x}", ObjectKind::Pack.prefix())));
+            let of_packs = FEW_DATA_FOLDERS.chain([FEW_FOLDERS_META]);
+            folders.extend(of_packs.map(|number| format!("{}{number:02x}", ObjectKind::Pack.prefix())));
         }
         for folder in folders {
             let create = || self.daemon.call::<IgnoredAny>("operations/mkdir", self.input(&folder));
