@@ -27,6 +27,9 @@ use operations::notify::{self, Activity};
 use operations::setup::waiting_hosts;
 use support::schema::values::parse_percent;
 
+/// How long a scheduled run leaves pruning to the only machine that may do it, which may have been lost.
+const OTHER_MACHINE_TIMEOUT: Duration = Duration::from_secs(35 * 86_400);
+
 /// The default for `--max-unused` when only `--max-repack` is given.
 const MAX_UNUSED_PERCENT: f64 = 5.0;
 /// How long to wait for running backups: a week, because a first backup may take days.
@@ -221,6 +224,13 @@ fn prune_repository(
                 return Err(CollectError::ReplicaUnreachable { replica: unreachable.join(", ") }.into());
             }
             collect(collect_context, CollectOptions { keeps_replaced: false, ..options })?
+        }
+        Err(CollectError::OtherMachine { machine, last_pruned })
+            if notify::is_scheduled(context)
+                && last_pruned.plus(OTHER_MACHINE_TIMEOUT) > context.clock.now() =>
+        {
+            context.output.note(&format!("{} prunes this repository", escape::text(&machine)));
+            return Ok(CommandOutcome::Done);
         }
         report => report?,
     };

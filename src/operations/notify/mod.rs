@@ -34,6 +34,7 @@ use support::schedule::postpone::is_laptop;
 pub use self::activity::Activity;
 pub use self::configured::{CliSecrets, Notifications};
 pub(crate) use self::configured::{config_id, rules};
+pub use self::triage::is_scheduled;
 use crate::notify::activity::event;
 
 /// Maximum time a command waits for its start notification to be delivered.

@@ -27,7 +27,7 @@ const ROUTINES_MAX: usize = 200;
 /// A command line that is repeated exactly after this time is not a typo.
 const REPEATED_AFTER: Duration = Duration::from_secs(1800);
 
-pub(super) fn is_scheduled(context: &Context) -> bool {
+pub fn is_scheduled(context: &Context) -> bool {
     context.environment.get("LIFEBOAT_TASK").is_some()
 }
 

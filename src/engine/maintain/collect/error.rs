@@ -5,6 +5,7 @@ use std::iter;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{SegmentName, SnapshotId};
+use crate::base::time::Timestamp;
 use crate::compress::CompressError;
 use crate::crypto::error::CryptoError;
 use crate::index::segment::SegmentError;
@@ -104,7 +105,7 @@ pub enum CollectError {
         "{machine} prunes this repository, and the store cannot coordinate two machines; run prune \
          there, or take over with `lifeboat prune --take-over` once that machine no longer prunes"
     )]
-    OtherMachine { machine: String },
+    OtherMachine { machine: String, last_pruned: Timestamp },
     #[error("an incomplete snapshot replaces a snapshot whose data may be available again")]
     Replaced,
     #[error("interrupted; the next run continues from here")]

@@ -216,7 +216,7 @@ impl<'a> CollectRun<'a> {
         if is_exclusive || is_allowed || self.options.takes_over {
             return Ok(());
         }
-        Err(CollectError::OtherMachine { machine: newest.host.clone() })
+        Err(CollectError::OtherMachine { machine: newest.host.clone(), last_pruned: newest.time })
     }
 
     /// Writes a record; returns false if another collector was faster.
