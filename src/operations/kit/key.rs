@@ -17,6 +17,7 @@ use engine::crypto::shares::{KeyShare, SHARES_MAX, ShareError, combine, generate
 use engine::repo::keys::certificate::ANY_HOST;
 use engine::repo::keys::slots::{NewSlot, create_slot, list_slots, remove_slot};
 use engine::repo::open::Repository;
+use engine::repo::open::pin::LocationPin;
 use engine::sys::clock::SystemClock;
 use engine::sys::file::read_text;
 
@@ -132,7 +133,14 @@ pub(crate) fn ensure_opens_slot(
 ) -> Result<(), Failure> {
     let source = Some(PassphraseSource::Text(passphrase.clone()));
     let choice = RepositoryChoice { identity_files: Vec::new(), passphrase: source, ..choice.clone() };
-    if open_choice(context, &choice, Role::Restorer)?.keyring().origin() != slot {
+    let mut repository = open_choice(context, &choice, Role::Restorer)?;
+    // The kits of several machines may have one passphrase.
+    if repository.keyring().origin() != slot {
+        LocationPin::of(&context.state_dir()?, &repository.client().location())
+            .remember_slot(Role::Restorer, slot);
+        repository = open_choice(context, &choice, Role::Restorer)?;
+    }
+    if repository.keyring().origin() != slot {
         return Err(Failure::new(ErrorKind::Key, "this passphrase opens another key slot than the kit's")
             .hint("give the kit a new key with --new-passphrase or --shares; the kit was not changed"));
     }

@@ -121,16 +121,31 @@ pub(crate) fn present_passphrase(
         }
     };
     let choice = context.other_repository(&record.repository, &OtherKeys::default())?;
-    ensure_opens_slot(&passphrase, &record.slot, &choice, context).map_err(|failure| {
-        if failure.kind() != ErrorKind::Key && location::bucket(&choice.url).is_some() {
-            return failure.add_hint(
+    let destination = steps.iter().find_map(|step| match &step.action {
+        SetupAction::ChangeConfig { change, .. } => change.destination.as_ref().map(|(_, url)| url),
+        _ => None,
+    });
+    // The repository may be at its new address already.
+    let try_destination = |failure: Failure| match destination.filter(|_| failure.kind() != ErrorKind::Key) {
+        Some(url) => {
+            let moved = context.other_repository(url, &OtherKeys::default())?;
+            ensure_opens_slot(&passphrase, &record.slot, &moved, context)
+                .map_err(|other| if other.kind() == ErrorKind::Key { other } else { failure })
+        }
+        None => Err(failure),
+    };
+    ensure_opens_slot(&passphrase, &record.slot, &choice, context).or_else(try_destination).map_err(
+        |failure| {
+            if failure.kind() != ErrorKind::Key && location::bucket(&choice.url).is_some() {
+                return failure.add_hint(
                 "nothing was changed; a bucket with another access key needs `?profile=NAME` in its address",
             );
-        }
-        failure
-            .context("the kit's passphrase")
-            .hint("nothing was changed; for a kit with a new key, add --kit NEW-FILE")
-    })?;
+            }
+            failure
+                .context("the kit's passphrase")
+                .hint("nothing was changed; for a kit with a new key, add --kit NEW-FILE")
+        },
+    )?;
     Ok(Some(passphrase))
 }
 

@@ -141,7 +141,8 @@ impl LocationPin {
         self.last_used_slot(role).or_else(|| self.last_used_slot(Role::Writer).filter(suffices))
     }
 
-    pub(crate) fn remember_slot(&self, role: Role, name: &str) {
+    /// Makes `name` the slot that is tried first for `role`.
+    pub fn remember_slot(&self, role: Role, name: &str) {
         if SlotName::parse(name).is_none() || self.last_used_slot(role).as_deref() == Some(name) {
             return;
         }
