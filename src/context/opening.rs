@@ -28,6 +28,7 @@ use engine::store::client::Client;
 use engine::store::error::StoreError;
 use engine::store::location;
 use engine::store::options::StoreOptions;
+use engine::store::rclone::address::RcloneAddress;
 use engine::store::scheme::Scheme;
 use engine::sys::clock::SystemClock;
 use engine::sys::file::read_bounded;
@@ -151,6 +152,13 @@ fn was_used(paths: &LocalPaths, location: &str) -> bool {
 /// The error for a repository that has disappeared, most likely because its disk is not mounted.
 fn missing_repository_error(context: &Context, location: &str) -> Failure {
     let message = format!("there is no repository at {location}, although this machine has used one there");
+    if let Some(Ok(address)) = RcloneAddress::parse(location) {
+        return Failure::new(ErrorKind::NoRepository, message).hint(format!(
+            "see what `rclone lsd {}:` shows: another account, another URL or a login page looks like an empty remote; if \
+             the repository is lost, restore it from a copy",
+            escape::shell(&address.remote)
+        ));
+    }
     if !Scheme::of(location).is_on_disk() {
         return Failure::new(ErrorKind::NoRepository, message)
             .hint("restore the repository from a copy; if it is permanently lost, `lifeboat init` creates a new one");

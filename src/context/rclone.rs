@@ -1,14 +1,18 @@
 //! How this machine runs rclone: where the program and its configuration are, and which variables it gets.
 
+use std::collections::BTreeMap;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use config::environment::{self, ProcessEnvironment};
 use engine::store::client::Client;
 use engine::store::rclone::RcloneStore;
 use engine::store::rclone::address::RcloneAddress;
+use engine::store::rclone::config_text::with_working_remotes;
 use engine::store::rclone::program::RcloneOptions;
 use engine::store::rclone::settings::RemoteSettings;
-use engine::sys::file::absolute;
+use engine::sys::file::{absolute, read_json, remove_if_present, write_json};
+use engine::text::escape;
 use machine::programs::PATH;
 
 use crate::exit::Failure;
@@ -17,6 +21,14 @@ use crate::{Context, RepositoryChoice};
 const CONFIG_BELOW_HOME: &str = ".config/rclone/rclone.conf";
 /// Where `kit open` and `schedule install` leave an rclone that later commands would not find otherwise.
 const PROGRAM_BELOW_HOME: &str = ".local/lib/lifeboat/rclone";
+
+/// Where `schedule install` saves this shell's `SAVED_VARIABLES`, for scheduled runs and later shells.
+const VARIABLES_BELOW_HOME: &str = ".local/lib/lifeboat/rclone-variables.json";
+/// They say where the configuration is, and how to open it.
+pub const SAVED_VARIABLES: [&str; 2] = [CONFIG_VARIABLE, PASSWORD_COMMAND_VARIABLE];
+const CONFIG_VARIABLE: &str = "RCLONE_CONFIG";
+const PASSWORD_COMMAND_VARIABLE: &str = "RCLONE_PASSWORD_COMMAND";
+const FILE_MAX_BYTES: u64 = 1 << 20;
 
 /// rclone takes a variable for each of its flags, and a filter or `--dry-run` would lose data. So only those pass that say
 /// how to reach a remote: `RCLONE_` with one of these words, alone or before `_`.
@@ -42,11 +54,36 @@ pub fn is_system_program(program: &Path) -> bool {
     PATH.split(':').any(|dir| program == Path::new(dir).join("rclone"))
 }
 
-/// The configuration that rclone itself would choose.
+fn saved_variable(name: &str, environment: &ProcessEnvironment) -> Option<String> {
+    let path = environment.path("HOME")?.join(VARIABLES_BELOW_HOME);
+    read_json::<BTreeMap<String, String>>(&path, FILE_MAX_BYTES)?.remove(name)
+}
+
+/// Saves what a process with no variable but `HOME` lacks to use the same configuration.
+pub fn save_variables(context: &Context) -> Result<(), Failure> {
+    let (options, environment) = (context.rclone_options(), &context.environment);
+    let Some(path) = environment.path("HOME").map(|home| home.join(VARIABLES_BELOW_HOME)) else {
+        return Ok(());
+    };
+    let file = options.config_file.filter(|file| Some(file) != default_config_file(environment).as_ref());
+    let mut variables = BTreeMap::from_iter(
+        options.variables.into_iter().filter(|(name, _)| name == PASSWORD_COMMAND_VARIABLE),
+    );
+    variables.extend(file.map(|file| (CONFIG_VARIABLE.into(), file.to_string_lossy().into_owned())));
+    if variables.is_empty() {
+        remove_if_present(&path)?;
+        return Ok(());
+    }
+    Ok(write_json(&path, &variables)?)
+}
+
+/// The configuration that rclone itself would choose, or else the one that scheduled runs use.
 pub fn config_file(environment: &ProcessEnvironment) -> Option<PathBuf> {
     let xdg = environment.path("XDG_CONFIG_HOME").map(|dir| dir.join("rclone/rclone.conf"));
     let chosen = || first_existing(xdg.into_iter().chain(config_files_in_home(environment)).collect());
-    environment.path("RCLONE_CONFIG").or_else(chosen).map(absolute)
+    let saved =
+        || saved_variable(CONFIG_VARIABLE, environment).map(PathBuf::from).filter(|file| file.exists());
+    environment.path("RCLONE_CONFIG").or_else(saved).or_else(chosen).map(absolute)
 }
 
 /// The configuration that a process would choose whose only variable is `HOME`.
@@ -86,10 +123,14 @@ impl Context {
             .partition(|name| is_forwarded(name));
         let with_value =
             |name: String| environment::named(&name)?.into_string().ok().map(|value| (name, value));
+        let saved = saved_variable(PASSWORD_COMMAND_VARIABLE, environment);
+        let mut variables =
+            BTreeMap::from_iter(saved.map(|command| (PASSWORD_COMMAND_VARIABLE.to_owned(), command)));
+        variables.extend(forwarded.into_iter().filter_map(with_value));
         RcloneOptions {
             programs,
             config_file: config_file(environment),
-            variables: forwarded.into_iter().filter_map(with_value).collect(),
+            variables: variables.into_iter().collect(),
             removed_variables: removed.into_iter().map(Into::into).collect(),
             work_dirs: self
                 .cache_dir()
@@ -106,6 +147,25 @@ impl RepositoryChoice {
     /// The addresses of the stores that rclone reaches, each as it is written and as it is read.
     pub fn rclone_addresses(&self) -> impl Iterator<Item = (&str, RcloneAddress)> {
         self.urls().filter_map(|url| Some((url, RcloneAddress::parse(url)?.ok()?)))
+    }
+
+    /// Runs `restore`, which may bring back an older rclone.conf, and keeps the logins that work now.
+    pub fn keeping_logins<T>(&self, context: &Context, restore: impl FnOnce() -> T) -> T {
+        let file = self.rclone_addresses().next().and(self.store_options.rclone.config_file.as_ref());
+        let read = |file: &Path| fs::read_to_string(file).ok();
+        let (working, result) = (file.and_then(|file| read(file)), restore());
+        if let Some((file, working)) = file.zip(working)
+            && let Some(merged) = read(file).and_then(|restored| with_working_remotes(&restored, &working))
+        {
+            // In place, so that it keeps its restored owner and mode.
+            match fs::write(file, merged) {
+                Ok(()) => {
+                    context.output.note(&format!("kept this machine's remotes in {}", escape::path(file)))
+                }
+                Err(error) => context.output.warning(&format!("rclone may now have an old login: {error}")),
+            }
+        }
+        result
     }
 
     /// The settings of the remote of `address`, with the files that they name. The lookup runs on the runtime of `client`.

@@ -100,7 +100,7 @@ pub fn run(
     }
     let choice = context.repository(None)?;
     let activity = Activity::of_repository("restore", &choice);
-    match rescue(request, take_over.is_some(), context, show) {
+    match choice.keeping_logins(context, || rescue(request, take_over.is_some(), context, show)) {
         Ok(Some(RescueResult { record, snapshots, ending })) => {
             record.jobs.iter().for_each(|one| finish::record_and_notify(one, &record.id, &activity, context));
             let is_complete =

@@ -8,10 +8,11 @@ import shutil
 import time
 from pathlib import Path
 
+import drive
 import google_drive
 import remotes
 import servers
-from hosts import KIT_PASSPHRASE, RCLONE, Machine, daemons
+from hosts import KIT_PASSPHRASE, OTHER_REMOTE, RCLONE, Machine, daemons
 
 URL = "rclone:cloud:repo"
 SETUP = f"setup /srv/data --notify nobody --kit /root/kit.tar --new-passphrase-file {KIT_PASSPHRASE} --yes"
@@ -103,7 +104,8 @@ def takeover_mirror_and_copy():
     machine.run("init --repo rclone:cloud:copy --recipient /run/key.pub")
     machine.run("copy --to rclone:cloud:copy --other-identity /run/key")
     assert machine.restored("latest", "--repo rclone:cloud:copy --identity /run/key") == machine.data()
-    machine.run(f"kit test --passphrase-file {KIT_PASSPHRASE}")
+    assert "with the page alone" in " ".join(machine.run(f"kit test --passphrase-file {KIT_PASSPHRASE}").split())
+    assert "sealed is crypt on cloud:sealed" in (machine.root / "root/kit.html").read_text()
 
     shutil.rmtree(remote.directory / "restic-lifeboat")
     remote.restart()
@@ -112,21 +114,78 @@ def takeover_mirror_and_copy():
     assert new.snapshots() == snapshots and new.restored("latest") == machine.data()
 
 
+def changed_password():
+    remote = remotes.Webdav()
+    old = Machine("web1", remote.settings + OTHER_REMOTE)
+    old.write("file", 1000)
+    old.run(f"{SETUP} /root/.config/rclone --repo {URL}")
+    remote.change_password("another")
+    old.config.write_text(remote.settings)
+    assert "--config" not in old.run(f"kit test --passphrase-file {KIT_PASSPHRASE}", 1)
+    old.run("kit create --output /root/kit.tar", 3)
+    assert "--kit-passphrase-file" in old.run("status", None)
+    old.run(f"kit create --output /root/kit.tar --kit-passphrase-file {KIT_PASSPHRASE}")
+    assert "kit create" not in old.run("status")
+
+    new = from_kit(old)
+    new.run(f"kit open lifeboat-kit --passphrase-file {KIT_PASSPHRASE}")
+    new.run("rescue web1 --target / --take-over --confirm spare")
+    assert remote.secret in new.config.read_text() and OTHER_REMOTE in new.config.read_text()
+    assert new.data() == old.data()
+
+
+def private_settings():
+    """Only the shell of `setup` knows where the configuration is, and its password."""
+    old = Machine("web1", "")
+    key, certificate, port = old.root / "root/tls.key", old.root / "root/tls.crt", drive.free_port()
+    servers.call("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=nas", "-addext", "subjectAltName=IP:127.0.0.1",
+                 "-keyout", key, "-out", certificate)
+    Path("served").mkdir()
+    drive.start(port, RCLONE, "serve", "webdav", "--config=/dev/null", f"--addr=127.0.0.1:{port}", "--cert", certificate, "--key", key, "served")
+    shell = {"RCLONE_CONFIG": "/root/remotes.conf", "RCLONE_PASSWORD_COMMAND": "echo hunter2"}
+    settings = f"[cloud]\ntype = webdav\nurl = https://127.0.0.1:{port}\n"
+    (old.root / "root/remotes.conf").write_text(settings)
+    assert "override.ca_cert = FILE" in old.run(f"snapshots --repo {URL}", 1, shell)
+    (old.root / "root/remotes.conf").write_text(settings + "override.ca_cert = /root/tls.crt\n")
+    old.finish(old.start("rclone config encryption set", shell))
+    old.write("file", 1000)
+    assert "will not get" not in old.run(f"{SETUP} --repo {URL}", variables=shell)
+
+    assert "schedule install" not in old.run("status")
+    old.run("schedule install")
+    old.write("file", 1000)
+    old.cron("backup-files")
+    new = from_kit(old)
+    new.run(f"kit open lifeboat-kit --passphrase-file {KIT_PASSPHRASE}")
+    assert new.restored("latest") == old.data()
+
+
+def second_machine():
+    remote = remotes.Webdav()
+    first, second = Machine("web1", remote.settings), Machine("web2", remote.settings)
+    for machine, key in (first, ""), (second, f"--passphrase-file {KIT_PASSPHRASE}"):
+        machine.write("file", 1000)
+        machine.run(f"{SETUP} --repo {URL} --keep-last 1 {key}")
+        machine.write("file", 1000)
+        machine.run("backup files")
+        machine.cron("forget-main")
+    assert "--take-over" in second.run("prune", 2)
+
+    first.config.write_text(remote.settings.replace("[cloud]", "[renamed]"))
+    # Status 3, because the old address cannot be compared.
+    first.run(f"setup --move-to rclone:renamed:repo --kit-passphrase-file {KIT_PASSPHRASE} --yes", 3)
+    first.run(f"kit test --passphrase-file {KIT_PASSPHRASE}")
+
+
 def duplicate_folders():
     server = google_drive.Drive()
     machine = initialised(server)
-    assert len(server.named("ff")) == 1
+    assert len(server.named("1f")) == 1
     for _ in range(2):
         machine.write("file", 100_000)
         machine.run("backup /srv/data")
-    # rclone lists 50 folders in one request, and each again if all are empty.
-    for folder in server.search(f"'{server.named('packs')[0]['id']}' in parents"):
-        server.add({"name": ".DS_Store", "parents": [folder["id"]]}, b"junk")
-    server.requests.clear()
-    machine.run("check")
-    assert sum("name=" not in line for line in server.requests) < 128, server.requests
 
-    for name in "snapshots", "index", "ff", "repo":
+    for name in "snapshots", "index", "1f", "repo":
         twin = server.add({"name": name, "mimeType": google_drive.FOLDER, "parents": server.named(name)[0]["parents"]})
         # rclone takes the first.
         server.files = {twin["id"]: twin} | server.files

@@ -12,6 +12,7 @@ import servers
 BOOT = 'hostname "$0"; for dir in root srv etc/cron.d var/lib usr/local/bin; do mount --bind "$dir" "/$dir"; done; cd /root; exec "$@"'
 RCLONE = Path("/run/rclone")
 KIT_PASSPHRASE = "/run/kit.pass"
+OTHER_REMOTE = "[private]\ntype = webdav\nurl = http://127.0.0.1:1\nuser = not for the kit\n"
 
 
 def prepare():

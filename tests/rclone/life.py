@@ -7,10 +7,9 @@ import subprocess
 
 import remotes
 import servers
-from hosts import KIT_PASSPHRASE, RCLONE, Machine, daemons
+from hosts import KIT_PASSPHRASE, OTHER_REMOTE, RCLONE, Machine, daemons
 
 URL = "rclone:cloud:backups/web1"
-OTHER_REMOTE = "[private]\ntype = webdav\nurl = http://127.0.0.1:1\nuser = not for the kit\n"
 
 
 def at_upload(proxy, action):
@@ -56,6 +55,7 @@ def repair_damage(machine, has_parity):
 
     top = URL.removeprefix("rclone:")
     listed = [line.split(";") for line in rclone("lsf", "-R", "--files-only", "--format", "sp", top).decode().splitlines()]
+    assert {path.split("/")[1] for _, path in listed if path.startswith("packs/")} == {"00", "10"}
     pack = max((int(size), path) for size, path in listed if path.startswith("packs/"))[1]
     assert any(path == f"parity/{pack}" or path.startswith(f"parity/{pack}.") for _, path in listed) == has_parity
     victim = pack if has_parity else next(path for _, path in listed if path.startswith("snapshots/"))

@@ -7,16 +7,17 @@ import drive
 import servers
 from hosts import RCLONE
 
-PASSWORD = "pass of the account"
-
 
 class Webdav:
     def __init__(self, directory="served"):
         self.directory = Path(directory).absolute()
         self.directory.mkdir()
         self.server, self.proxy = None, drive.Proxy(0)
+        self.change_password("pass of the account")
+
+    def change_password(self, password):
+        self.password, self.secret = password, servers.call(RCLONE, "obscure", password).strip()
         self.restart()
-        self.secret = servers.call(RCLONE, "obscure", PASSWORD).strip()
         self.settings = f"[cloud]\ntype = webdav\nurl = {self.proxy.url}\nuser = me\npass = {self.secret}\npacer_min_sleep = 1ms\n"
 
     def restart(self):
@@ -24,7 +25,7 @@ class Webdav:
         if self.server:
             self.server.kill()
             self.server.wait()
-        self.server, self.proxy.target_port = drive.serve_webdav(RCLONE, self.directory, "--user=me", f"--pass={PASSWORD}")
+        self.server, self.proxy.target_port = drive.serve_webdav(RCLONE, self.directory, "--user=me", f"--pass={self.password}")
 
 
 class Azure:

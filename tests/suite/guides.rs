@@ -97,6 +97,7 @@ fn every_setting_that_a_guide_mentions_exists() {
         "counts_in_order",
         "lifeboat_",
         "use_trash",
+        "override.ca_cert",
         "before_upgrade",
     ];
     let files = manual::pages(Cli::command()).into_iter().filter(|page| page.section == 5);

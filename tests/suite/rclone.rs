@@ -174,6 +174,24 @@ fn tokens_are_renewed_and_an_expired_one_leads_to_a_new_login() {
     play("tokens");
 }
 
+#[test]
+#[ignore = "system"]
+fn a_changed_password_reaches_the_kit_and_survives_a_take_over() {
+    play("changed_password");
+}
+
+#[test]
+#[ignore = "system"]
+fn an_encrypted_configuration_and_a_private_certificate_reach_cron_and_the_kit() {
+    play("private_settings");
+}
+
+#[test]
+#[ignore = "system"]
+fn a_second_machine_leaves_pruning_to_the_first_and_follows_a_renamed_remote() {
+    play("second_machine");
+}
+
 /// A machine under systemd with /srv/data, and with the remote `cloud` on its own WebDAV server.
 fn boot_with_remote(shared: &Path) -> Option<Machine> {
     copy_program(program()?.to_str().unwrap(), shared.join("rclone"));
@@ -212,7 +230,7 @@ fn postgres_archives_its_log_through_rclone_and_is_recovered_to_a_time() {
     let shared = tempfile::tempdir().unwrap();
     let Some(machine) = boot_with_remote(shared.path()) else { return };
     machine.succeed(
-        r#"set -ex; cd /root; systemctl start postgresql
+        r#"set -ex; cd /root; pg_conftool set archive_mode on; systemctl restart postgresql
         sql() { runuser -u postgres -- env -C / psql -qAt "$@"; }
         # The server's account cannot run it there.
         mkdir bin; mv /usr/local/bin/rclone bin; PATH=/root/bin:$PATH
@@ -224,6 +242,8 @@ fn postgres_archives_its_log_through_rclone_and_is_recovered_to_a_time() {
           [ "$(sql -c "SELECT last_archived_wal >= '$last' FROM pg_stat_archiver")" = t ] && break; sleep 0.2
         done
         systemctl stop 'postgresql*'
+        # The overlay cannot rename a directory of its lower layer.
+        mv /var/lib/postgresql/15/main /srv; mv /srv/main /var/lib/postgresql/15
         name=$(sed -n '/database\]\]/{n;s/name = "\(.*postgres.*\)"/\1/p}' .config/lifeboat/lifeboat.toml)
         lifeboat database restore "$name" --at "$before" --replace
         systemctl start postgresql@15-main

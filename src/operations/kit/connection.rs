@@ -29,7 +29,7 @@ pub struct StoreConnection {
 }
 
 /// What is no secret about a remote of rclone whose settings the kit holds.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RcloneLogin {
     /// The type of its backend, such as `onedrive`.
     pub backend: String,
@@ -37,6 +37,12 @@ pub struct RcloneLogin {
     pub endpoint: Option<String>,
     /// When the kit's token expires, if it does.
     pub expires: Option<Timestamp>,
+    /// The remotes between its name and its backend, in words.
+    #[serde(default)]
+    pub layers: Vec<String>,
+    /// True if one of them is a `crypt`.
+    #[serde(default)]
+    pub has_own_encryption: bool,
 }
 
 /// An SSH server, as ssh's configuration resolved it.
@@ -74,14 +80,17 @@ impl StoreConnection {
                 }
             });
         }
-        if let Some(RcloneLogin { backend, endpoint, expires }) = &self.rclone {
+        if let Some(RcloneLogin { backend, endpoint, expires, layers, has_own_encryption }) = &self.rclone {
             let server = endpoint.as_ref().map(|url| format!(" at {url}")).unwrap_or_default();
             let until = expires.map(|time| format!(" until {}", format::utc(time))).unwrap_or_default();
             rows.push(("Remote", format!("{backend}{server}")));
-            rows.push((
-                "Login",
-                format!("From the archive{until}; without the archive, install rclone, and create the remote with `rclone config`"),
-            ));
+            rows.extend(layers.iter().map(|layer| ("Layer", layer.clone())));
+            let otherwise = if *has_own_encryption {
+                "it also has the passwords of rclone's crypt, without which NOTHING CAN BE RESTORED: keep the archive, or write them here"
+            } else {
+                "without the archive, install rclone, and create the remote with `rclone config`"
+            };
+            rows.push(("Login", format!("From the archive{until}; {otherwise}")));
         }
         rows.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
     }

@@ -144,10 +144,10 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
             .as_ref()
             .and_then(|previous| KitRecord::for_manifest(&previous.manifest, context)?.access),
     };
-    if rclone.sealed_remotes.is_some()
+    let has_old_remotes = rclone.sealed_remotes.is_some()
         && access.as_ref().map(|access| &access.ids)
-            != access_key_ids_hash(&choice, repository.client()).as_ref()
-    {
+            != access_key_ids_hash(&choice, repository.client()).as_ref();
+    if has_old_remotes {
         missing_logins.push("the current settings of rclone; to add them, give --kit-passphrase-file".into());
     }
     let secrets =
@@ -155,7 +155,8 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
     let (secrets, secrets_record) = secrets.map_err(|failure| key.roll_back(&repository, failure))?.unzip();
     let sealed_credentials =
         sealed_credentials(&choice, &key, previous, &repository, &mut missing_logins, context);
-    let lacks_login = !missing_logins.is_empty() && key.passphrase.is_none() && has_new_store;
+    let lacks_login =
+        !missing_logins.is_empty() && key.passphrase.is_none() && (has_new_store || has_old_remotes);
     omissions.extend(missing_logins);
     let written = sealed_credentials.and_then(|credentials| {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -214,7 +215,8 @@ pub fn create(request: &KitCreateRequest, context: &Context) -> Result<CreatedKi
         Some(passphrase) => {
             if let Err(failure) = test::test_open(&path, passphrase, context) {
                 record.record_failure(context);
-                omissions.push(format!("something that only this machine provides; {}", failure.message()));
+                let why = failure.message().replace('\n', "; ");
+                omissions.push(format!("something that only this machine provides; {why}"));
             }
         }
         None => {

@@ -20,6 +20,7 @@ use engine::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use engine::repo::config::config_key;
 use engine::store::client::Client;
 use engine::store::error::StoreError;
+use engine::store::rclone::config_text::ENCRYPTED_MARK;
 use engine::store::rclone::settings::{RemoteSettings, TokenValidity};
 use engine::store::scheme::Scheme;
 use engine::sys::file::{atomic_write, atomic_write_with, create_private_dir, read_bounded};
@@ -54,6 +55,7 @@ pub(super) fn collect(
         let login = match passphrase {
             Some(_) => choice
                 .remote_settings(address, client, context)
+                .and_then(|settings| Ok(settings.embed_certificates()?))
                 .map(|settings| add_remote(url, settings, &mut remotes, omissions))
                 .map_err(|failure| failure.message().to_owned()),
             None => previous_kit
@@ -93,6 +95,8 @@ fn add_remote(
         backend: Vec::from_iter(settings.backend_types()).join(", "),
         endpoint: settings.endpoint(),
         expires: None,
+        layers: settings.layers(),
+        has_own_encryption: settings.has_own_encryption(),
     };
     match settings.token_validity() {
         TokenValidity::SingleUse => {
@@ -136,9 +140,18 @@ pub(super) fn first_expiry(manifest: &KitManifest) -> Option<Timestamp> {
     manifest.ways.iter().filter_map(|way| way.rclone.as_ref()?.expires).min()
 }
 
-/// One limitation for each store whose token expires.
+/// One limitation for each store whose token expires, and for each that the kit's page does not open.
 pub(super) fn limitations(manifest: &KitManifest) -> impl Iterator<Item = KitLimitation> {
-    manifest.ways.iter().filter_map(|way| {
+    let encrypted =
+        manifest.ways.iter().filter(|way| way.rclone.as_ref().is_some_and(|login| login.has_own_encryption));
+    let without_archive = encrypted.map(|way| KitLimitation {
+        kind: "login".into(),
+        text: format!(
+            "open {} with the page alone: only the archive has the passwords of rclone's crypt",
+            way.url
+        ),
+    });
+    let expiring = manifest.ways.iter().filter_map(|way| {
         let text = format!(
             "log in to {} after {}, when its token expires; renew the kit before then, or `kit open` will need a \
              browser for a new login",
@@ -146,7 +159,8 @@ pub(super) fn limitations(manifest: &KitManifest) -> impl Iterator<Item = KitLim
             format::utc(way.rclone.as_ref()?.expires?)
         );
         Some(KitLimitation { kind: "login".into(), text })
-    })
+    });
+    expiring.chain(without_archive)
 }
 
 /// Saves the program and the remotes of the kit in `dir` where every later command finds them.
@@ -186,7 +200,7 @@ fn add_to_config(mut remotes: RemoteSettings, config: &Path, context: &Context) 
     let has_line = |wanted: &str| {
         present.split(|byte| *byte == b'\n').any(|line| line.trim_ascii() == wanted.as_bytes())
     };
-    if has_line("RCLONE_ENCRYPT_V0:") {
+    if has_line(ENCRYPTED_MARK) {
         context.output.note(&format!("{shown} is encrypted; using it as it is"));
         return Ok(());
     }
@@ -194,8 +208,9 @@ fn add_to_config(mut remotes: RemoteSettings, config: &Path, context: &Context) 
         context.output.note(&format!("{shown} already has a remote {name}; using it, not the kit's"));
         remotes.remove(&name);
     }
-    let (dir, names) =
-        (config.parent().unwrap_or(config), Vec::from_iter(remotes.names().map(String::as_str)));
+    let dir = config.parent().unwrap_or(config);
+    remotes.locate_files(dir);
+    let names = Vec::from_iter(remotes.names().map(String::as_str));
     if names.is_empty() {
         return Ok(());
     }
@@ -238,9 +253,8 @@ mod tests {
         let way = |url: &str, seconds: Option<i64>| StoreConnection {
             url: url.into(),
             rclone: Some(RcloneLogin {
-                backend: "onedrive".into(),
-                endpoint: None,
                 expires: seconds.map(|seconds| Timestamp { seconds, nanos: 0 }),
+                ..RcloneLogin::default()
             }),
             ..StoreConnection::default()
         };

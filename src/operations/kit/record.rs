@@ -281,7 +281,7 @@ impl KitRecord {
     /// The command that recreates the kit.
     pub(crate) fn renewal_command(&self, context: &Context) -> String {
         let bootable = if self.image.is_some() { " --bootable" } else { "" };
-        let passphrase = if self.lacks_login || self.needs_new_token(context) {
+        let passphrase = if self.lacks_login || self.has_failed || self.needs_new_token(context) {
             " --kit-passphrase-file FILE"
         } else {
             ""

@@ -357,10 +357,18 @@ fn run_kit_program<T: DeserializeOwned>(
         None => {
             let command = format!("`lifeboat {}`", args.join(" "));
             let text = format!("the kit is not enough: with nothing else, {command} {}", output.describe());
+            let text = without_advice_about(home, &text).to_owned();
             let is_key_error = output.exit == ExitReason::Exited(ErrorKind::Key.exit_status().into());
             Err(KitRunError { failure: Failure::new(ErrorKind::Failed, text), is_key_error })
         }
     }
+}
+
+/// `text` up to the first command that it quotes with a path in `home`, which is gone when the user reads it.
+fn without_advice_about<'a>(home: &Path, text: &'a str) -> &'a str {
+    let is_advice = |clause: &str| clause.contains('`') && clause.contains(&*home.to_string_lossy());
+    let mut starts = text.match_indices("; ").map(|(at, _)| at);
+    starts.find(|at| text[at + 2..].split("; ").next().is_some_and(is_advice)).map_or(text, |at| &text[..at])
 }
 
 /// Reads one file from the newest snapshot of each job.

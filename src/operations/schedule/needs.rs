@@ -58,7 +58,7 @@ pub(crate) fn warn(
             warn("will not get AWS_ACCESS_KEY_ID from this shell: put the key into ~/.aws/credentials");
         }
         if rclone::is_used_by(repository)
-            && let names @ [_, ..] = &rclone::shell_variables(context)[..]
+            && let names @ [_, ..] = &rclone::unsaved_variables(context)[..]
         {
             warn(&format!("will not get {} from this shell: see `lifeboat man rclone`", names.join(", ")));
         }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use config::repository::RepositorySettings;
 use context::exit::Failure;
 use context::{Context, rclone};
+use engine::store::rclone::config_text::ENCRYPTED_MARK;
 use engine::store::scheme::Scheme;
 use engine::sys::error::SysError;
 use engine::sys::file::{create_private_dir, remove_if_present};
@@ -34,7 +35,7 @@ pub(super) fn may_write_local_files(repository: &RepositorySettings, context: &C
     let is_local = |line: &str| match line.split_once('=').map(|(key, value)| (key.trim(), value.trim())) {
         Some(("type", value)) => value == "local",
         Some(("remote" | "upstreams", value)) => value.split(' ').any(|path| path.starts_with('/')),
-        _ => line.starts_with("RCLONE_ENCRYPT"),
+        _ => line == ENCRYPTED_MARK,
     };
     file.and_then(|file| fs::read_to_string(file).ok()).is_some_and(|text| text.lines().any(is_local))
 }
@@ -58,4 +59,12 @@ pub(super) fn link_program(context: &Context) -> Result<(), Failure> {
 /// The names of this shell's variables that rclone may need to log in.
 pub(super) fn shell_variables(context: &Context) -> Vec<String> {
     context.rclone_options().variables.into_iter().map(|(name, _)| name).collect()
+}
+
+/// Those of `shell_variables` that a run under cron or systemd does not get.
+pub(super) fn unsaved_variables(context: &Context) -> Vec<String> {
+    shell_variables(context)
+        .into_iter()
+        .filter(|name| !rclone::SAVED_VARIABLES.contains(&name.as_str()))
+        .collect()
 }

@@ -39,6 +39,7 @@ pub(super) enum ErrorClass {
     Throttled,
     Denied,
     TooLarge,
+    Certificate,
     Network(io::ErrorKind),
     Transient,
     Permanent,
@@ -52,7 +53,7 @@ const CLASSES: [(ErrorClass, &[&str], &[&str]); 13] = [
     (ErrorClass::LoginExpired, &[], &["config reconnect", "invalid_grant", "empty token found"]),
     // Its text has sizes, which may look like statuses.
     (ErrorClass::Transient, &[], &["corrupted on transfer"]),
-    (ErrorClass::Permanent, &[], &["x509:", "tls: failed to verify"]),
+    (ErrorClass::Certificate, &[], &["x509:", "tls: failed to verify"]),
     (
         ErrorClass::Full,
         &["507"],
@@ -235,6 +236,13 @@ impl RcloneError {
                 key,
                 format!("{message}; raise the server's limit on the size of uploads"),
             ),
+            ErrorClass::Certificate => service_error(
+                location,
+                key,
+                format!(
+                    "{message}; to trust a server's own certificate, add `override.ca_cert = FILE` to the remote's settings"
+                ),
+            ),
             ErrorClass::Transient | ErrorClass::Permanent => service_error(location, key, message),
         }
     }
@@ -258,7 +266,7 @@ mod tests {
             ("corrupted on transfer: sizes differ src(a) 507 vs dst(b) 401", ErrorClass::Transient),
             ("Put \"http://nas:507/429\": unexpected EOF", BROKEN_CONNECTION),
             ("Get \"https://nas/geoff/timeout\": unsupported protocol", ErrorClass::Permanent),
-            ("tls: failed to verify certificate: x509: certificate has expired", ErrorClass::Permanent),
+            ("tls: failed to verify certificate: x509: certificate has expired", ErrorClass::Certificate),
             (
                 "dial tcp 127.0.0.1:401: connect: connection refused",
                 ErrorClass::Network(io::ErrorKind::ConnectionRefused),

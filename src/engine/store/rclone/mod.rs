@@ -6,6 +6,7 @@
 
 pub mod address;
 mod api;
+pub mod config_text;
 mod daemon;
 mod error;
 mod list;

@@ -83,7 +83,7 @@ impl SessionSlot {
             Ok(sections) => sections,
             Err(RcloneError::Failed(message)) => {
                 let hint = if message.contains("RCLONE_CONFIG_PASS") || message.contains("decrypt") {
-                    "it is encrypted; set RCLONE_CONFIG_PASS or RCLONE_PASSWORD_COMMAND to its password"
+                    "it is encrypted; set RCLONE_PASSWORD_COMMAND to a command that prints its password, or RCLONE_CONFIG_PASS"
                         .into()
                 } else {
                     format!("`{}` shows why", daemon.command_line(&["listremotes"]))

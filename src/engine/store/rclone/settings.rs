@@ -15,6 +15,8 @@ use crate::sys::home::HomeDir;
 
 const FILE_MAX_BYTES: u64 = 256 << 10;
 const TOKEN: &str = "token";
+const CONFIG_DIR: &str = "${RCLONE_CONFIG_DIR}";
+const CERTIFICATE_KEYS: [&str; 3] = ["override.ca_cert", "override.client_cert", "override.client_key"];
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// The keys and values of one remote.
@@ -173,14 +175,52 @@ impl RemoteSettings {
             for (key, value) in
                 section.iter_mut().filter(|(key, value)| key.ends_with("_file") && !value.is_empty())
             {
-                let path = value.replace("${RCLONE_CONFIG_DIR}", &config_dir.to_string_lossy());
+                let path = value.replace(CONFIG_DIR, &config_dir.to_string_lossy());
                 let file = format!("{}{key}", file_prefix(name));
                 let contents = read_bounded(&home.resolve_argument(path.as_ref()), FILE_MAX_BYTES)?;
-                *value = format!("${{RCLONE_CONFIG_DIR}}/{file}");
+                *value = format!("{CONFIG_DIR}/{file}");
                 self.files.insert(file, contents);
             }
         }
         Ok(self)
+    }
+
+    /// Like `embed_files`, for certificates. rclone expands no variable in their paths, so `locate_files` has to follow.
+    pub fn embed_certificates(mut self) -> SysResult<Self> {
+        for (name, section) in &mut self.sections {
+            for (key, value) in section.iter_mut().filter(|(key, _)| CERTIFICATE_KEYS.contains(&key.as_str()))
+            {
+                let file = format!("{}{key}", file_prefix(name));
+                self.files.insert(file.clone(), read_bounded(Path::new(value), FILE_MAX_BYTES)?);
+                *value = format!("{CONFIG_DIR}/{file}");
+            }
+        }
+        Ok(self)
+    }
+
+    /// Refers to the embedded files by their paths in `config_dir`.
+    pub fn locate_files(&mut self, config_dir: &Path) {
+        for value in self.sections.values_mut().flat_map(Section::values_mut) {
+            *value = value.replace(CONFIG_DIR, &config_dir.to_string_lossy());
+        }
+    }
+
+    /// How the remotes above the backend are built, such as `crypt on dav:vault`.
+    pub fn layers(&self) -> Vec<String> {
+        let describe = |(name, section): (&String, &Section)| {
+            // A connection string may hold a password.
+            let paths = Vec::from_iter(
+                wrapped_paths(section).map(|path| if path.contains([',', '=']) { "…" } else { path }),
+            );
+            let kind = section.get("type").filter(|_| !paths.is_empty())?;
+            Some(format!("{name} is {kind} on {}", paths.join(" and ")))
+        };
+        self.sections.iter().filter_map(describe).collect()
+    }
+
+    /// Whether rclone encrypts the objects again, with passwords that only these settings have.
+    pub fn has_own_encryption(&self) -> bool {
+        self.sections.values().any(|section| section.get("type").is_some_and(|name| name == "crypt"))
     }
 
     /// The names and contents of the files that belong beside the configuration.
@@ -262,6 +302,7 @@ mod tests {
             assert_eq!(Vec::from_iter(settings.backend_types()), types);
         }
         assert_eq!(select("dangling", &[]).unwrap_err(), "gone");
+        assert_eq!(select("secret", &[]).unwrap().layers(), ["secret is crypt on one:Backups"]);
     }
 
     #[test]
