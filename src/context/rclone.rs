@@ -8,10 +8,11 @@ use config::environment::{self, ProcessEnvironment};
 use engine::store::client::Client;
 use engine::store::rclone::RcloneStore;
 use engine::store::rclone::address::RcloneAddress;
-use engine::store::rclone::config_text::with_working_remotes;
+use engine::store::rclone::config_text::{ENCRYPTED_MARK, with_working_remotes};
 use engine::store::rclone::program::RcloneOptions;
 use engine::store::rclone::settings::RemoteSettings;
-use engine::sys::file::{absolute, read_json, remove_if_present, write_json};
+use engine::sys::error::SysError;
+use engine::sys::file::{absolute, atomic_write, read_json, remove_if_present, write_json};
 use engine::text::escape;
 use machine::programs::PATH;
 
@@ -19,8 +20,10 @@ use crate::exit::Failure;
 use crate::{Context, RepositoryChoice};
 
 const CONFIG_BELOW_HOME: &str = ".config/rclone/rclone.conf";
-/// Where `kit open` and `schedule install` leave an rclone that later commands would not find otherwise.
+/// Where `kit open` leaves its rclone, and where `schedule install` links to one that later commands would not find
+/// otherwise. They are apart, because a rescue may restore the link without its target.
 const PROGRAM_BELOW_HOME: &str = ".local/lib/lifeboat/rclone";
+const LINK_BELOW_HOME: &str = ".local/lib/lifeboat/rclone-link";
 
 /// Where `schedule install` saves this shell's `SAVED_VARIABLES`, for scheduled runs and later shells.
 const VARIABLES_BELOW_HOME: &str = ".local/lib/lifeboat/rclone-variables.json";
@@ -49,6 +52,10 @@ pub fn saved_program_path(environment: &ProcessEnvironment) -> Option<PathBuf> {
     environment.path("HOME").map(|home| home.join(PROGRAM_BELOW_HOME))
 }
 
+pub fn program_link_path(environment: &ProcessEnvironment) -> Option<PathBuf> {
+    environment.path("HOME").map(|home| home.join(LINK_BELOW_HOME))
+}
+
 /// Whether every account and every scheduler finds `program` by itself.
 pub fn is_system_program(program: &Path) -> bool {
     PATH.split(':').any(|dir| program == Path::new(dir).join("rclone"))
@@ -60,8 +67,7 @@ fn saved_variable(name: &str, environment: &ProcessEnvironment) -> Option<String
 }
 
 /// Saves what a process with no variable but `HOME` lacks to use the same configuration.
-pub fn save_variables(context: &Context) -> Result<(), Failure> {
-    let (options, environment) = (context.rclone_options(), &context.environment);
+pub fn save_variables(options: RcloneOptions, environment: &ProcessEnvironment) -> Result<(), Failure> {
     let Some(path) = environment.path("HOME").map(|home| home.join(VARIABLES_BELOW_HOME)) else {
         return Ok(());
     };
@@ -112,7 +118,10 @@ impl Context {
                 let own_path = environment::named("PATH").unwrap_or_default();
                 let dirs = std::env::split_paths(&own_path).chain(std::env::split_paths(PATH));
                 let programs = dirs.filter(|dir| dir.is_absolute()).map(|dir| dir.join("rclone"));
-                programs.chain(saved_program_path(environment)).collect()
+                programs
+                    .chain(program_link_path(environment))
+                    .chain(saved_program_path(environment))
+                    .collect()
             }
         };
         let names = environment::variable_names().filter_map(|name| name.into_string().ok());
@@ -151,21 +160,26 @@ impl RepositoryChoice {
 
     /// Runs `restore`, which may bring back an older rclone.conf, and keeps the logins that work now.
     pub fn keeping_logins<T>(&self, context: &Context, restore: impl FnOnce() -> T) -> T {
-        let file = self.rclone_addresses().next().and(self.store_options.rclone.config_file.as_ref());
-        let read = |file: &Path| fs::read_to_string(file).ok();
-        let (working, result) = (file.and_then(|file| read(file)), restore());
-        if let Some((file, working)) = file.zip(working)
-            && let Some(merged) = read(file).and_then(|restored| with_working_remotes(&restored, &working))
-        {
-            // In place, so that it keeps its restored owner and mode.
-            match fs::write(file, merged) {
-                Ok(()) => {
-                    context.output.note(&format!("kept this machine's remotes in {}", escape::path(file)))
-                }
-                Err(error) => context.output.warning(&format!("rclone may now have an old login: {error}")),
-            }
+        let options = &self.store_options.rclone;
+        let file = self.rclone_addresses().next().and(options.config_file.as_ref());
+        let (working, result) = (file.and_then(|file| fs::read_to_string(file).ok()), restore());
+        if let Some(Err(failure)) = working.map(|working| keep_logins(&working, options, context)) {
+            context.output.warning(&format!("rclone may now have an old login: {}", failure.message()));
         }
         result
+    }
+
+    /// Warns if the key alone does not open a store, because rclone encrypts it again.
+    pub fn warn_of_crypt(&self, client: &Client, context: &Context) {
+        for (url, address) in self.rclone_addresses() {
+            let store = RcloneStore::new(address, &self.store_options.rclone, false);
+            if client.block_on(store.settings()).is_ok_and(|settings| settings.has_own_encryption()) {
+                context.output.warning(&format!(
+                    "nothing can be restored from {url} without the passwords of rclone's crypt; keep them with the \
+                     key, or keep a kit of this repository"
+                ));
+            }
+        }
     }
 
     /// The settings of the remote of `address`, with the files that they name. The lookup runs on the runtime of `client`.
@@ -180,6 +194,28 @@ impl RepositoryChoice {
         let config_dir = options.config_file.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
         Ok(settings.embed_files(&context.environment.home(), config_dir)?)
     }
+}
+
+/// Makes later commands use the remotes of `working`, which was the configuration of `options` before a restore.
+fn keep_logins(working: &str, options: &RcloneOptions, context: &Context) -> Result<(), Failure> {
+    // The restore may have changed which file is used, too.
+    let Some(mut file) = config_file(&context.environment) else { return Ok(()) };
+    let restored = fs::read_to_string(&file).unwrap_or_default();
+    if restored != working && [&restored, working].iter().any(|text| text.contains(ENCRYPTED_MARK)) {
+        file.set_file_name("lifeboat-rclone.conf");
+        atomic_write(&file, working.as_bytes())?;
+        save_variables(
+            RcloneOptions { config_file: Some(file.clone()), ..options.clone() },
+            &context.environment,
+        )?;
+    } else if let Some(merged) = with_working_remotes(&restored, working) {
+        // In place, so that it keeps its restored owner and mode.
+        fs::write(&file, merged).map_err(|error| SysError::at("write", &file, error))?;
+    } else {
+        return Ok(());
+    }
+    context.output.note(&format!("kept this machine's remotes in {}", escape::path(&file)));
+    Ok(())
 }
 
 #[cfg(test)]

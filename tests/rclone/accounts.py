@@ -101,7 +101,8 @@ def takeover_mirror_and_copy():
     machine.write("file", 100_000)
     machine.cron("backup-files")
     snapshots = machine.snapshots()
-    machine.run("init --repo rclone:cloud:copy --recipient /run/key.pub")
+    for remote_name in "cloud", "sealed":
+        assert ("rclone's crypt" in machine.run(f"init --repo rclone:{remote_name}:copy --recipient /run/key.pub")) == (remote_name == "sealed")
     machine.run("copy --to rclone:cloud:copy --other-identity /run/key")
     assert machine.restored("latest", "--repo rclone:cloud:copy --identity /run/key") == machine.data()
     assert "with the page alone" in " ".join(machine.run(f"kit test --passphrase-file {KIT_PASSPHRASE}").split())
@@ -135,21 +136,24 @@ def changed_password():
 
 
 def private_settings():
-    """Only the shell of `setup` knows where the configuration is, and its password."""
-    old = Machine("web1", "")
+    """Only the shell of `setup` knows where rclone and its configuration are, and the password. No backup has that or rclone."""
+    old = Machine("web1")
+    (old.root / "srv/rclone").symlink_to(RCLONE)
+    (old.root / "srv/password").write_text("hunter2")
+    (old.root / "root/.local/lib").mkdir(parents=True)
     key, certificate, port = old.root / "root/tls.key", old.root / "root/tls.crt", drive.free_port()
     servers.call("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=nas", "-addext", "subjectAltName=IP:127.0.0.1",
                  "-keyout", key, "-out", certificate)
     Path("served").mkdir()
     drive.start(port, RCLONE, "serve", "webdav", "--config=/dev/null", f"--addr=127.0.0.1:{port}", "--cert", certificate, "--key", key, "served")
-    shell = {"RCLONE_CONFIG": "/root/remotes.conf", "RCLONE_PASSWORD_COMMAND": "echo hunter2"}
+    shell = {"RCLONE_CONFIG": "/root/remotes.conf", "RCLONE_PASSWORD_COMMAND": "cat /srv/password", "PATH": f"/srv:{old.variables['PATH']}"}
     settings = f"[cloud]\ntype = webdav\nurl = https://127.0.0.1:{port}\n"
     (old.root / "root/remotes.conf").write_text(settings)
     assert "override.ca_cert = FILE" in old.run(f"snapshots --repo {URL}", 1, shell)
     (old.root / "root/remotes.conf").write_text(settings + "override.ca_cert = /root/tls.crt\n")
     old.finish(old.start("rclone config encryption set", shell))
     old.write("file", 1000)
-    assert "will not get" not in old.run(f"{SETUP} --repo {URL}", variables=shell)
+    assert "will not get" not in old.run(f"{SETUP} /root/remotes.conf /root/.local/lib --repo {URL}", variables=shell)
 
     assert "schedule install" not in old.run("status")
     old.run("schedule install")
@@ -157,7 +161,9 @@ def private_settings():
     old.cron("backup-files")
     new = from_kit(old)
     new.run(f"kit open lifeboat-kit --passphrase-file {KIT_PASSPHRASE}")
-    assert new.restored("latest") == old.data()
+    new.run("rescue web1 --target / --take-over --confirm spare")
+    assert new.data() == old.data() and "ENCRYPT" in (new.root / "root/remotes.conf").read_text()
+    new.cron("backup-files")
 
 
 def second_machine():

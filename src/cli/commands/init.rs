@@ -331,6 +331,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
         to rotate the disks of both, see `lifeboat man rotating-disks`",
         );
     }
+    choice.warn_of_crypt(repository.client(), context);
     let fingerprint = repository.config().fingerprint();
     if context.output.json {
         let document = object! {

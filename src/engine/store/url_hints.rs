@@ -32,7 +32,12 @@ pub fn explain(text: &str) -> Option<String> {
     let first_component = text.split('/').next().unwrap_or_default();
     if let Some((scheme, _)) = first_component.split_once(':') {
         let rest = &text[scheme.len() + 1..];
-        return Some(scheme_hint(scheme, rest).unwrap_or_else(|| sftp_hint(text)));
+        let as_remote = if scheme.contains(['@', '.']) {
+            String::new()
+        } else {
+            format!("; for a remote of rclone, use rclone:{text}")
+        };
+        return Some(scheme_hint(scheme, rest).unwrap_or_else(|| sftp_hint(text) + &as_remote));
     }
     let rest = text[first_component.len()..].strip_prefix("//");
     match rest {

@@ -281,11 +281,13 @@ impl KitRecord {
     /// The command that recreates the kit.
     pub(crate) fn renewal_command(&self, context: &Context) -> String {
         let bootable = if self.image.is_some() { " --bootable" } else { "" };
-        let passphrase = if self.lacks_login || self.has_failed || self.needs_new_token(context) {
-            " --kit-passphrase-file FILE"
-        } else {
-            ""
-        };
+        let has_old_key = self.access.as_ref().is_some_and(|access| access.are_given_up);
+        let passphrase =
+            if self.lacks_login || self.has_failed || has_old_key || self.needs_new_token(context) {
+                " --kit-passphrase-file FILE"
+            } else {
+                ""
+            };
         let command = format!(
             "lifeboat kit create{bootable}{passphrase} --output {}",
             escape::shell(&self.archive.to_string_lossy())

@@ -115,7 +115,7 @@ pub fn install(request: &ScheduleOptions, context: &Context) -> CommandResult {
         let repositories = &context.settings()?.repository;
         if chosen.iter().any(|task| rclone::is_used_by(&repositories[&task.repository])) {
             rclone::link_program(context)?;
-            context::rclone::save_variables(context)?;
+            context::rclone::save_variables(context.rclone_options(), &context.environment)?;
         }
     }
     create_private_dir(&context.state_dir()?)?;

@@ -42,7 +42,7 @@ pub(super) fn may_write_local_files(repository: &RepositorySettings, context: &C
 
 /// Links to this shell's rclone from where every run looks, unless it is in a system directory.
 pub(super) fn link_program(context: &Context) -> Result<(), Failure> {
-    let Some(link) = rclone::saved_program_path(&context.environment) else { return Ok(()) };
+    let Some(link) = rclone::program_link_path(&context.environment) else { return Ok(()) };
     let program = match context.rclone_options().find_program() {
         Ok(program) if !rclone::is_system_program(&program) && program != link => program,
         Ok(_) => return Ok(()),

@@ -24,12 +24,8 @@ fn token_expiry(section: &str) -> Option<Timestamp> {
     parse_time(serde_json::from_str::<serde_json::Value>(token).ok()?["expiry"].as_str()?)
 }
 
-/// `restored` with the remotes of `working`, except where its own token is newer. `None` if that changes nothing, or if
-/// either is encrypted.
+/// `restored` with the remotes of `working`, except where its own token is newer. `None` if that changes nothing.
 pub fn with_working_remotes(restored: &str, working: &str) -> Option<String> {
-    if restored.contains(ENCRYPTED_MARK) || working.contains(ENCRYPTED_MARK) {
-        return None;
-    }
     let (mut merged, mut has_changed) = (sections(restored), false);
     for (heading, text) in sections(working).into_iter().skip(1) {
         match merged.iter_mut().find(|(own_heading, _)| *own_heading == heading) {
@@ -57,6 +53,5 @@ mod tests {
         assert_eq!(with_working_remotes(&drive(1), &drive(2)), Some(drive(2)));
         assert_eq!(with_working_remotes(&drive(3), &drive(2)), None);
         assert_eq!(with_working_remotes("[dav]\n\n[photos]\n", "[dav]\n"), None);
-        assert_eq!(with_working_remotes("RCLONE_ENCRYPT_V0:\nabc", "[dav]\n"), None);
     }
 }

@@ -155,7 +155,9 @@ fn printable(message: &str) -> String {
         Some((url, _)) if url.contains("://") => format!("{url}?…"),
         _ => word.to_owned(),
     };
-    let line = Vec::from_iter(message.split_whitespace().map(without_query)).join(" ");
+    // Azure's errors have rows of dashes.
+    let words = message.split_whitespace().filter(|word| !word.starts_with("----"));
+    let line = Vec::from_iter(words.map(without_query)).join(" ");
     show_path(line.chars().take(MESSAGE_MAX_CHARS).collect::<String>().as_bytes())
 }
 
@@ -278,7 +280,7 @@ mod tests {
 
     #[test]
     fn a_message_shows_no_signature() {
-        let message = printable("Put \"https://a.example/c/k?sig=SECRET&sv=1\":\n  EOF");
+        let message = printable("Put \"https://a.example/c/k?sig=SECRET&sv=1\":\n--------\n  EOF");
         assert_eq!(message, "Put \"https://a.example/c/k?… EOF");
     }
 }

@@ -102,7 +102,7 @@ impl SessionSlot {
             let known = Vec::from_iter(sections.keys().map(String::as_str)).join(", ");
             let known = if known.is_empty() { known } else { format!(" (it has: {known})") };
             let command = daemon.command_line(&["config"]);
-            let why = format!("{file} has no remote {missing}{known}; create it with `{command}`");
+            let why = format!("{file} has no remote {missing}{known}; create it with `{command}`, or name another file, such as another user's, in RCLONE_CONFIG");
             StoreError::Unavailable { location, why }
         })
     }
