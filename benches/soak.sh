@@ -2,7 +2,7 @@
 # Runs at full length what the tests only sample: every cell of their tables, and many more seeds. Takes hours, and
 # needs root, as .ci/system does. `LIFEBOAT_TEST_SEED=N` gives the property tests other cases.
 #
-#     benches/soak.sh [tests] [system] [converge] [rules] [ledger] [machines] [e2e] [year] [disks] [buckets] [earlier] [loads]
+#     benches/soak.sh [tests] [system] [converge] [rules] [ledger] [binlog] [machines] [e2e] [year] [disks] [buckets] [rclone] [earlier] [loads]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -21,7 +21,7 @@ extensions() {
   make -C "${PG_CRON_SOURCE:?}" PG_CONFIG="$POSTGIS_18/pg_config" CC=gcc CFLAGS='-O1 -fPIC -w' with_llvm=no install
 }
 
-[ $# -gt 0 ] || set -- tests system converge rules ledger binlog machines e2e year disks buckets earlier
+[ $# -gt 0 ] || set -- tests system converge rules ledger binlog machines e2e year disks buckets rclone earlier
 failed=()
 for name; do
   case $name in
@@ -45,6 +45,10 @@ for name; do
       conda LIFEBOAT_TEST_GARAGE garage garage garage
       command -v radosgw >/dev/null || apt-get install -y -q --no-install-recommends radosgw ceph-mon ceph-osd
       printf '%s\n' minio garage ceph | LB=$program xargs -n 1 tests/buckets/run
+      ;;
+    rclone)
+      printf '%s\n' backup prune | LB=$program xargs -n 1 tests/rclone/run faults &&
+        benches/machines.py logical --here --lifeboat "$program" --rclone "$LIFEBOAT_TEST_RCLONE/rclone"
       ;;
     earlier) benches/earlier.sh "$program" "$(.ci/older 886c0778)" ;;
     loads)
