@@ -29,9 +29,9 @@ conda LIFEBOAT_TEST_MINIO minio minio minio-server=2025.01.20 minio-client
 # The remotes of tests/rclone: a new rclone, the oldest that is accepted, and Microsoft's emulator of Azure.
 conda LIFEBOAT_TEST_RCLONE rclone-1.73 rclone rclone=1.73
 conda LIFEBOAT_TEST_OLD_RCLONE rclone-1.69 rclone rclone=1.69
-conda LIFEBOAT_TEST_AZURITE azurite node nodejs=20
+conda LIFEBOAT_TEST_AZURITE azurite-3.38 node nodejs=26
 [ -x "$LIFEBOAT_TEST_AZURITE/azurite-blob" ] || PATH=$LIFEBOAT_TEST_AZURITE:$PATH \
-  npm install --global --prefix "${LIFEBOAT_TEST_AZURITE%/bin}" azurite@3.35.0
+  npm install --global --prefix "${LIFEBOAT_TEST_AZURITE%/bin}" azurite@3.38.0
 # Docker and compose, for tests/suite/compose.rs. Debian's packages are only unpacked, so that no daemon starts.
 export LIFEBOAT_TEST_DOCKER=/opt/lifeboat-ci/docker
 if [ ! -x "$LIFEBOAT_TEST_DOCKER/usr/sbin/dockerd" ]; then
@@ -43,7 +43,7 @@ export LIFEBOAT_TEST_NEW_DOCKER=/opt/lifeboat-ci/docker-28
 .ci/new-docker "$LIFEBOAT_TEST_NEW_DOCKER" "$LIFEBOAT_TEST_DOCKER/bin/docker-compose"
 # The runners of tests/pipelines, their system and its apt mirror.
 conda LIFEBOAT_TEST_ACT act act act=0.2.87
-conda LIFEBOAT_TEST_GITLAB_CI_LOCAL gitlab-ci-local node nodejs=24
+conda LIFEBOAT_TEST_GITLAB_CI_LOCAL gitlab-ci-local node nodejs=26
 [ -x "$LIFEBOAT_TEST_GITLAB_CI_LOCAL/gitlab-ci-local" ] || PATH=$LIFEBOAT_TEST_GITLAB_CI_LOCAL:$PATH \
   npm install --global --prefix "${LIFEBOAT_TEST_GITLAB_CI_LOCAL%/bin}" gitlab-ci-local@4.75.1
 LIFEBOAT_TEST_RUNNER=$(.ci/debian runner git,rsync,sudo)
@@ -62,7 +62,7 @@ asyncssh="$cache/asyncssh"
 export LIFEBOAT_TEST_ASYNCSSH="$asyncssh/bin/python3"
 if ! "$LIFEBOAT_TEST_ASYNCSSH" -c 'import asyncssh' 2>/dev/null; then
   python3 -m venv "$asyncssh"
-  "$asyncssh/bin/pip" install --quiet --disable-pip-version-check "asyncssh==2.25.0"
+  "$asyncssh/bin/pip" install --quiet --disable-pip-version-check "asyncssh==2.26.1"
 fi
 # The published schemas of CI systems, for tests/suite/schedule.rs.
 schemas="$cache/check-jsonschema"

@@ -55,7 +55,7 @@ class Shape:
     has_mounted_base: bool
 
     @staticmethod
-    def draw(dice: random.Random, programs: Path) -> "Shape":
+    def draw(dice: random.Random, programs: Path) -> Shape:
         is_tar = dice.random() < 0.15
         return Shape(
             bin=programs,

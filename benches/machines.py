@@ -58,7 +58,7 @@ class Machine:
     new_bytes: int
 
     @staticmethod
-    def drawn(layout: str, seed: int, is_here: bool) -> "Machine":
+    def drawn(layout: str, seed: int, is_here: bool) -> Machine:
         draw = random.Random(f"{layout} {seed}")
         firmware = "bios" if is_here else FIRMWARE.get(layout) or draw.choice(["bios", "uefi"])
         naming = "uuid" if is_here or layout in ("raid", "mirror", "dracut") else draw.choice(["uuid", "kernel"])
