@@ -14,7 +14,9 @@ use engine::sys::meta::owners::OwnerCache;
 /// inside the file.
 pub fn tar(input: &[u8]) -> bool {
     let mut archive = input.to_vec();
-    for header in archive.chunks_exact_mut(512).filter(|block| block[257..].starts_with(b"ustar")) {
+    for header in
+        archive.as_chunks_mut::<512>().0.iter_mut().filter(|block| block[257..].starts_with(b"ustar"))
+    {
         header[148..156].fill(b' ');
         let sum: u32 = header.iter().map(|byte| u32::from(*byte)).sum();
         header[148..155].copy_from_slice(format!("{sum:06o}\0").as_bytes());

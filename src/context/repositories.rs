@@ -40,8 +40,7 @@ impl Context {
             };
         }
         let name = job.and_then(|job| job.repository.as_ref()).or(settings.defaults.repository.as_ref());
-        let sole_repository =
-            || Some(settings.repository.iter().next()?).filter(|_| settings.repository.len() == 1);
+        let sole_repository = || settings.repository.iter().next().filter(|_| settings.repository.len() == 1);
         let entry = name.map_or_else(sole_repository, |name| settings.repository.get_key_value(name));
         match entry {
             Some((name, repository)) => Ok(self.choice(name, repository)),

@@ -162,7 +162,7 @@ enum SectorFault {
 fn classes() -> Vec<Vec<&'static str>> {
     let mut classes: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for (key, body) in FIXTURE.objects.iter().filter(|(key, _)| *key != "gc/state") {
-        let kind = Some(ObjectKind::of(key)).filter(|_| !key.ends_with(".spare"));
+        let kind = (!key.ends_with(".spare")).then(|| ObjectKind::of(key));
         classes.entry((kind, key.starts_with("packs/0"), body.len() > 3 * SECTOR)).or_default().push(key);
     }
     classes.into_values().collect()

@@ -63,7 +63,7 @@ prop_compose! {
             name: Vec::new(), kind, mode, uid, gid, user, group, mtime, atime, device, hardlink, flags, fault,
             sector_bytes: None, acl_names: Vec::new(),
             size: *edges.last().unwrap(),
-            holes: edges.chunks_exact(2).map(|pair| (pair[0], pair[1] - pair[0])).collect(),
+            holes: edges.as_chunks().0.iter().map(|&[start, end]| (start, end - start)).collect(),
             target: (kind == EntryKind::Symlink).then_some(target),
             xattrs: xattrs.into_iter().collect(),
             chunks: if has_chunks { ChunkList { ids, indirect } } else { ChunkList::default() },

@@ -167,7 +167,9 @@ impl<'a> InsertStatement<'a> {
 pub(crate) fn parse_literal(literal: &[u8]) -> Option<Cow<'_, [u8]>> {
     if let Some(digits) = literal.strip_prefix(b"0x") {
         let nibble = |digit: u8| (digit & 15) + 9 * (digit >> 6);
-        return Some(digits.chunks_exact(2).map(|pair| nibble(pair[0]) << 4 | nibble(pair[1])).collect());
+        return Some(
+            digits.as_chunks().0.iter().map(|&[high, low]| nibble(high) << 4 | nibble(low)).collect(),
+        );
     }
     let string = literal.strip_prefix(b"_binary ").unwrap_or(literal);
     match string.strip_prefix(b"'").and_then(|rest| rest.strip_suffix(b"'")) {

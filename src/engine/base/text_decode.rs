@@ -121,7 +121,7 @@ pub fn strip_indentation(text: &str) -> String {
 }
 
 fn utf16_units(raw: &[u8], from_bytes: fn([u8; 2]) -> u16) -> impl Iterator<Item = u16> + Clone {
-    raw.chunks_exact(2).map(move |pair| from_bytes([pair[0], pair[1]]))
+    raw.as_chunks().0.iter().copied().map(from_bytes)
 }
 
 fn decode_utf16(units: impl Iterator<Item = u16> + Clone) -> Result<Zeroizing<Vec<u8>>, EncodingError> {

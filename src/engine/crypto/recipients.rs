@@ -24,6 +24,7 @@ pub enum SlotRecipient {
     /// An X25519 key, `age1…`.
     X25519(Recipient),
     /// An ssh key, `ssh-ed25519 …` or `ssh-rsa …` (2048 bits and more).
+    #[expect(deprecated, reason = "key slots for ssh keys are part of the format")]
     Ssh(Box<age::ssh::Recipient>),
     /// A key of an age plugin, `age1NAME1…`.
     Plugin(age::plugin::Recipient),

@@ -43,6 +43,7 @@ impl SshIdentity {
                 ssh::UnsupportedKey::Type(_) => "age supports only ssh-ed25519 and ssh-rsa keys",
             }));
         }
+        #[expect(deprecated, reason = "key slots for ssh keys are part of the format")]
         let public = ssh::Recipient::try_from(key.clone())
             .map_err(|_| invalid_identity("age does not support the type of its public key"))?
             .to_string();

@@ -1,5 +1,7 @@
 //! X25519 keys, in age's format: thin newtypes, so that age's types are not used outside this layer.
 
+#![expect(deprecated, reason = "the format is made of X25519 keys; SECURITY.md names the limit")]
+
 use std::fmt;
 use std::str::FromStr;
 
@@ -19,7 +21,8 @@ impl FromStr for Recipient {
     type Err = CryptoError;
 
     fn from_str(text: &str) -> Result<Self, CryptoError> {
-        text.parse().map(Self).map_err(|reason: &str| CryptoError::InvalidRecipient {
+        // Bech32 may be written in either case, but age takes only one.
+        text.to_ascii_lowercase().parse().map(Self).map_err(|reason: &str| CryptoError::InvalidRecipient {
             text: text.chars().take(100).collect(),
             reason: reason.into(),
         })
@@ -79,8 +82,9 @@ impl Identity {
         Recipient(self.0.to_public())
     }
 
-    /// Parses an identity (`AGE-SECRET-KEY-1…`).
+    /// Parses an identity (`AGE-SECRET-KEY-1…`), also one that was typed in lower case.
     pub fn parse(text: &SecretText) -> Result<Self, CryptoError> {
+        let text = SecretText::new(text.expose().to_ascii_uppercase());
         text.expose().parse().map(Self).map_err(|reason: &str| CryptoError::InvalidIdentity {
             name: "the text".into(),
             reason: reason.into(),
@@ -114,5 +118,14 @@ mod tests {
         assert!(!format!("{identity:?}").contains("SECRET"));
         assert!(Identity::parse(&SecretText::new(recipient.to_string())).is_err());
         assert!("age1nothing".parse::<Recipient>().is_err());
+    }
+
+    #[test]
+    fn keys_are_read_in_either_case() {
+        let identity = Identity::generate();
+        let recipient = identity.to_recipient();
+        let typed = SecretText::new(identity.to_secret_text().expose().to_lowercase());
+        assert_eq!(Identity::parse(&typed).unwrap().to_recipient(), recipient);
+        assert_eq!(recipient.to_string().to_uppercase().parse::<Recipient>().unwrap(), recipient);
     }
 }

@@ -131,8 +131,11 @@ impl LookupTable {
     /// The pack of this number, and the segment that described it.
     pub(crate) fn pack(&mut self, number: u32) -> Option<(PackRow, SegmentName)> {
         let page = self.page(number as usize / PACKS_PER_PAGE)?;
-        let (row, segment) =
-            page.chunks_exact(PACK_ENTRY_BYTES).nth(number as usize % PACKS_PER_PAGE)?.split_last_chunk()?;
+        let (row, segment) = page
+            .as_chunks::<PACK_ENTRY_BYTES>()
+            .0
+            .get(number as usize % PACKS_PER_PAGE)?
+            .split_last_chunk()?;
         Some((PackRow::decode(row)?, SegmentName(*segment)))
     }
 

@@ -136,15 +136,16 @@ impl IndexRun {
         let parts = trailing_tables.split_off(groups_len + filter_bytes);
         let filters = trailing_tables.split_off(groups_len);
         let number = |bytes: &[u8; 8]| u64::from_le_bytes(*bytes);
-        let group = |entry: &[[u8; 8]]| (number(&entry[0]), number(&entry[1]));
-        let groups: Vec<(u64, u64)> = trailing_tables.as_chunks::<8>().0.chunks_exact(2).map(group).collect();
+        let group = |[first, second]: &[[u8; 8]; 2]| (number(first), number(second));
+        let groups: Vec<(u64, u64)> =
+            trailing_tables.as_chunks::<8>().0.as_chunks().0.iter().map(group).collect();
         let first_keys = groups.iter().step_by(CHUNKS_PER_PART / ROWS_PER_GROUP).map(|(first, _)| *first);
-        let parts = parts.chunks_exact(PART_ENTRY_BYTES).zip(first_keys);
+        let parts = parts.as_chunks::<PART_ENTRY_BYTES>().0.iter().zip(first_keys);
         let parts = parts.map(|(entry, first)| decode_part(entry, first, filter_bytes));
         let parts = parts.collect::<Option<_>>()?;
         Some(Self {
-            sources: sources.chunks_exact(SOURCE_BYTES).map(decode_source).collect::<Option<_>>()?,
-            packs: packs.chunks_exact(PACK_ENTRY_BYTES).map(decode_pack).collect::<Option<_>>()?,
+            sources: sources.as_chunks().0.iter().map(decode_source).collect::<Option<_>>()?,
+            packs: packs.as_chunks().0.iter().map(decode_pack).collect::<Option<_>>()?,
             groups,
             parts,
             filters,
@@ -255,12 +256,12 @@ pub(crate) fn group_checksum(rows: &[u8]) -> u64 {
     checksum(CrcAlgorithm::Crc64Nvme, rows)
 }
 
-fn decode_source(entry: &[u8]) -> Option<SegmentOrigin> {
+fn decode_source(entry: &[u8; SOURCE_BYTES]) -> Option<SegmentOrigin> {
     let (name, publisher) = entry.split_first_chunk::<16>()?;
     Some(SegmentOrigin { name: SegmentName(*name), publisher: Publisher::decode(publisher)? })
 }
 
-fn decode_pack(entry: &[u8]) -> Option<(PackRow, u32)> {
+fn decode_pack(entry: &[u8; PACK_ENTRY_BYTES]) -> Option<(PackRow, u32)> {
     let (row, source) = entry.split_last_chunk::<4>()?;
     Some((PackRow::decode(row)?, u32::from_le_bytes(*source)))
 }

@@ -214,21 +214,17 @@ pub fn decode_segment(identities: &[Identity], object: &[u8]) -> Result<Segment,
 }
 
 fn decode_rows(packs: &[u8], blocks: &[u8], chunks: &[u8]) -> Result<SegmentRows, &'static str> {
+    fn decode_all<const N: usize, Row>(
+        bytes: &[u8],
+        decode: impl Fn(&[u8]) -> Option<Row>,
+    ) -> Option<Vec<Row>> {
+        bytes.as_chunks::<N>().0.iter().map(|row| decode(row)).collect()
+    }
     let rows = SegmentRows {
-        packs: packs
-            .chunks_exact(PACK_ROW_BYTES)
-            .map(PackRow::decode)
-            .collect::<Option<_>>()
-            .ok_or("a pack's row is damaged")?,
-        blocks: blocks
-            .chunks_exact(BLOCK_ROW_BYTES)
-            .map(BlockRow::decode)
-            .collect::<Option<_>>()
+        packs: decode_all::<PACK_ROW_BYTES, _>(packs, PackRow::decode).ok_or("a pack's row is damaged")?,
+        blocks: decode_all::<BLOCK_ROW_BYTES, _>(blocks, BlockRow::decode)
             .ok_or("a block's row is damaged")?,
-        chunks: chunks
-            .chunks_exact(CHUNK_ROW_BYTES)
-            .map(ChunkRow::decode)
-            .collect::<Option<_>>()
+        chunks: decode_all::<CHUNK_ROW_BYTES, _>(chunks, ChunkRow::decode)
             .ok_or("a chunk's row is damaged")?,
     };
     if rows.blocks.iter().any(|block| block.pack as usize >= rows.packs.len()) {

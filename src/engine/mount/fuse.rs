@@ -16,7 +16,7 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, bounded};
 use fuser::{
     Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags,
     KernelConfig, LockOwner, MountOption, OpenFlags, ReplyAttr, ReplyData, ReplyDirectoryPlus, ReplyEntry,
-    ReplyLseek, ReplyOpen, ReplyXattr, Request, RequestId, Session, SessionACL, SessionUnmounter,
+    ReplyLseek, ReplyOpen, ReplyXattr, Request, RequestId, Session, SessionACL, SessionUnmounter, Whence,
 };
 
 use crate::base::monitor::Interrupt;
@@ -200,9 +200,17 @@ impl Filesystem for FuseHandler {
         }
     }
 
-    fn lseek(&self, _: &Request, inode: INodeNo, _: FileHandle, offset: i64, whence: i32, reply: ReplyLseek) {
-        match self.view.seek(inode.0, u64::try_from(offset).unwrap_or(u64::MAX), whence == libc::SEEK_HOLE) {
-            Ok(Some(offset)) => reply.offset(i64::try_from(offset).unwrap_or(i64::MAX)),
+    fn lseek(
+        &self,
+        _: &Request,
+        inode: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        whence: Whence,
+        reply: ReplyLseek,
+    ) {
+        match self.view.seek(inode.0, offset, whence == Whence::Hole) {
+            Ok(Some(offset)) => reply.offset(offset),
             Ok(None) => reply.error(Errno::ENXIO),
             Err(error) => reply.error(errno(error)),
         }
@@ -229,12 +237,12 @@ impl Filesystem for FuseHandler {
             };
             // The kernel uses only the names of these two, and they always fit.
             for (position, name) in [(1, "."), (2, "..")].into_iter().skip(offset as usize) {
-                let _ = reply.add(inode, position, name, &MUTABLE_TTL, &dir_attributes, Generation(0));
+                let _ = reply.add(position, name, &MUTABLE_TTL, &dir_attributes, Generation(0));
             }
         }
         let listed = self.view.list(inode.0, offset.saturating_sub(DOT_ENTRIES), &mut |position, info| {
             let (name, attrs) = (OsStr::from_bytes(&info.entry.name), attributes(info));
-            !reply.add(attrs.ino, position + DOT_ENTRIES, name, &time_to_live(info), &attrs, Generation(0))
+            !reply.add(position + DOT_ENTRIES, name, &time_to_live(info), &attrs, Generation(0))
         });
         match listed {
             Ok(()) => reply.ok(),

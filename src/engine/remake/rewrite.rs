@@ -216,7 +216,7 @@ impl<'a> Rewriter<'a> {
                     == (new.replaces, new.origin, &new.root, &new.tags)
             };
             existing = self.snapshots.iter().find(is_identical).map(|one| one.id);
-            Ok(Some(new).filter(|_| existing.is_none()))
+            Ok(existing.is_none().then_some(new))
         });
         self.target = target;
         if committed.is_err() {

@@ -135,7 +135,7 @@ impl<'a> Salvager<'a> {
             let (faults, attachments) = (old.faults + lost.count, with_losses(&old.attachments, &lost));
             let new =
                 Snapshot { root, faults, attachments, origin, replaces, is_untrusted, dating, ..old.clone() };
-            Ok(Some(new).filter(|_| lost.count > 0 && earlier.is_none()))
+            Ok((lost.count > 0 && earlier.is_none()).then_some(new))
         })?;
         let Some(new) = committed.map(|new| new.id).or(earlier) else { return Ok(None) };
         target.forget(vec![old.id])?;

@@ -247,6 +247,7 @@ impl HttpClient {
 
     /// A client for one request, which records when the connection is established.
     fn agent(&self, is_connected: &Arc<AtomicBool>, redirects_max: u32) -> Agent {
+        #[expect(deprecated, reason = "the alternative, aws-lc, would cost a C build")]
         let crypto_provider = Arc::new(rustls::crypto::ring::default_provider());
         let tls = TlsConfig::builder()
             .provider(TlsProvider::Rustls)

@@ -33,7 +33,7 @@ fn systemd(probe: &mut SystemProbe) -> ServiceInventory {
     let list = ["list-unit-files", "--no-pager", "-o", "json"];
     let offline_args: Vec<&str> = [root.as_str()].into_iter().chain(list).collect();
     // If systemd is too busy to respond, the files contain the same information.
-    let attempts = [Some(list.to_vec()).filter(|_| probe.is_live()), Some(offline_args)];
+    let attempts = [probe.is_live().then(|| list.to_vec()), Some(offline_args)];
     for arguments in attempts.into_iter().flatten() {
         let output = probe.run("unit-files.json", "systemctl", &arguments);
         services.units = output.map(|output| systemd::parse_unit_files(&output)).unwrap_or_default();

@@ -109,8 +109,8 @@ fn parse_routes(mut option: &[u8]) -> Option<Vec<(Ipv4Addr, u8, Ipv4Addr)>> {
 
 fn format_lease(options: &DhcpOptions) -> String {
     let addresses = |code: u8, count: usize| {
-        let all = options.get(&code).into_iter().flat_map(|value| value.chunks_exact(4)).take(count);
-        Vec::from_iter(all.map(|one| Ipv4Addr::new(one[0], one[1], one[2], one[3]).to_string())).join(" ")
+        let all = options.get(&code).into_iter().flat_map(|value| value.as_chunks::<4>().0).take(count);
+        Vec::from_iter(all.map(|one| Ipv4Addr::from(*one).to_string())).join(" ")
     };
     let prefix = options.get(&SUBNET_MASK).map_or(24, |mask| mask.iter().map(|byte| byte.count_ones()).sum());
     let mtu = options.get(&MTU).and_then(|value| value[..].try_into().ok()).map_or(1500, u16::from_be_bytes);

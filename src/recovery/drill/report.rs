@@ -340,7 +340,7 @@ fn add_overview(drill: &RecoveryRecord, report: &mut ReportDocument) {
 
 fn status_card(job: &JobRecovery) -> StatusCard {
     let gauge = |name: &str, value: f64, limit: Option<u64>| {
-        let value = Some(value).filter(|_| !job.snapshots.is_empty());
+        let value = (!job.snapshots.is_empty()).then_some(value);
         Gauge::new(name, value, limit.map(|limit| limit as f64), figure::time)
     };
     let recovery = if job.is_sample {

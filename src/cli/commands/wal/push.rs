@@ -73,7 +73,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> CommandResult {
             };
             let pushed = match path {
                 Some(path) => {
-                    push::push((&repository, config_origin), path, Some(&receipts).filter(|_| !args.alone))?
+                    push::push((&repository, config_origin), path, (!args.alone).then_some(&receipts))?
                 }
                 None => check(&repository)?,
             };

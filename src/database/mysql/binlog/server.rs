@@ -247,7 +247,7 @@ impl BinlogServer for BinlogSource<'_> {
         let invocation = with_password(server.invocation("/bin/sh", words), server);
         let output = self.source.start_without_stdin(invocation).map_err(|error| self.server_error(error))?;
         // The server sends an encrypted file without its key.
-        let expected_bytes = Some(file.bytes).filter(|_| limit.is_none() && !self.is_encrypted());
+        let expected_bytes = (limit.is_none() && !self.is_encrypted()).then_some(file.bytes);
         Ok(Box::new(FileReader { output, read_bytes: 0, expected_bytes }))
     }
 }

@@ -258,7 +258,7 @@ impl SnapshotList {
             .then(|| future_date_warning(&candidates, found, &misdated, now))
             .flatten()
             .or(date_warning);
-        let host = Some(&snapshot.host).filter(|_| name.host.is_some() || !filter.hosts.is_empty());
+        let host = (name.host.is_some() || !filter.hosts.is_empty()).then_some(&snapshot.host);
         let damage = self.damage_warning(matches_host).or_else(|| {
             self.missing_warning(host, name.base == SnapshotSelector::Latest && name.steps_back == 0)
         });

@@ -75,7 +75,7 @@ impl<'a> RestoreRun<'a> {
         let item = plan.items.get(item_number);
         // New files may inherit an ACL from an existing directory.
         let inherits = item.parent == ROOT || plan.items.get(item.parent).action != EntryAction::Create;
-        let no_xattrs = Some(Cow::Borrowed(&[][..])).filter(|_| item.kind != EntryKind::Symlink);
+        let no_xattrs = (item.kind != EntryKind::Symlink).then_some(Cow::Borrowed(&[][..]));
         if !self.options.xattrs {
             return no_xattrs.filter(|_| is_new && inherits);
         }

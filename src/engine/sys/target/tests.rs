@@ -1,7 +1,6 @@
 //! The target against names, links and depths that are out to get it.
 
 use std::fs;
-use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _, symlink};
 
 use super::attributes::FileAttributes;

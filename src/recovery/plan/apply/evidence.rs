@@ -248,7 +248,7 @@ fn verify_signed(evidence: &VerifiedEvidence<RunEvidence>, verification: &mut Ru
     verification.signer = Some(evidence.signer.label.clone());
     verification.host = Some(evidence.record.host.clone());
     verification.time = Some(evidence.record.time);
-    let bytes = Vec::from_iter(journal.iter().flat_map(|line| line.bytes().chain([b'\n'])));
+    let bytes = Vec::from_iter(journal.iter().flat_map(|line| line.bytes().chain(*b"\n")));
     compare_journal(&bytes, &evidence.record.key, (record, "in the repository"), verification);
     bytes
 }

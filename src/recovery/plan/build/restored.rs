@@ -103,7 +103,7 @@ impl<'a> RestoredFiles<'a> {
                 cat(&self.browse_context, snapshot, &SnapPath::parse(bytes_of(&path)).ok()?, &mut bytes)
                     .ok()?;
                 let text = String::from_utf8_lossy(&bytes).into_owned();
-                Some((path.to_str()?.to_owned(), text)).filter(|_| !bytes.contains(&0))
+                (!bytes.contains(&0)).then_some((path.to_str()?.to_owned(), text))
             },
         )
     }

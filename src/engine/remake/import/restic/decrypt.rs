@@ -1,6 +1,6 @@
 //! Decrypts restic's objects: `IV | AES-256-CTR | Poly1305-AES`, with keys that scrypt derives.
 
-use aes::cipher::{BlockEncrypt as _, KeyInit as _, KeyIvInit as _, StreamCipher as _};
+use aes::cipher::{BlockCipherEncrypt as _, KeyInit as _, KeyIvInit as _, StreamCipher as _};
 use aes::{Aes128, Aes256};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -50,7 +50,7 @@ impl ResticKeyFile {
         if self.kdf != "scrypt" || self.n < 2 || !self.n.is_power_of_two() || !is_bounded {
             return None;
         }
-        let params = scrypt::Params::new(self.n.ilog2() as u8, self.r, self.p, 64).ok()?;
+        let params = scrypt::Params::new(self.n.ilog2() as u8, self.r, self.p).ok()?;
         let mut derived = ResticKey(Zeroizing::new([0; 64]));
         scrypt::scrypt(password, &BASE64.decode(&self.salt).ok()?, &params, &mut derived.0[..]).ok()?;
         let plain = Zeroizing::new(derived.open(&BASE64.decode(&self.data).ok()?)?);
@@ -71,8 +71,9 @@ impl ResticKey {
         let (ciphertext, tag) = rest.split_last_chunk::<16>()?;
         let mut one_time_key = Zeroizing::new([0; 32]);
         one_time_key[..16].copy_from_slice(&self.0[48..]);
-        Aes128::new(self.0[32..48].into()).encrypt_block_b2b(iv.into(), (&mut one_time_key[16..]).into());
-        let mut mac = Poly1305::new(one_time_key[..].into());
+        let nonce_cipher = Aes128::new_from_slice(&self.0[32..48]).ok()?;
+        nonce_cipher.encrypt_block_b2b(iv.into(), one_time_key.last_chunk_mut::<16>()?.into());
+        let mut mac = Poly1305::new((&*one_time_key).into());
         // Only `update_padded` takes several blocks at a time, and it pads nothing here.
         let (full_blocks, tail) = ciphertext.split_at(ciphertext.len() & !15);
         mac.update_padded(full_blocks);
@@ -82,7 +83,7 @@ impl ResticKey {
             return None;
         }
         let mut plain = ciphertext.to_vec();
-        ctr::Ctr128BE::<Aes256>::new(self.0[..32].into(), iv.into()).apply_keystream(&mut plain);
+        ctr::Ctr128BE::<Aes256>::new_from_slices(&self.0[..32], iv).ok()?.apply_keystream(&mut plain);
         Some(plain)
     }
 }
