@@ -168,6 +168,8 @@ fn session_credentials_from_the_environment_and_profiles_are_used() {
     assert_key_used("BY-PROFILE", seen(&environment, &[("credentials", &profile)], "&profile=backup"));
     let (key, _, run) = seen(&environment, &[("credentials", &profile)], "&profile=missing");
     assert!(key.is_none() && run.status == Some(1) && run.stderr.contains("missing"), "{run:?}");
+    let (key, _, run) = seen(&[("AWS_PROFILE", "missing".to_owned())], &[("credentials", &profile)], "");
+    assert!(key.is_none() && run.status == Some(1) && run.stderr.contains("`missing`"), "{run:?}");
     let by_environment = [("AWS_PROFILE", "backup".to_owned())];
     assert_key_used("BY-PROFILE", seen(&by_environment, &[("credentials", &profile)], ""));
     // Credentials from an external process.

@@ -258,13 +258,19 @@ fn connection_error_kind(error: &(dyn Error + 'static)) -> io::ErrorKind {
 
 /// Why there are no credentials, and what to do about it.
 pub(crate) fn describe_provider_error(error: &CredentialsError) -> String {
+    let why = chain(error);
+    // The SDK counts a profile that does not exist as having no credentials, and tells it apart only in its text.
+    let missing_profile = why.split_once("` was not defined").and_then(|(before, _)| before.rsplit_once('`'));
+    if let Some((_, name)) = missing_profile {
+        return format!("cannot get credentials: there is no profile `{}` in ~/.aws", shortened(name));
+    }
     match error {
         CredentialsError::CredentialsNotLoaded(_) => {
             "no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a profile in ~/.aws, \
              or attach an IAM role to this machine"
                 .into()
         }
-        error => explain_credentials_failure(&chain(error)),
+        _ => explain_credentials_failure(&why),
     }
 }
 
