@@ -171,7 +171,9 @@ fn truncated_damaged_or_non_tar_input_creates_no_snapshot() {
 #[test]
 fn libarchives_attributes_and_a_long_window_are_read() {
     let (world, archive) = (World::new(), include_bytes!("../../fuzz/seeds/tar/valid-libarchive"));
-    let mut packed = zstd::stream::encode_all(&archive[..], 1).unwrap();
+    let mut encoder = zstd::Encoder::new(Vec::new(), 1).unwrap();
+    std::io::copy(&mut &archive[..], &mut encoder).unwrap();
+    let mut packed = encoder.finish().unwrap();
     // The frame's header then requires a window of 1 GiB, as after `zstd --long=30`.
     packed[5] = 20 << 3;
     fs::write(world.path("a.tar.zst"), packed).unwrap();
