@@ -7,7 +7,7 @@ loops=
 trap "cd '$PWD'"'; halt; umount -R root seen 2> /dev/null || :
   for loop in $loops; do partx -d "$loop" || :; losetup -d "$loop"; done' EXIT
 
-# Debian's libraries, not those of a newer compiler: a root without a loader's cache finds only these.
+# Prefers the standard directory to a newer compiler's own: a root without the loader's cache looks only there.
 ldd() { LD_LIBRARY_PATH=/lib/$(uname -m)-linux-gnu command ldd "$@"; }
 
 # attach [OPTION...] IMAGE: makes it the device $disk.
