@@ -364,6 +364,19 @@ fn a_store_with_a_new_address_is_taken_over_unless_it_is_behind() {
 }
 
 #[test]
+fn a_move_never_lets_the_store_go_that_holds_the_new_one() {
+    let site = Site::set_up("");
+    std::os::unix::fs::symlink("repo", site.0.path("link")).unwrap();
+    for (address, expected) in [("link", "are the same store"), ("link/below", "lies inside it")] {
+        let said =
+            site.change(0, &format!("--move-to {address}")).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(said.contains(expected) && !said.contains("may go"), "{said}");
+        site.ends(0, "backup files");
+        assert_eq!(site.ends(0, "cat latest:@/data/file.txt").stdout, "data");
+    }
+}
+
+#[test]
 fn prune_waits_for_a_host_that_has_not_moved() {
     let site = Site::set_up("");
     let as_other = |line: &str| site.ends(0, &format!("{line} --config other.toml --state-dir other"));

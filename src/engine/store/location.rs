@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::base::hex::percent_decode;
 use crate::base::password;
@@ -147,6 +147,31 @@ pub fn is_same(left: &str, right: &str) -> bool {
     }
 }
 
+/// Whether the store at `inner` evidently lies in a folder of the one at `outer`.
+pub fn is_inside(inner: &str, outer: &str) -> bool {
+    let is_below = |inner: &str, outer: &str| {
+        let (inner, outer) = (Path::new(inner.trim_matches('/')), Path::new(outer.trim_matches('/')));
+        inner != outer && (inner.starts_with(outer) || outer == Path::new("."))
+    };
+    let canonical = |path: PathBuf| path.canonicalize().unwrap_or(path).to_string_lossy().into_owned();
+    match (parse(inner), parse(outer)) {
+        (Ok(StoreLocation::Directory(inner)), Ok(StoreLocation::Directory(outer))) => {
+            is_below(&canonical(inner), &canonical(outer))
+        }
+        (Ok(StoreLocation::S3(inner)), Ok(StoreLocation::S3(outer))) => {
+            (inner.endpoint, inner.bucket) == (outer.endpoint, outer.bucket)
+                && is_below(&inner.prefix, &outer.prefix)
+        }
+        (Ok(StoreLocation::Ssh(inner)), Ok(StoreLocation::Ssh(outer))) => {
+            inner.host == outer.host && is_below(&inner.path, &outer.path)
+        }
+        (Ok(StoreLocation::Rclone(inner)), Ok(StoreLocation::Rclone(outer))) => {
+            inner.remote == outer.remote && is_below(&inner.path, &outer.path)
+        }
+        _ => false,
+    }
+}
+
 /// The path of `file://` + `rest` (RFC 8089): no host or `localhost`, absolute, percent-encoded.
 fn file_url_path(rest: &str) -> Option<PathBuf> {
     let encoded = rest.strip_prefix("localhost").filter(|path| path.starts_with('/')).unwrap_or(rest);
@@ -155,4 +180,27 @@ fn file_url_path(rest: &str) -> Option<PathBuf> {
     }
     let path = percent_decode(encoded)?;
     (!path.contains(&0)).then(|| OsString::from_vec(path).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_inside;
+
+    #[test]
+    fn only_a_folder_below_a_store_is_inside_it() {
+        for (inner, outer, expected) in [
+            ("/no/repo/new", "/no/repo", true),
+            ("/no/repo2", "/no/repo", false),
+            ("/no/repo", "/no/repo", false),
+            ("s3://bucket/new", "s3://bucket", true),
+            ("s3://bucket/new?endpoint=https://example.com", "s3://bucket", false),
+            ("sftp://nas/srv/repo/new", "ssh://nas/srv/repo", true),
+            ("rclone:dav:/web1/new/", "rclone:dav:web1", true),
+            ("rclone:dav:web1", "rclone:dav:", true),
+            ("rclone:dav:web1", "rclone:dav:web1/new", false),
+            ("rclone:drive:web1/new", "rclone:dav:web1", false),
+        ] {
+            assert_eq!(is_inside(inner, outer), expected, "{inner} in {outer}");
+        }
+    }
 }

@@ -88,6 +88,19 @@ pub fn remove(client: &Client, key: &ObjectKey) -> Result<(), StoreError> {
     if key.kind() == ObjectKind::Probe { client.delete(key) } else { Ok(()) }
 }
 
+/// Whether an object written to `one` appears in `other`. A link, a mount, or a second name of a host or a remote
+/// gives one store two addresses.
+pub fn is_same_store(one: &Client, other: &Client) -> Result<bool, StoreError> {
+    let key = unused_key(one)?;
+    one.create(&key, Bytes::from_static(b"probe"))?;
+    let found = other.stat(&key);
+    remove(one, &key)?;
+    match found {
+        Err(StoreError::NotFound { .. } | StoreError::NoStore { .. }) => Ok(false),
+        found => found.map(|_| true),
+    }
+}
+
 fn check_read_after_write(
     client: &Client,
     key: &ObjectKey,

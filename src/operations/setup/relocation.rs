@@ -43,7 +43,7 @@ use monitoring::health::view::RepositoryView;
 
 use crate::backup::error::JobError;
 use crate::backup::run::lock_job;
-use crate::setup::change::stores::{inspect, is_on_system_disk};
+use crate::setup::change::stores::{inspect, is_on_system_disk, is_same_store};
 use crate::setup::values::source_on_same_device;
 use crate::setup::waiting_hosts;
 use crate::status::outage;
@@ -117,12 +117,19 @@ pub(crate) fn move_repository(
     carry_state(&source, (&target, url), gaps.is_empty(), context)?;
     switch()?;
     remove_if_present(&marker)?;
-    // A store that is being replaced may well be full or read-only.
-    let is_announced = announce(&source, &choice, url, context).is_ok();
     let (old, new) = match (location::without_options(&choice.url), location::without_options(url)) {
         (old, new) if old == new => (choice.url.as_str(), url),
         different => different,
     };
+    let is_same =
+        if is_copy { is_same_store((url, &choice.url), &choice, context).ok() } else { Some(false) };
+    if is_same == Some(true) {
+        let advice =
+            format!("{new} and {old} are the same store. Only the address has changed: delete nothing.");
+        return Ok(MoveOutcome { advice: escape::text(&advice).into_owned(), is_complete: gaps.is_empty() });
+    }
+    // A store that is being replaced may well be full or read-only.
+    let is_announced = announce(&source, &choice, url, context).is_ok();
     let Some(snapshots) = snapshots else {
         let result = if gaps.is_empty() {
             format!("has every object of {old}")
@@ -158,6 +165,10 @@ pub(crate) fn move_repository(
         format!(
             "Keep {old}: {new} is on this machine's own disk. If its disk was not mounted, move back first."
         )
+    } else if others.is_empty() && location::is_inside(url, &choice.url) {
+        format!("{old} is no longer used, but {new} lies inside it: do not delete it as a whole.")
+    } else if others.is_empty() && is_same.is_none() {
+        format!("Keep {old} unless you know that {new} is another store: that could not be checked.")
     } else if others.is_empty() && is_announced {
         format!("{old} is no longer used, and may go.")
     } else if others.is_empty() {

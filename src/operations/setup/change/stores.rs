@@ -12,6 +12,7 @@ use engine::repo::config::detect::{StoreContents, detect_contents};
 use engine::store::directory_of;
 use engine::store::error::StoreError;
 use engine::store::location::{self, StoreLocation};
+use engine::store::probe;
 use engine::store::replicas::spec::PRIMARY_NAME;
 use engine::sys::child::ExitReason;
 use engine::sys::command::ChildInput;
@@ -60,6 +61,19 @@ pub(crate) fn inspect(
             Err(Failure::usage(format!("{url} has a file `config` of another program")))
         }
         contents => Ok(contents?),
+    }
+}
+
+/// Whether `url` and `other` lead to one store. Writes an object to `url`, and removes it.
+pub(crate) fn is_same_store(
+    (url, other): (&str, &str),
+    choice: &RepositoryChoice,
+    context: &Context,
+) -> Result<bool, Failure> {
+    let open = |url| opening::single_store(context, &replicas::with_short_timeout(choice), url);
+    match open(other) {
+        Err(failure) if failure.kind() == ErrorKind::NoRepository => Ok(false),
+        other => Ok(probe::is_same_store(&open(url)?, &other?)?),
     }
 }
 
@@ -226,11 +240,12 @@ impl<'a> ChangePlanner<'a> {
             return Err(Failure::usage("a repository on rotating disks cannot have a mirror")
                 .hint("first move it to a store that stays, with --move-to; or see `lifeboat man copies`"));
         }
-        if let StoreContents::Repository(id) = inspect(&url, choice, context)?
-            && opening::store_and_config(context, choice)?.1?.public.id != id
-        {
-            return Err(Failure::usage(format!("{url} has another repository"))
-                .hint("choose an empty directory or prefix"));
+        if let StoreContents::Repository(id) = inspect(&url, choice, context)? {
+            if opening::store_and_config(context, choice)?.1?.public.id != id {
+                return Err(Failure::usage(format!("{url} has another repository"))
+                    .hint("choose an empty directory or prefix"));
+            }
+            refuse_second_address(&url, choice, context)?;
         }
         self.warn_of_same_disk(&url, directory_of(&choice.url).as_slice());
         let name = add_mirror(&mut self.document, repository, &url, names);
@@ -293,6 +308,25 @@ impl<'a> ChangePlanner<'a> {
             one.get("name").and_then(Item::as_str) == Some(name)
         });
     }
+}
+
+/// Fails if `url` leads to one of the stores of `choice`, which would then count as two copies.
+fn refuse_second_address(url: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
+    for own in choice.urls() {
+        let (shown, shown_own) = (location::without_options(url), location::without_options(own));
+        match is_same_store((url, own), choice, context) {
+            Ok(false) => {}
+            Ok(true) => {
+                return Err(Failure::usage(format!("{shown} and {shown_own} are the same store"))
+                    .hint("a mirror needs another disk or server"));
+            }
+            Err(failure) => context.output.warning(&format!(
+                "whether {shown} and {shown_own} are the same store was not checked: {}",
+                failure.message()
+            )),
+        }
+    }
+    Ok(())
 }
 
 /// Whether `own` is `url`, perhaps with the options that an earlier run has added from the shell.
