@@ -61,21 +61,34 @@ pub fn is_system_program(program: &Path) -> bool {
     PATH.split(':').any(|dir| program == Path::new(dir).join("rclone"))
 }
 
-fn saved_variable(name: &str, environment: &ProcessEnvironment) -> Option<String> {
-    let path = environment.path("HOME")?.join(VARIABLES_BELOW_HOME);
-    read_json::<BTreeMap<String, String>>(&path, FILE_MAX_BYTES)?.remove(name)
+fn saved_variables(environment: &ProcessEnvironment) -> BTreeMap<String, String> {
+    let path = environment.path("HOME").map(|home| home.join(VARIABLES_BELOW_HOME));
+    path.and_then(|path| read_json(&path, FILE_MAX_BYTES)).unwrap_or_default()
 }
 
-/// Saves what a process with no variable but `HOME` lacks to use the same configuration.
-pub fn save_variables(options: RcloneOptions, environment: &ProcessEnvironment) -> Result<(), Failure> {
-    let Some(path) = environment.path("HOME").map(|home| home.join(VARIABLES_BELOW_HOME)) else {
-        return Ok(());
-    };
+fn saved_variable(name: &str, environment: &ProcessEnvironment) -> Option<String> {
+    saved_variables(environment).remove(name)
+}
+
+/// What a process with no variable but `HOME` lacks to use the same configuration.
+fn needed_variables(options: RcloneOptions, environment: &ProcessEnvironment) -> BTreeMap<String, String> {
     let file = options.config_file.filter(|file| Some(file) != default_config_file(environment).as_ref());
     let mut variables = BTreeMap::from_iter(
         options.variables.into_iter().filter(|(name, _)| name == PASSWORD_COMMAND_VARIABLE),
     );
     variables.extend(file.map(|file| (CONFIG_VARIABLE.into(), file.to_string_lossy().into_owned())));
+    variables
+}
+
+pub fn are_variables_saved(options: RcloneOptions, environment: &ProcessEnvironment) -> bool {
+    needed_variables(options, environment) == saved_variables(environment)
+}
+
+pub fn save_variables(options: RcloneOptions, environment: &ProcessEnvironment) -> Result<(), Failure> {
+    let Some(path) = environment.path("HOME").map(|home| home.join(VARIABLES_BELOW_HOME)) else {
+        return Ok(());
+    };
+    let variables = needed_variables(options, environment);
     if variables.is_empty() {
         remove_if_present(&path)?;
         return Ok(());

@@ -135,6 +135,40 @@ def changed_password():
     assert new.data() == old.data()
 
 
+def later_changes():
+    """The account gets a second remote, and then the configuration a password."""
+    remote = remotes.Webdav()
+    machine = Machine("web1", remote.settings + remote.settings.replace("[cloud]", "[renamed]"))
+    machine.write("file", 1000)
+    machine.run(f"{SETUP} --repo {URL}")
+    change = f"setup --kit-passphrase-file {KIT_PASSPHRASE} --yes"
+    assert "are the same store" in machine.run(f"{change} --mirror rclone:renamed:repo", 2)
+    said = " ".join(machine.run(f"{change} --move-to rclone:renamed:repo").split())
+    assert "are the same store" in said and "may go" not in said
+
+    shell = {"RCLONE_PASSWORD_COMMAND": "echo hunter2"}
+    machine.finish(machine.start("rclone config encryption set", shell))
+    assert "nothing was changed" not in machine.run("setup --yes", variables=shell)
+    machine.write("file", 1000)
+    machine.cron("backup-files")
+    assert machine.restored("latest") == machine.data()
+    assert "nothing was changed" in machine.run("setup --yes")
+
+
+def slow_mirror():
+    remote = remotes.Webdav()
+    machine = Machine("web1", remote.settings)
+    machine.write("file", 1000)
+    machine.run(f"{SETUP} --repo /var/lib/repo --mirror {URL}")
+    machine.write("file", 1000)
+    first_requests = itertools.count()
+    remote.proxy.fault = lambda _: time.sleep(3) if next(first_requests) == 0 else None
+    machine.cron("backup-files")
+    mirrored, local = ({path.name for path in (top / "repo/snapshots").rglob("*")} for top in (remote.directory, machine.root / "var/lib"))
+    assert mirrored == local and len(local) > 1
+    machine.run("status")
+
+
 def private_settings():
     """Only the shell of `setup` knows where rclone and its configuration are, and the password. No backup has that or rclone."""
     old = Machine("web1")

@@ -182,6 +182,18 @@ fn a_changed_password_reaches_the_kit_and_survives_a_take_over() {
 
 #[test]
 #[ignore = "system"]
+fn setup_notices_a_second_remote_of_the_store_and_a_new_password_command() {
+    play("later_changes");
+}
+
+#[test]
+#[ignore = "system"]
+fn a_mirror_that_is_slow_to_answer_gets_the_backup() {
+    play("slow_mirror");
+}
+
+#[test]
+#[ignore = "system"]
 fn an_encrypted_configuration_and_a_private_certificate_reach_cron_and_the_kit() {
     play("private_settings");
 }

@@ -205,7 +205,8 @@ fn add_to_config(mut remotes: RemoteSettings, config: &Path, context: &Context) 
         return Ok(());
     }
     for name in Vec::from_iter(remotes.names().filter(|name| has_line(&format!("[{name}]"))).cloned()) {
-        context.output.note(&format!("{shown} already has a remote {name}; using it, not the kit's"));
+        context.output.note(&format!("{shown} already has a remote {name}; using it, not the kit's. If it fails or leads elsewhere, rename it in that \
+             file, and open the kit again"));
         remotes.remove(&name);
     }
     let dir = config.parent().unwrap_or(config);

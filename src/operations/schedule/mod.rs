@@ -107,6 +107,15 @@ pub(crate) fn is_installed(context: &Context) -> Result<bool, Failure> {
     Ok(tasks.iter().all(is_current) && location.orphans(&tasks, context).is_empty())
 }
 
+/// Whether the installed tasks would use rclone with other settings than this shell does.
+pub(crate) fn lacks_rclone_variables(context: &Context) -> Result<bool, Failure> {
+    let repositories = &context.settings()?.repository;
+    let uses_rclone =
+        |task: &ScheduledTask| repositories.get(&task.repository).is_some_and(rclone::is_used_by);
+    Ok(tasks(context)?.iter().any(uses_rclone)
+        && !context::rclone::are_variables_saved(context.rclone_options(), &context.environment))
+}
+
 /// Whether any task is installed, whatever its state.
 pub(crate) fn has_any_task(context: &Context) -> bool {
     ScheduleLocation::new(&ScheduleOptions::default(), context).is_ok_and(|location| location.has_any_task())

@@ -185,7 +185,9 @@ pub(crate) fn missing_steps(
         None => {
             request.schedule.as_deref() != Some(NEVER)
                 && future.job.values().any(|job| job.schedule.is_some())
-                && (is_changed || !schedule::is_installed(context)?)
+                && (is_changed
+                    || !schedule::is_installed(context)?
+                    || schedule::lacks_rclone_variables(context)?)
         }
     };
     if is_scheduled {

@@ -83,7 +83,8 @@ impl SessionSlot {
             Ok(sections) => sections,
             Err(RcloneError::Failed(message)) => {
                 let hint = if message.contains("RCLONE_CONFIG_PASS") || message.contains("decrypt") {
-                    "it is encrypted; set RCLONE_PASSWORD_COMMAND to a command that prints its password, or RCLONE_CONFIG_PASS"
+                    "it is encrypted; set RCLONE_PASSWORD_COMMAND to a command that prints its password, or RCLONE_CONFIG_PASS; \
+                     `lifeboat schedule install` saves the command for scheduled runs"
                         .into()
                 } else {
                     format!("`{}` shows why", daemon.command_line(&["listremotes"]))

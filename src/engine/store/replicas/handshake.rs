@@ -18,9 +18,12 @@ use crate::store::kind::ObjectKind;
 use crate::store::replicas::ReplicaSet;
 use crate::store::replicas::gather::gather;
 use crate::store::replicas::replica::{Replica, is_definite_response};
+use crate::store::scheme::Scheme;
 
 /// How long to wait for the other replicas after the first has responded.
 const GRACE: Duration = Duration::from_millis(1500);
+/// The same if one is on a remote of rclone, which has to start, renew its token and look up each folder of the path.
+const RCLONE_GRACE: Duration = Duration::from_secs(15);
 
 /// The object that identifies which repository a replica holds.
 #[derive(Clone, Debug)]
@@ -51,7 +54,8 @@ impl ReplicaSet {
         }
         let mut responses: Vec<Option<Result<Bytes, StoreError>>> =
             self.members.iter().map(|_| None).collect();
-        gather(requests, GRACE, |at, answer| {
+        let has_remote = self.members.iter().any(|member| Scheme::of(&member.spec.url) == Scheme::Rclone);
+        gather(requests, if has_remote { RCLONE_GRACE } else { GRACE }, |at, answer| {
             let is_valid = answer.as_ref().is_ok_and(|body| (identity_object.parse_id)(body).is_some());
             responses[at] = Some(answer);
             is_valid
