@@ -251,7 +251,7 @@ fn only_a_restorer_of_this_repository_signs_a_drill_that_counts() {
 #[test]
 #[ignore = "system"]
 fn the_manuals_script_accepts_only_a_true_record_of_the_given_repository() {
-    if !Command::new("python3")
+    if !Command::new("/usr/bin/python3")
         .args(["-c", "import cryptography"])
         .output()
         .is_ok_and(|it| it.status.success())
@@ -263,7 +263,7 @@ fn the_manuals_script_accepts_only_a_true_record_of_the_given_repository() {
     let (machines, other) = (Machines::new(), Machines::new());
     let fingerprint = machines.open_as("identity").config().fingerprint();
     let verify = |file: &Path, fingerprint: &str| {
-        let mut command = Command::new("python3");
+        let mut command = Command::new("/usr/bin/python3");
         command.args(["-O", "-c", script]).arg(file).arg(fingerprint);
         finish(command)
     };
