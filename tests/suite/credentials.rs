@@ -244,6 +244,14 @@ fn container_and_instance_roles_are_used() {
     let giver = CredentialServer::new();
     let container = [("AWS_CONTAINER_CREDENTIALS_FULL_URI", giver.url("/container"))];
     assert_key_used("BY-CONTAINER", seen(&container, &[], ""));
+    // A mistyped profile must not lead to another identity.
+    let config =
+        [("config", "[profile backup]\nrole_arn = arn:aws:iam::1:role/backup\nsource_profile = bsae\n")];
+    for (profile, missing) in [("bakcup", "`bakcup`"), ("backup", "`bsae`")] {
+        let (key, _, run) = seen(&[container[0].clone(), ("AWS_PROFILE", profile.into())], &config, "");
+        assert!(key.is_none() && run.status == Some(1) && run.stderr.contains(missing), "{run:?}");
+    }
+    assert_key_used("BY-CONTAINER", seen(&container, &config, ""));
     let machine =
         [("AWS_EC2_METADATA_DISABLED", String::new()), ("AWS_EC2_METADATA_SERVICE_ENDPOINT", giver.url(""))];
     assert_key_used("BY-MACHINE", seen(&machine, &[], ""));

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use aws_config::environment::credentials::EnvironmentVariableCredentialsProvider;
 use aws_config::environment::region::EnvironmentVariableRegionProvider;
 use aws_config::meta::region::RegionProviderChain;
 use aws_config::profile::ProfileFileCredentialsProvider;
@@ -25,6 +26,7 @@ use aws_smithy_http_client::proxy::ProxyConfig;
 use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
 use aws_smithy_http_client::tls::{Provider, TlsContext, TrustStore};
 use aws_smithy_http_client::{Builder, Connector};
+use aws_types::os_shim_internal::{Env, Fs};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use md5::{Digest as _, Md5};
@@ -175,19 +177,35 @@ async fn load_sdk_config(
     let http = http_client(options, location)?;
     let region = resolve_region(options, &http, location).await?;
     let mut loader = aws_config::defaults(BehaviorVersion::latest()).http_client(http.clone());
-    match (credentials, &options.profile) {
-        (Some(credentials), _) => loader = loader.credentials_provider(credentials),
-        // The default chain would try the environment first, ignoring the profile named for this bucket.
-        (None, Some(profile)) => {
-            let provider = ProviderConfig::without_region().with_http_client(http);
-            let profile_provider = ProfileFileCredentialsProvider::builder()
-                .configure(&provider.with_region(Some(region.clone())))
-                .profile_name(profile);
-            loader = loader.profile_name(profile).credentials_provider(profile_provider.build());
+    if let Some(credentials) = credentials {
+        loader = loader.credentials_provider(credentials);
+    } else if options.profile.is_some() || relies_on_undefined_profile().await {
+        // The default chain would try the environment before the profile, and the machine's role after it.
+        let provider =
+            ProviderConfig::without_region().with_http_client(http).with_region(Some(region.clone()));
+        let mut profile_provider = ProfileFileCredentialsProvider::builder().configure(&provider);
+        if let Some(name) = &options.profile {
+            (loader, profile_provider) = (loader.profile_name(name), profile_provider.profile_name(name));
         }
-        (None, None) => {}
+        loader = loader.credentials_provider(profile_provider.build());
     }
     Ok(loader.region(region).load().await)
+}
+
+/// Whether the environment has no key, and selects a profile that ~/.aws lacks, or one whose `source_profile` it lacks.
+async fn relies_on_undefined_profile() -> bool {
+    if EnvironmentVariableCredentialsProvider::new().provide_credentials().await.is_ok() {
+        return false;
+    }
+    let loaded = aws_config::profile::load(&Fs::real(), &Env::real(), &Default::default(), None).await;
+    let Some(profiles) = loaded.ok().filter(|profiles| !profiles.is_empty()) else { return false };
+    let selected = profiles.selected_profile();
+    match profiles.get_profile(selected) {
+        Some(profile) => {
+            profile.get("source_profile").is_some_and(|name| profiles.get_profile(name).is_none())
+        }
+        None => selected != "default",
+    }
 }
 
 /// The region: from the options, the environment, the profile, or the machine.
