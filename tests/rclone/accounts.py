@@ -145,6 +145,12 @@ def later_changes():
     assert "are the same store" in machine.run(f"{change} --mirror rclone:renamed:repo", 2)
     said = " ".join(machine.run(f"{change} --move-to rclone:renamed:repo").split())
     assert "are the same store" in said and "may go" not in said
+    machine.run(f"{change} --mirror rclone:cloud:mirror")
+    assert "are the same store" in machine.run(f"{change} --move-to rclone:renamed:mirror", 2)
+    assert "or for a folder in it" in " ".join(machine.run(f"{change} --move-to rclone:cloud:repo/below").split())
+    new = from_kit(machine)
+    new.run(f"kit open lifeboat-kit --passphrase-file {KIT_PASSPHRASE}")
+    assert new.restored("latest") == machine.data()
 
     shell = {"RCLONE_PASSWORD_COMMAND": "echo hunter2"}
     machine.finish(machine.start("rclone config encryption set", shell))

@@ -147,8 +147,9 @@ pub fn is_same(left: &str, right: &str) -> bool {
     }
 }
 
-/// Whether the store at `inner` evidently lies in a folder of the one at `outer`.
-pub fn is_inside(inner: &str, outer: &str) -> bool {
+/// Whether the store at `inner` lies in a folder of the one at `outer`. `None` if the addresses cannot tell, because they
+/// name different hosts, services or remotes, which may be second names of one.
+pub fn is_inside(inner: &str, outer: &str) -> Option<bool> {
     let is_below = |inner: &str, outer: &str| {
         let (inner, outer) = (Path::new(inner.trim_matches('/')), Path::new(outer.trim_matches('/')));
         inner != outer && (inner.starts_with(outer) || outer == Path::new("."))
@@ -156,19 +157,17 @@ pub fn is_inside(inner: &str, outer: &str) -> bool {
     let canonical = |path: PathBuf| path.canonicalize().unwrap_or(path).to_string_lossy().into_owned();
     match (parse(inner), parse(outer)) {
         (Ok(StoreLocation::Directory(inner)), Ok(StoreLocation::Directory(outer))) => {
-            is_below(&canonical(inner), &canonical(outer))
+            Some(is_below(&canonical(inner), &canonical(outer)))
         }
-        (Ok(StoreLocation::S3(inner)), Ok(StoreLocation::S3(outer))) => {
-            (inner.endpoint, inner.bucket) == (outer.endpoint, outer.bucket)
-                && is_below(&inner.prefix, &outer.prefix)
-        }
-        (Ok(StoreLocation::Ssh(inner)), Ok(StoreLocation::Ssh(outer))) => {
-            inner.host == outer.host && is_below(&inner.path, &outer.path)
-        }
+        (Ok(StoreLocation::S3(inner)), Ok(StoreLocation::S3(outer))) => (inner.endpoint == outer.endpoint)
+            .then(|| inner.bucket == outer.bucket && is_below(&inner.prefix, &outer.prefix)),
+        (Ok(StoreLocation::Ssh(inner)), Ok(StoreLocation::Ssh(outer))) => (inner.host == outer.host
+            && inner.path.starts_with('/') == outer.path.starts_with('/'))
+        .then(|| is_below(&inner.path, &outer.path)),
         (Ok(StoreLocation::Rclone(inner)), Ok(StoreLocation::Rclone(outer))) => {
-            inner.remote == outer.remote && is_below(&inner.path, &outer.path)
+            (inner.remote == outer.remote).then(|| is_below(&inner.path, &outer.path))
         }
-        _ => false,
+        _ => None,
     }
 }
 
@@ -189,16 +188,17 @@ mod tests {
     #[test]
     fn only_a_folder_below_a_store_is_inside_it() {
         for (inner, outer, expected) in [
-            ("/no/repo/new", "/no/repo", true),
-            ("/no/repo2", "/no/repo", false),
-            ("/no/repo", "/no/repo", false),
-            ("s3://bucket/new", "s3://bucket", true),
-            ("s3://bucket/new?endpoint=https://example.com", "s3://bucket", false),
-            ("sftp://nas/srv/repo/new", "ssh://nas/srv/repo", true),
-            ("rclone:dav:/web1/new/", "rclone:dav:web1", true),
-            ("rclone:dav:web1", "rclone:dav:", true),
-            ("rclone:dav:web1", "rclone:dav:web1/new", false),
-            ("rclone:drive:web1/new", "rclone:dav:web1", false),
+            ("/no/repo/new", "/no/repo", Some(true)),
+            ("/no/repo2", "/no/repo", Some(false)),
+            ("/no/repo", "/no/repo", Some(false)),
+            ("s3://bucket/new", "s3://bucket", Some(true)),
+            ("s3://bucket/new?endpoint=https://example.com", "s3://bucket", None),
+            ("sftp://nas/srv/repo/new", "ssh://nas/srv/repo", Some(true)),
+            ("rclone:dav:/web1/new/", "rclone:dav:web1", Some(true)),
+            ("rclone:dav:web1", "rclone:dav:", Some(true)),
+            ("rclone:dav:web1", "rclone:dav:web1/new", Some(false)),
+            ("rclone:drive:web1/new", "rclone:dav:web1", None),
+            ("/mnt/nas/repo/new", "sftp://nas/srv/repo", None),
         ] {
             assert_eq!(is_inside(inner, outer), expected, "{inner} in {outer}");
         }

@@ -94,7 +94,11 @@ pub fn is_same_store(one: &Client, other: &Client) -> Result<bool, StoreError> {
     let key = unused_key(one)?;
     one.create(&key, Bytes::from_static(b"probe"))?;
     let found = other.stat(&key);
-    remove(one, &key)?;
+    match remove(one, &key) {
+        // A policy that denies deletions does not change the answer.
+        Ok(()) | Err(StoreError::Denied { .. }) => {}
+        Err(error) => return Err(error),
+    }
     match found {
         Err(StoreError::NotFound { .. } | StoreError::NoStore { .. }) => Ok(false),
         found => found.map(|_| true),

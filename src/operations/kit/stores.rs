@@ -28,7 +28,7 @@ pub(super) fn check_each(
     let check = |url: &String| {
         let local = own
             .as_ref()
-            .and_then(|choice| Some((choice, choice.urls().find(|own| is_same_store(own, url))?)));
+            .and_then(|choice| Some((choice, choice.urls().find(|own| is_same_address(own, url))?)));
         let subject = title(url, own.as_ref());
         // Opening the kit has tried its only store.
         if kit.urls.len() == 1 {
@@ -55,7 +55,7 @@ pub(super) fn check_each(
         {
             let count = format::pluralize(count, "snapshot", "snapshots");
             context.output.warning(&format!("{subject} is behind by {count}; run `lifeboat replica sync`"));
-        } else if stale.iter().any(|own| is_same_store(own, url)) {
+        } else if stale.iter().any(|own| is_same_address(own, url)) {
             context
                 .output
                 .warning(&format!("{subject} lacks the newest snapshot; run `lifeboat replica sync`"));
@@ -67,7 +67,7 @@ pub(super) fn check_each(
     let added = own
         .iter()
         .flat_map(RepositoryChoice::urls)
-        .filter(|own| !kit.urls.iter().any(|url| is_same_store(own, url)));
+        .filter(|own| !kit.urls.iter().any(|url| is_same_address(own, url)));
     let unknown = added.map(|url| {
         CheckRecord::required(
             title(url, own.as_ref()),
@@ -94,14 +94,14 @@ fn configured_repository(kit: &KitManifest, context: &Context) -> Option<Reposit
 }
 
 /// Whether `resolved`, an address in a kit, means the `configured` one.
-fn is_same_store(configured: &str, resolved: &str) -> bool {
+fn is_same_address(configured: &str, resolved: &str) -> bool {
     location::is_same(configured, resolved)
         || resolved.strip_prefix(configured).is_some_and(|rest| rest.starts_with(['?', '&']))
 }
 
 fn title(url: &str, choice: Option<&RepositoryChoice>) -> String {
     let replica =
-        choice.into_iter().flat_map(|choice| &choice.replicas).find(|one| is_same_store(&one.url, url));
+        choice.into_iter().flat_map(|choice| &choice.replicas).find(|one| is_same_address(&one.url, url));
     let address = location::without_options(url);
     replica.map_or_else(|| address.to_owned(), |one| format!("{} ({address})", one.name))
 }

@@ -82,6 +82,8 @@ pub(crate) struct ConfigChange {
     pub destination: Option<(String, String)>,
     /// The repository whose first store is new and empty, at the old address.
     pub emptied_repository: Option<String>,
+    /// True if a new store could not be compared with the others, and so may be one of them.
+    pub has_unchecked_store: bool,
 }
 
 /// What the edits of one change share.

@@ -195,6 +195,7 @@ pub fn set_up(request: &SetupOptions, context: &Context) -> Result<SetupOutcome,
     let checks: Vec<&CheckRecord> = inventory.not_checked.iter().chain(&root_check).collect();
     checks.iter().for_each(|check| context.output.warning(&check.to_string()));
     let mut is_complete = stale_dumps.is_empty() && !checks.iter().any(|check| check.prevents_success());
+    is_complete &= !change.has_unchecked_store;
     if steps.is_empty() {
         ensure_writable(&reload_context())?;
         ensure_runs_unattended(request, &reload_context())?;

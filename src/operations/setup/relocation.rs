@@ -2,6 +2,7 @@
 //!
 //! Backups go on to the old store meanwhile, and pause only for the last objects. It keeps everything, and gets a note of the move.
 
+pub(crate) mod advice;
 mod divergence;
 
 use std::collections::BTreeSet;
@@ -38,12 +39,13 @@ use engine::sys::error::SysError;
 use engine::sys::file::{atomic_write, create_private_dir, read_text, remove_if_present};
 use engine::sys::lock::FileLock;
 use engine::sys::parallel;
-use engine::text::{escape, format};
+use engine::text::format;
 use monitoring::health::view::RepositoryView;
 
 use crate::backup::error::JobError;
 use crate::backup::run::lock_job;
 use crate::setup::change::stores::{inspect, is_on_system_disk, is_same_store};
+use crate::setup::relocation::advice::{FinishedMove, MoveOutcome, Overlap};
 use crate::setup::values::source_on_same_device;
 use crate::setup::waiting_hosts;
 use crate::status::outage;
@@ -53,13 +55,6 @@ const MARKER_FILE: &str = "moving-to";
 /// Follows the target in that file if the copy there has failed its check.
 const DAMAGED_SUFFIX: &str = "\ndamaged";
 const MARKER_MAX_BYTES: u64 = 64 << 10;
-
-pub(crate) struct MoveOutcome {
-    /// Whether the old store may go, and why.
-    pub advice: String,
-    /// False if the new store may lack a part of the history.
-    pub is_complete: bool,
-}
 
 /// Moves the repository `name` to `url`; `switch` changes the configuration. With `accepts_loss`, the stores that can be
 /// read may be behind.
@@ -121,70 +116,50 @@ pub(crate) fn move_repository(
         (old, new) if old == new => (choice.url.as_str(), url),
         different => different,
     };
-    let is_same =
-        if is_copy { is_same_store((url, &choice.url), &choice, context).ok() } else { Some(false) };
-    if is_same == Some(true) {
-        let advice =
-            format!("{new} and {old} are the same store. Only the address has changed: delete nothing.");
-        return Ok(MoveOutcome { advice: escape::text(&advice).into_owned(), is_complete: gaps.is_empty() });
-    }
+    let overlap = overlap(&choice, url, is_copy, context);
     // A store that is being replaced may well be full or read-only.
-    let is_announced = announce(&source, &choice, url, context).is_ok();
-    let Some(snapshots) = snapshots else {
-        let result = if gaps.is_empty() {
-            format!("has every object of {old}")
-        } else {
-            format!("may lack snapshots: {}", gaps.join("; "))
-        };
-        let advice = format!(
-            "{new} {result}. This machine's key cannot read the data: keep {old} until `lifeboat check --read-data` has passed on the machine that maintains the repository."
-        );
-        return Ok(MoveOutcome { advice, is_complete: gaps.is_empty() });
+    let is_announced = overlap != Overlap::Same && announce(&source, &choice, url, context).is_ok();
+    let waiting_hosts = match snapshots.as_ref().filter(|_| overlap != Overlap::Same) {
+        Some(snapshots) => record_waiting_hosts((&source, &choice.url), (&target, snapshots), context)?,
+        None => Vec::new(),
     };
-    let proof = format!(
-        "{new} has {}, and all their data was read back from it.",
-        format::pluralize(snapshots.snapshots.len() as u64, "snapshot", "snapshots")
-    );
-    let others =
-        waiting_hosts::record((&choice.url, source.client()), (&target, &snapshots.snapshots), context)?;
-    for host in &others {
-        let to = location::without_options(&choice.url).to_owned();
-        let stay = HostMove { to, is_pending: true, time: context.clock.now() };
-        warnings::record(
-            moves::record(&target, source.keyring(), host, stay),
-            "a restore will not say that a host is still on the old store",
-        );
-    }
     let sources = Vec::from_iter(context.settings()?.job.values().flat_map(|job| &job.sources));
     let is_exposed =
         |url: &str| is_on_system_disk(url) || source_on_same_device(url, sources.iter().copied()).is_some();
-    let is_weaker = is_exposed(url) && !is_exposed(&choice.url);
-    let verdict = if !gaps.is_empty() {
-        format!("It may lack others: {}.", gaps.join("; "))
-    } else if is_weaker {
-        format!(
-            "Keep {old}: {new} is on this machine's own disk. If its disk was not mounted, move back first."
-        )
-    } else if others.is_empty() && location::is_inside(url, &choice.url) {
-        format!("{old} is no longer used, but {new} lies inside it: do not delete it as a whole.")
-    } else if others.is_empty() && is_same.is_none() {
-        format!("Keep {old} unless you know that {new} is another store: that could not be checked.")
-    } else if others.is_empty() && is_announced {
-        format!("{old} is no longer used, and may go.")
-    } else if others.is_empty() {
-        format!(
-            "{old} is no longer used, and may go; until then, old copies of the kit would restore from it."
-        )
-    } else {
-        format!(
-            "Keep {old} until these hosts have run the same command, for which `prune` waits: {}.",
-            Vec::from_iter(others).join(", ")
-        )
-    };
-    Ok(MoveOutcome {
-        advice: escape::text(&format!("{proof} {verdict}")).into_owned(),
-        is_complete: gaps.is_empty() && !is_weaker,
-    })
+    let is_weaker =
+        snapshots.is_some() && overlap != Overlap::Same && is_exposed(url) && !is_exposed(&choice.url);
+    let snapshots = snapshots.map(|list| list.snapshots.len() as u64);
+    Ok(FinishedMove { old, new, overlap, snapshots, gaps, is_weaker, waiting_hosts, is_announced }.outcome())
+}
+
+/// How the store at `url` lies to the first store of `old`. Only one that `was_copy` before the move can be the same.
+fn overlap(old: &RepositoryChoice, url: &str, was_copy: bool, context: &Context) -> Overlap {
+    let is_same = if was_copy { is_same_store((url, &old.url), old, context) } else { Ok(Some(false)) };
+    match (is_same, location::is_inside(url, &old.url)) {
+        (Ok(Some(true)), _) => Overlap::Same,
+        (_, Some(true)) => Overlap::Inside,
+        (Ok(Some(false)), Some(false)) => Overlap::Apart,
+        (Ok(_), _) => Overlap::NotEvident,
+        (Err(_), _) => Overlap::NotChecked,
+    }
+}
+
+/// Records, here and in `target`, the hosts that still back up to `source`, and returns them.
+fn record_waiting_hosts(
+    (source, old_url): (&Repository, &str),
+    (target, snapshots): (&Client, &SnapshotList),
+    context: &Context,
+) -> Result<Vec<String>, Failure> {
+    let hosts = waiting_hosts::record((old_url, source.client()), (target, &snapshots.snapshots), context)?;
+    for host in &hosts {
+        let to = location::without_options(old_url).to_owned();
+        let stay = HostMove { to, is_pending: true, time: context.clock.now() };
+        warnings::record(
+            moves::record(target, source.keyring(), host, stay),
+            "a restore will not say that a host is still on the old store",
+        );
+    }
+    Ok(Vec::from_iter(hosts))
 }
 
 /// Switches to a `target` that has diverged from `source`. Unless the user `accepts_loss`, it first gets the snapshots.
@@ -216,7 +191,7 @@ fn join(
     let advice = format!(
         "{new} lacks the {lacking} that {old} has got since the first host moved. Keep {old} until you have checked those."
     );
-    Ok(MoveOutcome { advice: escape::text(&advice).into_owned(), is_complete: false })
+    Ok(MoveOutcome::new(&advice, false))
 }
 
 /// Records in the first store of `old` that this machine's hosts have moved to `url`.
@@ -263,7 +238,7 @@ fn adopt(
          that if it is another store.",
         target.url, old.url
     );
-    Ok(MoveOutcome { advice: escape::text(&advice).into_owned(), is_complete: false })
+    Ok(MoveOutcome::new(&advice, false))
 }
 
 /// Fails if the mirrors of `choice` are known to lack snapshots that its new, empty first store should get.

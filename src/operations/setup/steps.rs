@@ -37,7 +37,8 @@ use crate::setup::invoke::run_self;
 use crate::setup::key::{self, recipient};
 use crate::setup::propose::FILES_JOB;
 use crate::setup::recipients::{self, OPERATOR};
-use crate::setup::relocation::{MoveOutcome, ensure_mirrors_current, forget_history, move_repository};
+use crate::setup::relocation::advice::MoveOutcome;
+use crate::setup::relocation::{ensure_mirrors_current, forget_history, move_repository};
 use crate::setup::restic::{self, ResticMigration};
 use crate::setup::values::NEVER;
 use crate::setup::{

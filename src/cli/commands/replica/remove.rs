@@ -6,12 +6,10 @@ use context::Context;
 use context::exit::{CommandOutcome, CommandResult, Failure};
 use context::{opening, replicas};
 use engine::base::error_kind::ErrorKind;
-use engine::base::hex;
-use engine::crypto::derive::random_bytes;
 use engine::repo::status::permit::{PrunePermit, ReplicaPurgePermit};
 use engine::store::client::Client;
 use engine::store::key::ObjectKey;
-use engine::store::kind::ObjectKind;
+use engine::store::probe;
 use engine::store::replicas::compare::{CompareDepth, ReplicaComparison, ReplicaDiff};
 use engine::store::replicas::spec;
 use engine::text::{escape, format};
@@ -127,24 +125,19 @@ fn check_redundant(
 /// Fails if an object written to `replica_client`, the replica `index`, appears on another replica: a link, a mount or
 /// a second host name can give one store two addresses.
 fn refuse_alias(client: &Client, index: usize, replica_client: &Client) -> Result<(), Failure> {
-    let probe =
-        ObjectKey::new(format!("{}{}", ObjectKind::Probe.prefix(), hex::encode(&random_bytes::<16>())))?;
-    replica_client.create(&probe, "lifeboat replica remove".into())?;
     let members = replicas::replica_set(client)?.members();
-    let mut others = (0..members.len()).filter(|other| *other != index && members[*other].store().is_some());
-    let find_probe = |other| match client.with_replicas(|set| set.read_copy(other, &probe, 64))? {
-        Err(error) if error.is_not_found() => None,
-        // A replica that does not answer may be the same store too.
-        copy => Some(copy.map(|_| other)),
-    };
-    let alias = others.find_map(find_probe);
-    engine::store::probe::remove(replica_client, &probe)?;
-    let alias = alias.transpose()?;
-    alias.map_or(Ok(()), |other| {
-        let (name, other) = (&members[index].spec.name, &members[other].spec.name);
-        Err(Failure::usage(format!("{name} and {other} are the same store: nothing was deleted"))
-            .hint(format!("remove {name} from the configuration")))
-    })
+    for (_, other) in members.iter().enumerate().filter(|(other, _)| *other != index) {
+        let Some(store) = other.store() else { continue };
+        // A replica that does not answer may be the same store too, so its error ends the command.
+        if probe::is_same_store(replica_client, &Client::new(store)?)? {
+            let (name, other) = (&members[index].spec.name, &other.spec.name);
+            return Err(Failure::usage(format!(
+                "{name} and {other} are the same store: nothing was deleted"
+            ))
+            .hint(format!("remove {name} from the configuration")));
+        }
+    }
+    Ok(())
 }
 
 fn delete_all(client: &Client, index: usize, permit: ReplicaPurgePermit) -> Result<u64, Failure> {

@@ -64,16 +64,21 @@ pub(crate) fn inspect(
     }
 }
 
-/// Whether `url` and `other` lead to one store. Writes an object to `url`, and removes it.
+/// Whether `url` and `other` lead to one store; `None` if a policy forbids the test, as a writer's does. Writes an object
+/// to `url`, and removes it.
 pub(crate) fn is_same_store(
     (url, other): (&str, &str),
     choice: &RepositoryChoice,
     context: &Context,
-) -> Result<bool, Failure> {
+) -> Result<Option<bool>, Failure> {
     let open = |url| opening::single_store(context, &replicas::with_short_timeout(choice), url);
-    match open(other) {
-        Err(failure) if failure.kind() == ErrorKind::NoRepository => Ok(false),
-        other => Ok(probe::is_same_store(&open(url)?, &other?)?),
+    let other = match open(other) {
+        Err(failure) if failure.kind() == ErrorKind::NoRepository => return Ok(Some(false)),
+        other => other?,
+    };
+    match probe::is_same_store(&open(url)?, &other) {
+        Err(StoreError::Denied { .. }) => Ok(None),
+        is_same => Ok(Some(is_same?)),
     }
 }
 
@@ -180,7 +185,16 @@ impl<'a> ChangePlanner<'a> {
             return Ok(());
         };
         if !is_configured_as(&repository.url, &url) {
-            inspect(&url, &choice, self.context)?;
+            if matches!(inspect(&url, &choice, self.context)?, StoreContents::Repository(_)) {
+                let mirrors = repository.replica.iter().map(|one| one.url.as_str());
+                let others = mirrors.filter(|own| !location::is_same(own, &url));
+                self.refuse_second_address(
+                    &url,
+                    others,
+                    &choice,
+                    "to move to a mirror, give its configured address",
+                )?;
+            }
             self.warn_of_same_disk(&url, &[]);
             self.document.set(&["repository", name], "url", &url);
             // These options belong to the old bucket, and a mirror at the new address becomes the first store.
@@ -245,13 +259,37 @@ impl<'a> ChangePlanner<'a> {
                 return Err(Failure::usage(format!("{url} has another repository"))
                     .hint("choose an empty directory or prefix"));
             }
-            refuse_second_address(&url, choice, context)?;
+            self.refuse_second_address(&url, choice.urls(), choice, "a mirror needs another disk or server")?;
         }
         self.warn_of_same_disk(&url, directory_of(&choice.url).as_slice());
         let name = add_mirror(&mut self.document, repository, &url, names);
         self.change.pending.mirrors.insert((repository.to_owned(), name.clone()));
         self.change.pending.has_new_store = true;
         Ok(Some(name))
+    }
+
+    /// Fails if `url` leads to one of the stores `others`, which would then count as two copies.
+    fn refuse_second_address<'u>(
+        &mut self,
+        url: &str,
+        others: impl Iterator<Item = &'u str>,
+        choice: &RepositoryChoice,
+        hint: &str,
+    ) -> Result<(), Failure> {
+        for other in others {
+            let pair = format!("{} and {}", location::without_options(url), location::without_options(other));
+            let why = match is_same_store((url, other), choice, self.context) {
+                Ok(Some(false)) => continue,
+                Ok(Some(true)) => return Err(Failure::usage(format!("{pair} are the same store")).hint(hint)),
+                Ok(None) => "this machine's login does not allow that".to_owned(),
+                Err(failure) => {
+                    self.change.has_unchecked_store = true;
+                    failure.message().to_owned()
+                }
+            };
+            self.context.output.warning(&format!("whether {pair} are the same store was not checked: {why}"));
+        }
+        Ok(())
     }
 
     fn warn_of_same_disk(&self, url: &str, stores: &[std::path::PathBuf]) {
@@ -308,25 +346,6 @@ impl<'a> ChangePlanner<'a> {
             one.get("name").and_then(Item::as_str) == Some(name)
         });
     }
-}
-
-/// Fails if `url` leads to one of the stores of `choice`, which would then count as two copies.
-fn refuse_second_address(url: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
-    for own in choice.urls() {
-        let (shown, shown_own) = (location::without_options(url), location::without_options(own));
-        match is_same_store((url, own), choice, context) {
-            Ok(false) => {}
-            Ok(true) => {
-                return Err(Failure::usage(format!("{shown} and {shown_own} are the same store"))
-                    .hint("a mirror needs another disk or server"));
-            }
-            Err(failure) => context.output.warning(&format!(
-                "whether {shown} and {shown_own} are the same store was not checked: {}",
-                failure.message()
-            )),
-        }
-    }
-    Ok(())
 }
 
 /// Whether `own` is `url`, perhaps with the options that an earlier run has added from the shell.
