@@ -1,8 +1,10 @@
-//! Warns about objects that had to be repaired on read, in any command, and records them for `status`.
+//! Records for `status` the damage that commands meet on their way: objects that had to be repaired on read, of which it
+//! also warns, and packs that a backup has found missing.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use engine::backup::report::MissingPacks;
 use engine::base::error_kind::chain;
 use engine::base::time::Clock as _;
 use engine::base::warnings;
@@ -13,6 +15,8 @@ use engine::store::scheme::Scheme;
 use engine::store::sidecar::tracker::{RepairEvent, RepairObserver};
 use engine::store::{directory_of, sidecar};
 use engine::sys::clock::SystemClock;
+use engine::sys::error::SysResult;
+use monitoring::health::missing_packs::MissingPackLog;
 use monitoring::health::rotation::DiskRotation;
 use monitoring::health::wear::StoredRepairLog;
 
@@ -108,22 +112,56 @@ pub fn save(context: &Context, title: &str, url: &str, repair_log: RepairLog) ->
 
 /// The repair logs of the configured repositories under their names; without a configuration, all.
 pub fn load_all(context: &Context) -> Result<Vec<StoredRepairLog>, Failure> {
-    let names = context.settings()?.repository.keys();
-    let configured: Vec<_> =
-        names.flat_map(|name| context.other_repository(name, &OtherKeys::default())).collect();
-    let state = context.state_dir()?;
+    let (configured, state) = (configured_repositories(context)?, context.state_dir()?);
     let mut records = StoredRepairLog::list(&state);
     records.retain_mut(|record| {
-        let matching_choice = configured.iter().find(|choice| {
-            let (location, disks) = (canonical_location(&choice.url), disks_at(&state, &choice.url).disks);
-            let disk =
-                disks.iter().find(|disk| record.place.strip_prefix(&location) == Some(&disk.id.suffix()));
-            record.disk = disk.filter(|_| disks.len() > 1).map(|disk| disk.name.clone());
-            disk.map_or(location == record.place, |disk| !disk.is_removed)
-        });
-        matching_choice.iter().for_each(|choice| record.repository = choice.title());
+        let found = locate(&record.place, &configured, &state);
+        if let Some(found) = &found {
+            (record.repository, record.disk) = found.clone();
+        }
         record.wear.expire(context.clock.now());
-        !record.wear.is_empty() && (matching_choice.is_some() || configured.is_empty())
+        !record.wear.is_empty() && (found.is_some() || configured.is_empty())
     });
     Ok(records)
+}
+
+/// Records the packs that a backup has `found` missing from `choice`.
+pub fn save_missing_packs(
+    context: &Context,
+    choice: &RepositoryChoice,
+    found: &MissingPacks,
+) -> SysResult<()> {
+    let Ok(state) = context.state_dir() else { return Ok(()) };
+    MissingPackLog::update(
+        &state,
+        (choice.title(), disk_key(&state, &choice.url)),
+        found,
+        context.clock.now(),
+    )
+}
+
+/// Like [`load_all`], for the packs that backups have found missing.
+pub fn load_missing_packs(context: &Context) -> Result<Vec<MissingPackLog>, Failure> {
+    let (configured, state) = (configured_repositories(context)?, context.state_dir()?);
+    let mut records = MissingPackLog::list(&state);
+    records.retain_mut(|record| {
+        let found = locate(&record.place, &configured, &state);
+        found.map(|(title, _)| record.repository = title).is_some() || configured.is_empty()
+    });
+    Ok(records)
+}
+
+fn configured_repositories(context: &Context) -> Result<Vec<RepositoryChoice>, Failure> {
+    let names = context.settings()?.repository.keys();
+    Ok(names.flat_map(|name| context.other_repository(name, &OtherKeys::default())).collect())
+}
+
+/// The title of the repository at a record's `place`, and the name of the disk if it has several.
+fn locate(place: &str, configured: &[RepositoryChoice], state: &Path) -> Option<(String, Option<String>)> {
+    configured.iter().find_map(|choice| {
+        let (location, disks) = (canonical_location(&choice.url), disks_at(state, &choice.url).disks);
+        let disk = disks.iter().find(|disk| place.strip_prefix(&location) == Some(&disk.id.suffix()));
+        let name = disk.filter(|_| disks.len() > 1).map(|disk| disk.name.clone());
+        disk.map_or(location == place, |disk| !disk.is_removed).then(|| (choice.title(), name))
+    })
 }

@@ -182,6 +182,43 @@ fn damage_that_check_finds_is_notified_as_critical() {
 }
 
 #[test]
+fn a_pack_that_a_backup_misses_is_a_problem_until_it_is_back_or_a_check_takes_over() {
+    let _bare = NoSidecars::begin();
+    let hook = Hook::start();
+    let rules = "[[notify.rule]]\nto = 'hook'\nevents = 'check'\n";
+    let world = world(&format!("{rules}[channel.hook]\ntype = 'webhook'\nurl = '{}'\n", hook.url()));
+    let problems_after = |words: &[&str], status| {
+        assert_eq!(run(&world, words).status, Some(status));
+        run(&world, &["watch", "--once"]);
+        let problems = json(&world, &["status", "--json"])["problems"].clone();
+        Vec::from_iter(
+            problems.as_array().unwrap().iter().map(|one| one["kind"].as_str().unwrap().to_owned()),
+        )
+    };
+    let back_up = || problems_after(&["backup", "home"], 0);
+    assert!(back_up().is_empty());
+    let packs = world.objects("packs");
+    let contents = Vec::from_iter(packs.iter().map(|pack| fs::read(pack).unwrap()));
+    let lose_packs = || packs.iter().for_each(|pack| fs::remove_file(pack).unwrap());
+    fs::write(world.path("source/file"), "later").unwrap();
+
+    lose_packs();
+    assert_eq!(back_up(), ["packs-missing"]);
+    assert_eq!(back_up(), ["packs-missing"]);
+    assert_eq!(hook.subjects().len(), 1, "{:?}", hook.subjects());
+    packs.iter().zip(contents).for_each(|(pack, bytes)| fs::write(pack, bytes).unwrap());
+    assert!(back_up().is_empty());
+    assert!(hook.subjects()[1].starts_with("Resolved: "), "{:?}", hook.subjects());
+
+    lose_packs();
+    assert_eq!(back_up(), ["packs-missing"]);
+    assert_eq!(problems_after(&["check"], 4), ["check-failed"]);
+    assert_eq!(back_up(), ["check-failed"]);
+    let outcomes = Vec::from_iter(hook.seen().iter().map(|event| event["outcome"].clone()));
+    assert_eq!(outcomes, ["notice", "ok", "notice", "damage"]);
+}
+
+#[test]
 fn damage_found_by_reading_packs_is_not_resolved_by_a_shallower_check() {
     let hook = Hook::start();
     let rules = "[[notify.rule]]\nto = 'hook'\nevents = 'check'\n";

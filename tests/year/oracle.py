@@ -2,7 +2,7 @@
 
 A day lasts until the next noon at which the machine is on. A harm must be told within a day, except that:
 - missing backups get a day from the end of the rpo;
-- a lost pack shows at the next scheduled check;
+- a lost pack shows by the next scheduled check;
 - a bad sector shows when it is read. The scheduled checks take months to read everything, so a check is typed.
 """
 

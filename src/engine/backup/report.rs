@@ -45,6 +45,16 @@ pub struct BackupReport {
     /// Files that kept changing while they were read.
     #[serde(skip)]
     pub changing_files: u64,
+    #[serde(skip)]
+    pub missing_packs: MissingPacks,
+}
+
+/// The packs that the index lists and the store lacks, apart from those that a check has recorded as damaged.
+#[derive(Clone, Debug, Default)]
+pub struct MissingPacks {
+    pub packs: Vec<PackName>,
+    /// False if the backup has not seen all packs, so that others may be missing too.
+    pub is_complete: bool,
 }
 
 #[derive(Clone, Debug, Serialize)]

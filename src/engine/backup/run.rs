@@ -18,7 +18,7 @@ use crate::backup::options::{BackupOptions, BackupSource};
 use crate::backup::pass::BackupPass;
 use crate::backup::predecessor::{self, ParentCache};
 use crate::backup::prepare::PreparedSources;
-use crate::backup::report::{BackupReport, DryRunEntry, DryRunReport};
+use crate::backup::report::{BackupReport, DryRunEntry, DryRunReport, MissingPacks};
 use crate::backup::tracker::{BackupSummary, BackupTracker};
 use crate::backup::uploader::{AfterUpload, PackUploader};
 use crate::backup::{BackupContext, dry_run, estimate, point_in_time, stream, unpublished};
@@ -83,6 +83,7 @@ pub fn backup(
     let mut missed_packs = indexed.missed_packs();
     missed_packs.retain(|pack| !session.epoch_state().excluded.contains(pack) && !lost_packs.contains(pack));
     BackupRun { lost_packs: &missed_packs, ..run }.warn_of_lost_packs(old_header.as_ref());
+    let missing_packs = run.missing_packs(&missed_packs);
     let summary = tracker.summary();
     let mut snapshot =
         run.build_snapshot(&prepared, started, root, &summary, old_header.as_ref().and_then(|d| d.snapshot));
@@ -107,6 +108,7 @@ pub fn backup(
         context,
         &[lost_packs, missed_packs].concat(),
     )
+    .map(|report| BackupReport { missing_packs, ..report })
 }
 
 #[allow(clippy::too_many_arguments)] // One caller; the parts have nothing else in common.
@@ -188,6 +190,7 @@ fn finish(
         live_servers: summary.live_servers,
         changing_files: summary.changing_file_count,
         live_packs: indexed.index().live_packs(),
+        missing_packs: MissingPacks::default(),
     })
 }
 
@@ -386,19 +389,30 @@ impl BackupRun<'_> {
         self.lost_packs.iter().filter(|pack| !known_lost.contains(pack)).collect()
     }
 
-    fn warn_of_lost_packs(&self, old: Option<&FilesCacheHeader>) {
-        let mut lost_packs = self.newly_lost_packs(old);
+    /// Those of `packs` that no replica has; `None` if one cannot be reached, whose outage is reported at the end.
+    fn confirm_loss(&self, mut packs: Vec<&PackName>) -> Option<Vec<PackName>> {
         let client = self.indexed.repository().client();
-        if !lost_packs.is_empty() && client.store().replicas().is_some() {
+        if !packs.is_empty() && client.store().replicas().is_some() {
             // Ignore pruned packs: a replica that missed their deletion still has segments that list them.
-            let listed = client.list_stored(ObjectKind::Segment.prefix()).unwrap_or_default();
+            let listed = client.list_stored(ObjectKind::Segment.prefix()).ok()?;
             let segments = listed.iter().filter_map(|meta| segment_name(meta.key.as_str())).collect();
             let described = self.indexed.index().described_in(&segments);
-            lost_packs.retain(|pack| described.contains(pack));
+            packs.retain(|pack| described.contains(pack));
         }
-        let count = lost_packs.len();
-        // Do not warn if an unreachable replica may have the packs; its outage is reported at the end.
-        if count > 0 && self.indexed.repository().client().unreachable_replicas().is_empty() {
+        client.unreachable_replicas().is_empty().then(|| packs.into_iter().copied().collect())
+    }
+
+    fn missing_packs(&self, missed_packs: &[PackName]) -> MissingPacks {
+        let is_unknown = |pack: &&PackName| !self.indexed.damage().packs.contains_key(pack);
+        let packs =
+            self.confirm_loss(self.lost_packs.iter().chain(missed_packs).filter(is_unknown).collect());
+        let is_complete = self.indexed.knows_lost_packs();
+        packs.map(|packs| MissingPacks { packs, is_complete }).unwrap_or_default()
+    }
+
+    fn warn_of_lost_packs(&self, old: Option<&FilesCacheHeader>) {
+        let count = self.confirm_loss(self.newly_lost_packs(old)).map_or(0, |packs| packs.len());
+        if count > 0 {
             self.tracker.warn(&format!(
                 "{} missing or damaged; data that is still in the sources is stored again; run `lifeboat \
                  check`",

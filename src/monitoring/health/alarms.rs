@@ -69,6 +69,8 @@ impl HealthReport {
                 let logs = inputs.repair_logs.iter().filter(|log| log.repository == problem.about);
                 ("check", "/disk", Vec::from_iter(logs.map(|log| log.suspicion())).join("; "))
             }
+            // With a check's own key, so that one that confirms the loss continues this alarm instead of resolving it.
+            ProblemKind::PacksMissing => ("check", "", format!("packs of {name} are missing")),
             ProblemKind::DiskDue => ("check", "/turn", format!("{name}: {}", problem.text)),
             ProblemKind::KitOutdated => ("kit", "", problem.text.clone()),
             ProblemKind::LogArchive => ("wal", "/past", format!("the WAL of {name} needs attention")),

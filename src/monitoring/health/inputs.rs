@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use engine::base::check::{CheckRecord, CheckResult};
 use engine::base::error_kind::ErrorKind;
+use engine::base::role::Role;
 use engine::base::time::Timestamp;
 
 use crate::health::acknowledged::AcknowledgedProblems;
@@ -12,6 +13,7 @@ use crate::health::change::history::OpenLoss;
 use crate::health::exposure::Exposure;
 use crate::health::goals::{goals, recurring_goal, repository_goals, view_goal};
 use crate::health::host_list::{ExpectedJob, FleetPolicy, HostListRules, MuteKind};
+use crate::health::missing_packs::MissingPackLog;
 use crate::health::objectives::Objectives;
 use crate::health::record::{DailySummary, RunMetrics, TaskHistory};
 use crate::health::report::{
@@ -66,6 +68,7 @@ pub struct HealthInputs {
     pub records: Vec<TaskHistory>,
     pub views: Vec<RepositoryView>,
     pub repair_logs: Vec<StoredRepairLog>,
+    pub missing_packs: Vec<MissingPackLog>,
     /// Notifications that have not been delivered yet.
     pub undelivered_count: u64,
     pub not_checked: Vec<CheckRecord>,
@@ -93,6 +96,10 @@ pub struct HealthInputs {
 }
 
 impl HealthInputs {
+    pub(super) fn is_write_only(&self, repository: &str) -> bool {
+        self.exposures.iter().any(|key| key.repository == repository && key.role == Role::Writer)
+    }
+
     pub(super) fn record(&self, kind: &str, name: &str) -> Option<&TaskHistory> {
         self.records.iter().find(|record| record.kind == kind && record.name == name)
     }

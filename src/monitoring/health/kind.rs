@@ -32,6 +32,7 @@ kinds! {
     LogArchive "wal" "The WAL of a database is behind, or has a gap",
     CheckOverdue "check-overdue" "A check is overdue",
     CheckFailed "check-failed" "The last check has failed, or has found damage",
+    PacksMissing "packs-missing" "A backup has found packs missing from the repository",
     DiskFailing "disk-failing" "Objects have needed repair, so their disk may be failing",
     DiskDue "disk-due" "One of the rotating disks needs to be connected",
     PruneFailed "prune-failed" "The last prune has failed",
@@ -85,7 +86,9 @@ impl ProblemKind {
             ProblemKind::BackupOverdue | ProblemKind::BackupFailed => "a backup succeeds",
             ProblemKind::MassChange => "somebody acknowledges it",
             ProblemKind::LogArchive => "the WAL is complete and up to date",
-            ProblemKind::CheckOverdue | ProblemKind::CheckFailed => "a check passes",
+            ProblemKind::CheckOverdue | ProblemKind::CheckFailed | ProblemKind::PacksMissing => {
+                "a check passes"
+            }
             ProblemKind::DiskFailing => "the objects are repaired, and somebody acknowledges it",
             ProblemKind::DrillOverdue | ProblemKind::DrillFailed | ProblemKind::RecoverySlow => {
                 "a drill passes in time"

@@ -11,6 +11,7 @@
 //!   themselves.
 //! - `kind`: the list of all kinds of problems; `overview`: the problems by host; `digest`: the same as a message
 //! - `change`: detects mass changes; `uptime`: boots and resumes; `reported`: failures that runs reported
+//! - `wear`, `missing_packs`: objects that reads have repaired, and that backups have found missing
 //! - `alarms`: each problem's events for the channels; `acknowledged`: the problems that a person has acknowledged
 //!
 //! Left out: reading the configuration and querying the repository (`operations::status::health`).
@@ -24,6 +25,7 @@ pub mod goals;
 pub mod host_list;
 pub mod inputs;
 pub mod kind;
+pub mod missing_packs;
 pub mod monitor;
 pub mod objectives;
 pub mod overview;

@@ -1,11 +1,9 @@
 //! The one list of open problems, which `status`, the monitors and the channels show.
 
-use engine::base::role::Role;
 use engine::base::time::Timestamp;
 use engine::text::escape::shell;
 use engine::text::format;
 
-use crate::health::exposure::Exposure;
 use crate::health::goals::{backup_command, remote_command};
 use crate::health::host_list::host_name;
 use crate::health::inputs::HealthInputs;
@@ -48,9 +46,7 @@ impl HealthReport {
             if let Some(text) = &job.figures.suspicion {
                 let command = match inputs.losses.get(&job.title()) {
                     Some(open) => {
-                        let is_write_only =
-                            |key: &Exposure| key.repository == job.repository && key.role == Role::Writer;
-                        let suffix = if inputs.exposures.iter().any(is_write_only) {
+                        let suffix = if inputs.is_write_only(&job.repository) {
                             "  # on the maintenance host"
                         } else {
                             ""
@@ -93,6 +89,9 @@ impl HealthReport {
             );
         }
         problems.extend(inputs.repair_logs.iter().filter_map(StoredRepairLog::problem));
+        problems.extend(inputs.missing_packs.iter().filter_map(|log| {
+            log.problem(inputs.record("check", &log.repository), inputs.is_write_only(&log.repository))
+        }));
         problems.extend(inputs.other_problems.iter().cloned());
         // Otherwise a monitor would take an objective that nobody checks for one that is met.
         let unchecked = self.not_checked.iter().filter(|check| check.prevents_success());

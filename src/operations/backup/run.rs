@@ -9,7 +9,7 @@ use context::console::ProgressDisplay;
 use context::exit::{CommandResult, Failure};
 use context::rotation;
 use context::{Context, RepositoryChoice};
-use context::{locks, opening, replicas, sole_copies};
+use context::{locks, opening, repair_log, replicas, sole_copies};
 use engine::backup::error::BackupError;
 use engine::backup::options::BackupOptions;
 use engine::backup::prepare::{DamageDetector, PreparedSources, prepare};
@@ -148,6 +148,11 @@ impl<'a> JobRun<'a> {
         );
         drop(progress);
         let suspicion = self.save_change_history(report.snapshot);
+        if let Err(error) =
+            repair_log::save_missing_packs(self.context, &self.choice()?, &report.missing_packs)
+        {
+            self.context.listener.report_unusable_dir(LocalDir::State, &chain(&error));
+        }
         if let Some(cause) = replica_set.and_then(|set| set.quorum_failure()) {
             return Err(self.quorum_failure(&cause, &report, &destination, suspicion));
         }

@@ -64,11 +64,15 @@ pub fn run_one(
             run.back_up(show)
         }
     };
+    let misses_packs = job_result.as_ref().is_ok_and(|done| !done.report.missing_packs.packs.is_empty());
     let result =
         job_result.map(|done| done.error_kind().map_or(CommandOutcome::Done, CommandOutcome::Reported));
     if let Some(activity) = &mut activity {
         (activity.metrics, activity.findings) = run.findings.take();
         raise_mass_change_alarm(context, activity);
+        if misses_packs {
+            alarms::raise(context, ProblemKind::PacksMissing);
+        }
         // The job's recipients are notified of a failure even if the backup went to another repository.
         activity.job =
             activity.job.take().or(job.filter(|_| result.is_err()).map(|(name, _)| name.to_owned()));

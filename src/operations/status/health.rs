@@ -136,6 +136,7 @@ pub fn collect_inputs(context: &Context, expect_new_jobs: bool) -> Result<Health
         records: records.list_as_of(context.clock.now()),
         views: cached_views(context, &state)?,
         repair_logs: repair_log::load_all(context)?,
+        missing_packs: repair_log::load_missing_packs(context)?,
         not_checked: Vec::from_iter(undelivered.clone().err()),
         undelivered_count: undelivered.unwrap_or_default(),
         other_problems: [
