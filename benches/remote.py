@@ -15,6 +15,7 @@ they touched. `--mode counts` measures those alone, of lifeboat alone, on small 
 the machine is. `--mode replicas` backs up to three replicas and restores from them while one is killed, stalls at a byte
 a second, or returns damage, each in turn. `--mode history` measures the life of a repository, as `compare.py --history`
 does on a disk, with the requests that it takes. `--mode ssh` measures SFTP and `serve` instead of S3: see over_ssh.py.
+`--mode line` measures old repositories and how much of a line is filled, on MinIO: see line.py.
 
 The figures of README.md come from these options, and from `--mode history` and `--mode replicas`:
 
@@ -43,12 +44,15 @@ from pathlib import Path
 
 import compare
 import corpora
+import line
 import over_ssh
 import sshd
 
 KEY, SECRET, BUCKET = "lifeboatbench", "lifeboatbenchsecret", "bench"
 REQUEST = re.compile(rb"^(GET|PUT|HEAD|POST|DELETE) (\S+) HTTP/1\.1\r\n")
 PACK = re.compile(r"/packs/[0-9a-f]{2}/[0-9a-f]{32}")
+# How far a sender may get ahead of the line.
+BACKLOG_SECONDS = 0.02
 
 
 def free_port():
@@ -96,7 +100,8 @@ def abort(one):
 class Proxy:
     """Forwards TCP with a delay in each direction, or badly; notes HTTP requests that begin a segment."""
 
-    def __init__(self, port, delay_ms=0.0):
+    def __init__(self, port, delay_ms=0.0, shared_line=None):
+        self.line = shared_line
         self.target, self.delay, self.port = port, delay_ms / 2000, free_port()
         self.mode, self.open, self.log, self.tasks = "healthy", set(), [], set()
         self.loop = asyncio.new_event_loop()
@@ -187,13 +192,20 @@ class Proxy:
             sink.shutdown(socket.SHUT_WR)
 
         async def fill():
+            own = self.line and line.Link(self.line.connection_bytes_per_second)
             while True:
                 data = await self.loop.sock_recv(source, 1 << 18)
                 if asked:
                     asked(data)
-                await queue.put((self.loop.time() + self.delay, data))
+                passed = now = self.loop.time()
+                if own:
+                    shared = self.line.up if asked else self.line.down
+                    passed = max(own.carry(len(data), now), shared.carry(len(data), now))
+                await queue.put((passed + self.delay, data))
                 if not data:
                     return
+                if passed > now + BACKLOG_SECONDS:
+                    await asyncio.sleep(passed - now - BACKLOG_SECONDS)
 
         both = [asyncio.ensure_future(drain()), asyncio.ensure_future(fill())]
         try:
@@ -366,13 +378,17 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--work", type=Path, required=True)
     parser.add_argument("--lifeboat", type=Path, required=True)
-    parser.add_argument("--weed", type=Path, help="SeaweedFS; every mode but ssh needs it")
+    parser.add_argument("--weed", type=Path, help="SeaweedFS; every mode but ssh and line needs it")
     parser.add_argument("--delay", type=float, default=50)
     parser.add_argument("--only-delayed", action="store_true", help="leave out the rounds without a delay")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--tool", default="lifeboat,restic,rustic")
     parser.add_argument("--source", default="file,small")
-    parser.add_argument("--mode", choices=["compare", "counts", "replicas", "history", "ssh"], default="compare")
+    parser.add_argument("--mode", choices=["compare", "counts", "replicas", "history", "ssh", "line"], default="compare")
+    parser.add_argument("--minio", type=Path, help="for --mode line")
+    parser.add_argument("--rows", default="aged,pruned,fill,narrow,loopback,memory", help="of --mode line")
+    parser.add_argument("--tree", type=Path, default="/usr/local/go", help="the files that --mode line ages")
+    parser.add_argument("--kernel", type=Path, help="the kernel's source, for the row `memory`")
     parser.add_argument("--backups", type=int, default=100, help="of --mode history")
     parser.add_argument("--files", type=int, default=3000, help="in the tree of --mode history")
     parser.add_argument("--program", action="append", default=[], metavar="TOOL=PATH")
@@ -383,6 +399,8 @@ def main():
     log = options.work / "remote/log"
     if options.mode == "ssh":
         return through_ssh(options)
+    if options.mode == "line":
+        return over_a_line(options) if options.minio else parser.error("--minio is needed")
     if not options.weed:
         parser.error("--weed is needed")
     if options.mode == "history":
@@ -441,6 +459,12 @@ def through_ssh(options):
         server.stop()
         if options.json:
             options.json.write_text(json.dumps(everything, indent=1))
+
+
+def over_a_line(options):
+    programs = {"lifeboat": options.lifeboat.absolute()} | dict(word.split("=", 1) for word in options.program)
+    programs = {name: programs.get(name) or compare.install(name, options.work) for name in options.tool.split(",")}
+    line.measure(options, programs, free_port(), lambda *arguments: Proxy(*arguments).port)
 
 
 def histories(options, log):
