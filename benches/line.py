@@ -6,7 +6,7 @@
 - `pruned`: the same, with `forget` and `prune` after each backup. They keep the newest 30 snapshots.
 - `fill`: the share of the line that 1 GiB of random bytes fills at 5, 50 and 150 ms.
 - `narrow`: the same at 50 ms, if one connection carries only 40 Mbit/s.
-- `loopback`: a restore of 2 GiB without the line, against `rclone copy` of as many bytes.
+- `loopback`: a restore of 2 GiB without the line, against `rclone copy --ignore-checksum` of the same files.
 - `memory`: the peaks of a backup and a restore of those 2 GiB and of `--kernel`, over the line at 50 ms.
 
 The old repositories are made without the line, and are kept in `--work` for the next run. The tools take turns, and every
@@ -171,7 +171,7 @@ class Series:
             tool.run(self.port, name, "backup", source)
 
         def measure(tool: Tool) -> tuple[float, ...]:
-            copy = measured.run(self.work, "rclone", "copy", remote, "out")
+            copy = measured.run(self.work, "rclone", "copy", "--ignore-checksum", remote, "out")
             measured.remove(self.work, "out")
             cost = tool.restore(self.port, name, source)
             return copy.seconds, cost.seconds, cost.peak_mb

@@ -21,6 +21,19 @@ use crate::repo::open::Repository;
 use crate::store::draft::ObjectDraft;
 use crate::store::key::ObjectKey;
 
+/// The size of the first packs in a bucket, and how much it grows with each pack of the repository.
+const BUCKET_PACK_MIN_BYTES: usize = 4 << 20;
+const BUCKET_PACK_GROWTH_BYTES: usize = 4 << 10;
+
+/// The target size of a pack that is assembled in memory, in a repository of `pack_count` packs.
+///
+/// Small packs let many uploads share little memory, and the last one ends soon. But every pack costs requests for as
+/// long as it is stored. So they are small only in a bucket, where a request is cheap, and only while they are few.
+pub(crate) fn in_memory_target_bytes(is_bucket: bool, pack_count: usize) -> usize {
+    let grown_bytes = pack_count.saturating_mul(BUCKET_PACK_GROWTH_BYTES).max(BUCKET_PACK_MIN_BYTES);
+    MemoryBudget::current().pack_bytes().min(if is_bucket { grown_bytes } else { usize::MAX })
+}
+
 pub(crate) struct OpenPack {
     layout: PackLayout,
     sealer: StreamSealer,
@@ -53,8 +66,9 @@ impl OpenPack {
         repository: &Repository,
         kind: ChunkKind,
         folders: &PackFolders,
+        in_memory_bytes: usize,
     ) -> Result<Self, BackupError> {
-        let (name, in_memory_bytes) = (folders.place(new_name(kind)), MemoryBudget::current().pack_bytes());
+        let name = folders.place(new_name(kind));
         let key =
             ObjectKey::new(pack_key(&name)).map_err(|source| BackupError::Pack { pack: name, source })?;
         let sealer =
@@ -97,5 +111,23 @@ impl PackPart<'_> {
         written.map_err(|source| BackupError::Pack { pack: shared.name, source })?;
         let Some(SharedPack { draft, description, .. }) = Arc::into_inner(shared) else { return Ok(None) };
         Ok(description.into_inner().map(|(row, directory)| FinishedPack { draft, row, directory }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn small_packs_add_only_a_few_thousand_objects_to_a_bucket() {
+        let (mut count, mut bytes) = (0, 0);
+        while in_memory_target_bytes(true, count) < in_memory_target_bytes(false, count) {
+            (count, bytes) = (count + 1, bytes + in_memory_target_bytes(true, count));
+        }
+        assert_eq!(in_memory_target_bytes(true, usize::MAX), limits::PACK_TARGET_BYTES);
+        assert!(
+            (1..5000).contains(&(count - bytes / limits::PACK_TARGET_BYTES)),
+            "{count} packs, {bytes} bytes"
+        );
     }
 }

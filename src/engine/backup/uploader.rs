@@ -7,11 +7,11 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::backup::error::BackupError;
-use crate::backup::packs::{FinishedPack, OpenPack, PackPart};
+use crate::backup::packs::{FinishedPack, OpenPack, PackPart, in_memory_target_bytes};
 use crate::backup::unpublished::PackJournal;
 use crate::base::budget::MemoryBudget;
 use crate::base::ids::{ChunkId, ChunkKind};
@@ -28,10 +28,14 @@ use crate::pack::folders::PackFolders;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::session::WriteSession;
 use crate::store::client::PendingCreate;
+use crate::store::scheme::Scheme;
+use crate::store::window::TransferWindow;
 use crate::sys::parallel::lock;
 
-/// Maximum concurrent pack uploads. For a remote store, each pack is held in memory.
-const UPLOADS_MAX: usize = 3;
+/// The packs that may always be filled or stored at once. A remote store gets more if its line has room.
+const UPLOADS_MIN: usize = 3;
+/// The longest time between two checks for a failed upload or an interrupt.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval after which durable packs are published in a segment.
 const PUBLISH_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -57,6 +61,8 @@ pub(crate) struct PackUploader<'a> {
     pub(super) block_bytes: AtomicUsize,
     claimed: SessionChunks,
     folders: PackFolders,
+    is_bucket: bool,
+    window: Arc<TransferWindow>,
     data_pack: Mutex<Option<OpenPack>>,
     meta_pack: Mutex<Option<OpenPack>>,
     uploads: Mutex<VecDeque<PackUpload>>,
@@ -90,6 +96,8 @@ impl<'a> PackUploader<'a> {
         chunker: Chunker,
         level: i32,
     ) -> Self {
+        let client = repository.repository().client();
+        let max_bytes = if client.is_remote() { MemoryBudget::current().upload_bytes() } else { 0 };
         Self {
             repository,
             session,
@@ -97,7 +105,9 @@ impl<'a> PackUploader<'a> {
             chunker,
             level,
             claimed: SessionChunks::default(),
-            folders: PackFolders::new(repository.repository().client(), || repository.index().packs().len()),
+            folders: PackFolders::new(client, || repository.index().packs().len()),
+            is_bucket: client.servers().iter().any(|(location, _)| Scheme::of(location).is_bucket()),
+            window: TransferWindow::new(UPLOADS_MIN, limits::PACK_TARGET_BYTES as u64, max_bytes as u64),
             block_bytes: AtomicUsize::new(limits::BLOCK_TARGET_BYTES),
             data_pack: Mutex::default(),
             meta_pack: Mutex::default(),
@@ -152,16 +162,31 @@ impl<'a> PackUploader<'a> {
         let pack = match &mut *open {
             Some(pack) => pack,
             // This blocks the other workers too, which limits the number of packs in memory.
-            None => {
-                self.wait_for_uploads(UPLOADS_MAX - 1)?;
-                open.insert(OpenPack::create(self.repository.repository(), kind, &self.folders)?)
-            }
+            None => open.insert(self.open_pack(kind)?),
         };
         let part = pack.push(frame);
         let full = open.take_if(|pack| pack.is_full());
         drop(open);
         self.write(part, buffer)?;
         full.map_or(Ok(()), |pack| self.write(pack.close(&mut Vec::new()), buffer))
+    }
+
+    /// Waits until the window has room for another pack, and begins it.
+    fn open_pack(&self, kind: ChunkKind) -> Result<OpenPack, BackupError> {
+        let repository = self.repository.repository();
+        let bytes = in_memory_target_bytes(self.is_bucket, self.repository.index().pack_row_count());
+        if repository.client().is_remote() {
+            self.window.set_request_bytes(bytes as u64);
+        }
+        loop {
+            let has_room = self.window.wait_for_room(self.window.request_bytes(), POLL_INTERVAL);
+            // Only the wait for an upload itself gives up on a store that hangs.
+            let must_drain = !has_room && repository.client().is_interrupted();
+            self.wait_for_uploads(if must_drain { 0 } else { usize::MAX })?;
+            if has_room {
+                return OpenPack::create(repository, kind, &self.folders, bytes);
+            }
+        }
     }
 
     fn lock_pack(&self, kind: ChunkKind) -> MutexGuard<'_, Option<OpenPack>> {
@@ -179,10 +204,13 @@ impl<'a> PackUploader<'a> {
         self.counts.pack_count.fetch_add(1, Ordering::Relaxed);
         self.counts.stored_bytes.fetch_add(row.sealed_len, Ordering::Relaxed);
         self.journal.record(row, &directory);
-        let pending = draft.create_in_background(self.repository.repository().client(), row.sealed_len);
+        // The last block may take a pack a little beyond its target.
+        let transfer = self.window.begin(row.sealed_len.min(self.window.request_bytes()));
+        let pending =
+            draft.create_in_background(self.repository.repository().client(), row.sealed_len, Some(transfer));
         let pending = pending.map_err(|source| BackupError::Pack { pack: row.name, source })?;
         lock(&self.uploads).push_back(PackUpload { pending, pack: row, directory });
-        self.wait_for_uploads(UPLOADS_MAX)?;
+        self.wait_for_uploads(usize::MAX)?;
         self.publish_if_due()
     }
 
@@ -198,16 +226,16 @@ impl<'a> PackUploader<'a> {
     /// Waits until at most `max_pending` packs are being stored, and collects those that are finished.
     fn wait_for_uploads(&self, max_pending: usize) -> Result<(), BackupError> {
         self.collect(&self.uploads, max_pending)?;
-        self.collect(&self.sidecars, 2 * max_pending)
+        self.collect(&self.sidecars, 2 * max_pending.min(self.window.width()))
     }
 
-    /// Takes the finished writes from the front of `queue`, and waits for more while it is longer than `max_pending`.
+    /// Takes the finished writes from `queue`, and waits for more while it is longer than `max_pending`.
     fn collect(&self, queue: &Mutex<VecDeque<PackUpload>>, max_pending: usize) -> Result<(), BackupError> {
         loop {
             let upload = {
                 let mut uploads = lock(queue);
-                let is_done = uploads.front_mut().is_some_and(|upload| upload.pending.is_done());
-                if uploads.len() > max_pending || is_done { uploads.pop_front() } else { None }
+                let done = uploads.iter_mut().position(|upload| upload.pending.is_done());
+                done.or((uploads.len() > max_pending).then_some(0)).and_then(|at| uploads.remove(at))
             };
             let Some(PackUpload { pending, pack, directory }) = upload else { return Ok(()) };
             match pending.wait_for_object().map_err(|source| BackupError::Pack { pack: pack.name, source })? {
@@ -302,7 +330,8 @@ impl<'a> PackUploader<'a> {
             let pack = self.lock_pack(kind).take();
             pack.map_or(Ok(()), |pack| self.write(pack.close(&mut Vec::new()), &mut Vec::new()))?;
         }
-        for max_pending in (0..UPLOADS_MAX).rev() {
+        let pending_count = lock(&self.uploads).len();
+        for max_pending in (0..pending_count.max(1)).rev() {
             report();
             self.wait_for_uploads(max_pending)?;
         }

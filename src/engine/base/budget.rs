@@ -69,9 +69,14 @@ impl MemoryBudget {
         self.share(5, 128 << 20)
     }
 
-    /// The size of a pack that is assembled in memory. Up to five exist at once.
+    /// The largest pack that is assembled in memory.
     pub(crate) fn pack_bytes(self) -> usize {
         self.share(12, limits::PACK_TARGET_BYTES)
+    }
+
+    /// Packs on their way to a remote store: at least four. An open pack of trees comes on top.
+    pub(crate) fn upload_bytes(self) -> usize {
+        self.share(3, 512 << 20)
     }
 
     /// Chunks after which a writer publishes a segment and drops them from memory.
@@ -128,7 +133,7 @@ mod tests {
             let workers = budget.worker_count(cpus) * WORKER_BYTES as usize;
             let chunks = budget.segment_chunks() * UNPUBLISHED_CHUNK_BYTES as usize;
             let tables = 5 * budget.table_bytes();
-            let backup = workers + 5 * budget.pack_bytes() + chunks;
+            let backup = workers + budget.upload_bytes() + budget.pack_bytes() + chunks;
             let planning = tables + budget.cache_bytes() + budget.read_ahead_bytes() + budget.buffer_pool_bytes();
             let writing = tables + workers + budget.fetch_bytes() + budget.buffer_pool_bytes();
             for used in [backup, planning, writing] {

@@ -358,6 +358,11 @@ impl Index {
         packs
     }
 
+    /// About the number of packs, without the cost of [`Self::packs`]: one that several runs describe counts for each.
+    pub(crate) fn pack_row_count(&self) -> usize {
+        self.state().runs.iter().map(|run| run.packs.len()).sum()
+    }
+
     /// All locations of all chunks in the current index. Verifies every row first.
     pub(crate) fn all_locations(&self) -> Result<LocationTable, IndexError> {
         self.verify()?;

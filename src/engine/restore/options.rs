@@ -1,8 +1,7 @@
 //! Options of a restore.
 //!
-//! Each request to a remote store costs a round trip. A remote restore therefore makes a few large concurrent
-//! requests, even if they include unneeded gaps. All requests share one memory
-//! budget.
+//! Each request to a remote store costs a round trip. A remote restore therefore keeps many in flight, as far as they fit
+//! in a window that follows the line (`store::window`).
 
 use std::path::{Path, PathBuf};
 
@@ -10,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::budget::MemoryBudget;
 use crate::base::time::Timestamp;
+use crate::store::window::{REMOTE_GAP_BYTES, REQUESTS_MAX};
 use crate::sys::exact_path;
 use crate::sys::parallel;
 use crate::text::escape;
@@ -18,14 +18,11 @@ use crate::text::escape;
 const LOCAL_GAP_BYTES: u64 = 64 << 10;
 /// Maximum request size on a local store, which also bounds the encrypted data held per worker.
 const LOCAL_SPAN_MAX_BYTES: u64 = 2 << 20;
-/// Largest gap read through on a remote store: the data an 80 MB/s link carries in a 50 ms round trip.
-const REMOTE_GAP_BYTES: u64 = 4 << 20;
 /// Maximum request size on a remote store. Larger ones are no faster, and leave the writing threads idle until
-/// the first arrives.
-const REMOTE_SPAN_MAX_BYTES: u64 = 8 << 20;
-/// Minimum and maximum fetching threads. Fewer would leave a remote store idle; more would use memory without
-/// being faster.
-const REMOTE_FETCHERS: (usize, usize) = (4, 8);
+/// the first arrives. This holds one of a bucket's first packs (`backup::packs`).
+const REMOTE_SPAN_MAX_BYTES: u64 = 5 << 20;
+/// The requests of that size that may always be in flight.
+pub(super) const DOWNLOADS_MIN: usize = 3;
 /// Maximum writing threads for a remote store: more would use memory and only wait for data.
 const REMOTE_WORKERS_MAX: usize = 8;
 
@@ -185,26 +182,24 @@ impl RestoreOptions {
         }
     }
 
-    /// Adapts these options to a remote store: a few large, concurrent requests.
+    /// Adapts these options to a remote store: larger, concurrent requests.
     pub fn for_remote_store(self, budget: MemoryBudget) -> Self {
         let workers = parallel::worker_count(self.workers).min(REMOTE_WORKERS_MAX);
-        let fetchers = (budget.fetch_bytes() / (REMOTE_SPAN_MAX_BYTES / 2) as usize)
-            .clamp(REMOTE_FETCHERS.0, REMOTE_FETCHERS.1);
-        let span_max_bytes = ((budget.fetch_bytes() / fetchers) as u64).min(REMOTE_SPAN_MAX_BYTES);
-        Self { workers, fetchers, gap_bytes: REMOTE_GAP_BYTES, span_max_bytes, ..self }
+        let span_max_bytes = ((budget.fetch_bytes() / DOWNLOADS_MIN) as u64).min(REMOTE_SPAN_MAX_BYTES);
+        Self { workers, fetchers: REQUESTS_MAX, gap_bytes: REMOTE_GAP_BYTES, span_max_bytes, ..self }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{MemoryBudget, REMOTE_SPAN_MAX_BYTES, RestoreOptions};
+    use super::{DOWNLOADS_MIN, MemoryBudget, REMOTE_SPAN_MAX_BYTES, RestoreOptions};
 
     #[test]
-    fn all_requests_together_stay_within_the_budget() {
+    fn the_narrowest_window_stays_within_the_budget() {
         for budget in [0, 100 << 20, 128 << 20, 200 << 20, 1 << 30].map(MemoryBudget::new) {
             let options = RestoreOptions::new("/", "/").for_remote_store(budget);
-            assert!(options.fetchers as u64 * options.span_max_bytes <= budget.fetch_bytes() as u64);
-            assert_eq!(options.span_max_bytes == REMOTE_SPAN_MAX_BYTES, budget.limit_bytes() == 1 << 30);
+            assert!(DOWNLOADS_MIN as u64 * options.span_max_bytes <= budget.fetch_bytes() as u64);
+            assert_eq!(options.span_max_bytes == REMOTE_SPAN_MAX_BYTES, budget.limit_bytes() >= 100 << 20);
         }
     }
 }

@@ -35,6 +35,7 @@ use crate::store::sidecar::ratio::{ParityChoice, ParityRatio};
 use crate::store::sidecar::tracker::{RepairObserver, RepairTracker};
 use crate::store::ssh::ServerCapabilities;
 use crate::store::vault::LockPolicy;
+use crate::store::window::Transfer;
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
 /// How long a store may take to respond once the run is interrupted.
@@ -110,6 +111,10 @@ impl Client {
     pub fn with_interrupt(mut self, interrupt: &Interrupt) -> Client {
         self.grace_period = GracePeriod { interrupt: interrupt.clone(), is_over: Arc::default() };
         self
+    }
+
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.grace_period.interrupt.is_set()
     }
 
     /// Makes the client write sidecars, with the given parity.
@@ -420,9 +425,19 @@ impl Client {
 
     /// Starts creating an object. The caller must limit concurrency: each call costs memory or a thread.
     pub fn create_in_background(&self, key: ObjectKey, body: Bytes) -> PendingCreate {
+        self.create_as_transfer(key, body, None)
+    }
+
+    /// Like [`Self::create_in_background`], and ends `transfer` when the object is stored or has failed.
+    pub(super) fn create_as_transfer(
+        &self,
+        key: ObjectKey,
+        body: Bytes,
+        transfer: Option<Transfer>,
+    ) -> PendingCreate {
         let (name, bytes, client) = (key.clone(), body.len(), self.clone());
         let Some(executor) = &self.executor else {
-            return self.spawn_create(&name, bytes, move || client.create(&key, body));
+            return self.spawn_create(&name, bytes, transfer, move || client.create(&key, body));
         };
         self.prefetch.invalidate(&key);
         let ((sender, receiver), store, contents) = (mpsc::channel(), Arc::clone(&self.store), body.clone());
@@ -431,10 +446,11 @@ impl Client {
             let result = store.create(&key, body).await;
             // The receivers are gone if the run was interrupted.
             let _ = (on_stored.send(result.is_ok()), sender.send(result));
+            drop(transfer);
         });
         let sidecar = self.sidecar_layout_of(&name, bytes as u64).map(|layout| {
             let key = name.clone();
-            self.spawn_create(&name, layout.file_bytes() as usize, move || {
+            self.spawn_create(&name, layout.file_bytes() as usize, None, move || {
                 let sidecar = file::encode(layout, &contents);
                 drop(contents);
                 if stored.recv() == Ok(true) {
@@ -451,11 +467,14 @@ impl Client {
         &self,
         key: &ObjectKey,
         bytes: usize,
+        transfer: Option<Transfer>,
         create: impl FnOnce() -> Result<(), StoreError> + Send + 'static,
     ) -> PendingCreate {
         let (sender, receiver) = mpsc::channel();
         // If the thread cannot start, the sender is dropped and the receiver reports the failure.
-        let _ = thread::Builder::new().name("store-create".into()).spawn(move || drop(sender.send(create())));
+        let _ = thread::Builder::new()
+            .name("store-create".into())
+            .spawn(move || drop((sender.send(create()), transfer)));
         PendingCreate::new(receiver, self, key, bytes)
     }
 

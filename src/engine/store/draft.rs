@@ -12,6 +12,7 @@ use crate::store::client::{Client, PendingCreate};
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::sidecar::{self, file};
+use crate::store::window::Transfer;
 
 /// A store's temporary storage for an unfinished object. Dropping it leaves nothing behind.
 pub trait ObjectSpool: Send + Sync + fmt::Debug {
@@ -71,7 +72,12 @@ impl ObjectDraft {
     }
 
     /// Starts creating the object. Refuses unless all its `len` bytes were written: a thread may have failed.
-    pub(crate) fn create_in_background(self, client: &Client, len: u64) -> Result<PendingCreate, StoreError> {
+    pub(crate) fn create_in_background(
+        self,
+        client: &Client,
+        len: u64,
+        transfer: Option<Transfer>,
+    ) -> Result<PendingCreate, StoreError> {
         if self.written_bytes.into_inner() != len {
             let (location, key) = (client.location(), self.key.to_string());
             let source = io::Error::other("part of the object could not be written");
@@ -80,13 +86,13 @@ impl ObjectDraft {
         Ok(match self.body {
             DraftBody::Spool(spool) => {
                 let (thread_client, key) = (client.clone(), self.key.clone());
-                client.spawn_create(&self.key, len as usize, move || {
+                client.spawn_create(&self.key, len as usize, transfer, move || {
                     create_spooled(&thread_client, &key, spool, len)
                 })
             }
             DraftBody::Memory(body) => {
                 let body = body.into_inner().unwrap_or_else(PoisonError::into_inner);
-                client.create_in_background(self.key, buffer_pool::into_bytes(body))
+                client.create_as_transfer(self.key, buffer_pool::into_bytes(body), transfer)
             }
         })
     }
@@ -108,7 +114,7 @@ fn create_spooled(
     let sidecar = written.map(|()| sidecar);
     spool.commit()?;
     client.warn_if_unprotected(
-        sidecar.and_then(|sidecar| sidecar.create_in_background(client, layout.file_bytes())?.wait()),
+        sidecar.and_then(|sidecar| sidecar.create_in_background(client, layout.file_bytes(), None)?.wait()),
     );
     Ok(())
 }
@@ -135,12 +141,12 @@ mod tests {
                 parts.iter().for_each(|(offset, bytes)| draft.write_at(*offset, bytes).unwrap());
                 draft
             };
-            assert!(written(&[(0, b"ab"), (4, b"ef")]).create_in_background(&client, 6).is_err());
+            assert!(written(&[(0, b"ab"), (4, b"ef")]).create_in_background(&client, 6, None).is_err());
             let whole = written(&[(4, b"ef"), (0, b"ab"), (6, b"g"), (2, b"cd")]);
             assert_eq!(client.list("").unwrap(), []);
             assert_eq!(std::fs::read_dir(dir.path().join("tmp")).unwrap().count(), 0);
-            whole.create_in_background(&client, 7).unwrap().wait().unwrap();
-            let second = written(&[(0, b"x")]).create_in_background(&client, 1).unwrap().wait();
+            whole.create_in_background(&client, 7, None).unwrap().wait().unwrap();
+            let second = written(&[(0, b"x")]).create_in_background(&client, 1, None).unwrap().wait();
             assert!(matches!(second, Err(StoreError::AlreadyExists { .. })), "{second:?}");
             assert_eq!(client.get(&key).unwrap(), &b"abcdefg"[..]);
         }

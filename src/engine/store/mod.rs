@@ -42,6 +42,7 @@ pub mod sidecar;
 pub mod ssh;
 pub mod url_hints;
 pub mod vault;
+pub(crate) mod window;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -333,7 +334,7 @@ pub(crate) fn open_as_of(
 
 #[cfg(test)]
 #[path = "tests/delay.rs"]
-mod delay;
+pub(crate) mod delay;
 #[cfg(test)]
 #[path = "tests/faulty.rs"]
 pub(crate) mod faulty;

@@ -6,10 +6,8 @@ use crate::store::DELETE_BATCH_MAX;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
+use crate::store::window::REQUESTS_MAX;
 use crate::sys::{parallel, process};
-
-/// Maximum concurrent requests.
-const REQUESTS_MAX: usize = 32;
 
 impl Client {
     pub fn is_remote(&self) -> bool {

@@ -7,11 +7,10 @@ use crate::compress::Decompressor;
 use crate::index::rows::ChunkLocation;
 use crate::pack::reader::PackError;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
+use crate::store::window::REMOTE_GAP_BYTES;
 
 /// Maximum size of a span, both as fetched and uncompressed, unless it is a single block.
 const SPAN_MAX_BYTES: u64 = 4 << 20;
-/// Maximum gap between two blocks that is cheaper to download than another request to a remote store.
-const REMOTE_GAP_BYTES: u64 = 256 << 10;
 
 fn is_same_block(one: &ChunkLocation, other: &ChunkLocation) -> bool {
     let block = |location: &ChunkLocation| {

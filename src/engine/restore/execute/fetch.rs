@@ -3,27 +3,36 @@
 //! One request may bring a hundred blocks, which all threads then share. With a remote store, fetching has
 //! threads of its own, so that it overlaps with writing.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::slice;
+use std::sync::{Arc, Mutex};
 use std::thread;
+use std::time::Duration;
 
 use bytes::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
+use crate::base::budget::MemoryBudget;
 use crate::base::buffer_pool;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::restore::error::RestoreError;
 use crate::restore::execute::content::FileWriter;
 use crate::restore::execute::run::RestoreRun;
+use crate::restore::options::DOWNLOADS_MIN;
 use crate::restore::plan::schedule::{FetchSchedule, FetchSpan};
 use crate::restore::source::SourceError;
+use crate::store::window::TransferWindow;
+use crate::sys::parallel::lock;
 
 /// A job's number, and the frame of its block, or why that is lost.
 type FetchedBlock = (usize, Result<Bytes, String>);
 
 pub(crate) fn write_all(run: &RestoreRun<'_>, schedule: &FetchSchedule) -> Result<(), RestoreError> {
-    let fetcher = &Fetcher { run, schedule, next_span: AtomicUsize::new(0) };
     let fetchers = run.options.fetchers.min(schedule.spans.len());
-    // A fetching thread waits until its blocks are taken, which limits memory. A writing thread fetches only
+    let max_bytes = MemoryBudget::current().fetch_bytes() as u64;
+    let window =
+        (fetchers > 0).then(|| TransferWindow::new(DOWNLOADS_MIN, run.options.span_max_bytes, max_bytes));
+    let fetcher = &Fetcher { run, schedule, spans: Mutex::new(schedule.spans.iter()), window };
+    // A span stays in the window until its blocks are taken, which limits memory. A writing thread fetches only
     // when none is left.
     let (sender, receiver) = if fetchers > 0 { bounded(0) } else { unbounded() };
     thread::scope(|scope| {
@@ -44,8 +53,10 @@ pub(crate) fn write_all(run: &RestoreRun<'_>, schedule: &FetchSchedule) -> Resul
 struct Fetcher<'a> {
     run: &'a RestoreRun<'a>,
     schedule: &'a FetchSchedule,
-    /// The next span to fetch.
-    next_span: AtomicUsize,
+    /// The spans that are left. Locked while the next one waits for room, so that smaller ones do not overtake it.
+    spans: Mutex<slice::Iter<'a, FetchSpan>>,
+    /// `None` if the writing threads fetch.
+    window: Option<Arc<TransferWindow>>,
 }
 
 impl Fetcher<'_> {
@@ -68,8 +79,16 @@ impl Fetcher<'_> {
 
     /// Fetches the next span; false if there is none, or the restore has ended.
     fn fetch_next(&self, sender: &Sender<FetchedBlock>) -> bool {
-        let span = self.schedule.spans.get(self.next_span.fetch_add(1, Ordering::Relaxed));
-        span.is_some_and(|span| self.fetch(span, sender))
+        let mut spans = lock(&self.spans);
+        let Some(span) = spans.next() else { return false };
+        let bytes = span.plain_range.end - span.plain_range.start;
+        let _transfer = self.window.as_ref().map(|window| {
+            // Every transfer ends, also if the restore stops.
+            window.wait_for_room(bytes, Duration::MAX);
+            window.begin(bytes)
+        });
+        drop(spans);
+        self.fetch(span, sender)
     }
 
     fn fetch(&self, span: &FetchSpan, sender: &Sender<FetchedBlock>) -> bool {
