@@ -50,6 +50,7 @@ use crate::store::Store;
 use crate::store::client::Client;
 use crate::store::clock::VirtualClock;
 use crate::store::counters::StoreStats;
+use crate::store::delay::{DelayedStore, Latency};
 use crate::store::faulty::{Fault, FaultPlan, FaultyStore};
 use crate::store::inline::InlineStore;
 use crate::store::memory::MemoryStore;
@@ -488,4 +489,53 @@ fn a_restore_from_a_distant_store_asks_for_each_pack_once() {
     }
     assert!(asked.values().any(|(_, bytes)| *bytes > 4 << 20), "the trees are too short: {asked:?}");
     assert!(asked.len() > 1 && asked.values().all(|(times, _)| *times == 1), "{asked:?}");
+}
+
+/// A repository in which each of `nights` backups has left the trees and the file of one directory.
+fn aged(sample: &mut Sample, nights: u64) -> Run<'_> {
+    let file = |night: u64| sample.source.join(format!("night{night}/inner/file"));
+    let Run { local, identity, faulty, client, tuning, .. } = {
+        let run = Run::new(sample, 1, FaultPlan::new(1));
+        for night in 0..nights {
+            fs::create_dir_all(file(night).parent().unwrap()).unwrap();
+            fs::write(file(night), noise(1000, 100 + night)).unwrap();
+            run.back_up().unwrap();
+        }
+        run
+    };
+    sample.expected = tree(&sample.source);
+    Run { sample, local, identity, faulty, client, tuning }
+}
+
+#[test]
+fn the_restore_of_an_old_repository_does_not_wait_for_one_pack_after_the_other() {
+    let mut sample = Sample::new();
+    let mut run = aged(&mut sample, 30);
+    let latency = Latency { round_trip: Duration::from_millis(200), bytes_per_second: None };
+    let recording = RecordingStore::new(Arc::new(DelayedStore::new(Arc::new(run.faulty.clone()), latency)));
+    run.client = Client::new(Arc::new(recording.clone())).unwrap();
+    let target = run.restore_with("one", |_| {}, |one| one.for_remote_store(MemoryBudget::current()));
+    assert!(run.is_right(&target.unwrap()));
+    assert_eq!(recording.count(StoreOperation::GetRange, "packs/"), 60);
+    assert!(recording.round_trips("packs/") < 10, "{}", recording.round_trips("packs/"));
+}
+
+#[test]
+fn a_lost_pack_of_trees_costs_a_remote_restore_only_its_own_directory() {
+    let mut sample = Sample::new();
+    let run = aged(&mut sample, 8);
+    let mut packs = run.client.list("packs/").unwrap();
+    packs.retain(|pack| pack.key.as_str().starts_with("packs/0"));
+    let mut lost = Vec::new();
+    for (number, pack) in packs.iter().enumerate() {
+        let (body, name) = (run.client.get(&pack.key).unwrap(), number.to_string());
+        run.client.delete(&pack.key).unwrap();
+        assert!(run.restore(&name).is_err());
+        let target = run.local.path().join(name).join("out");
+        lost.push((0..8).filter(|night| !target.join(format!("night{night}/inner/file")).exists()).count());
+        run.client.create(&pack.key, body).unwrap();
+    }
+    lost.sort_unstable();
+    // The last backup's pack has the root.
+    assert_eq!(lost, [1, 1, 1, 1, 1, 1, 1, 8]);
 }

@@ -15,6 +15,7 @@ pub mod repair_log;
 mod salvage;
 mod search;
 mod spans;
+pub(crate) mod subtree;
 pub(crate) mod verified;
 
 use std::collections::BTreeSet;

@@ -1,4 +1,8 @@
 //! The plan: what a restore will do, as data. Planning changes nothing, anywhere.
+//!
+//! No file is written before the plan is complete, even to an empty target. A block holds files from all over the tree,
+//! most of all in an old repository, and only the complete plan lets a restore fetch it once. The checks for room,
+//! for cold packs and for the author's privileges need the whole tree too.
 
 pub(super) mod case_folding;
 mod copies;
@@ -10,7 +14,6 @@ pub mod items;
 pub(super) mod leaf;
 pub(super) mod listing;
 pub mod owners;
-pub(super) mod prefetch;
 pub(super) mod report;
 pub(super) mod rules;
 pub(super) mod schedule;
@@ -31,9 +34,7 @@ use crate::restore::guard::trust::{AuthorTrust, WithheldFeatures};
 use crate::restore::guard::{RestoreGuards, RestoreRefusal};
 use crate::restore::options::{RestoreOptions, RestoreSelection};
 use crate::restore::plan::items::{CaseRename, Deletion, EntryAction, PlanItem, PlanItems};
-use crate::restore::plan::listing::DirEntryQueue;
 use crate::restore::plan::owners::OwnerResolver;
-use crate::restore::plan::prefetch::TreePrefetcher;
 use crate::restore::plan::schedule::{BlockRef, FetchSchedule};
 use crate::restore::plan::walk::{RestoreDraft, RestorePlanner};
 use crate::restore::previous::journal::{self, JournalState};
@@ -164,8 +165,7 @@ pub fn plan(
             root.clone(),
             progress,
         )?;
-        let read = |list: &_| DirEntryQueue::prefetch(source, list);
-        TreePrefetcher::scoped(read, options.workers, source.is_remote(), |scouts| planner.run(&scouts))
+        planner.run()
     })?;
     source.release_trees();
     draft.unmatched_excludes.retain(|pattern| guards.user_excludes.contains(pattern));

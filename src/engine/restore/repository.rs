@@ -2,15 +2,18 @@
 
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Mutex;
 
 use bytes::Bytes;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
+use crate::base::monitor::Interrupt;
 use crate::base::secret::Secret32;
 use crate::chunker::Chunker;
 use crate::index::rows::{ChunkLocation, PackRow};
 use crate::pack::reader::chunk_id;
+use crate::repo::read::subtree::TreeChunks;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{ChunkList, OmittedEntries, TreeDecoder, TreeEntry};
@@ -19,6 +22,7 @@ use crate::restore::source::{
 };
 use crate::store::archive::{ArchiveStatus, WarmUpRequest};
 use crate::store::error::StoreError;
+use crate::sys::parallel::lock;
 
 impl From<ReadError> for SourceError {
     fn from(error: ReadError) -> Self {
@@ -35,6 +39,8 @@ impl From<ReadError> for SourceError {
 pub struct RepositorySource<'a> {
     repository: &'a IndexedRepository,
     chunk_id_key: Secret32,
+    /// The subtree that was announced last.
+    subtree: Mutex<TreeChunks>,
 }
 
 impl<'a> RepositorySource<'a> {
@@ -42,17 +48,17 @@ impl<'a> RepositorySource<'a> {
     pub fn new(repository: &'a IndexedRepository) -> Result<Self, SourceError> {
         repository.identities(ChunkKind::Data).map_err(|error| SourceError::from(ReadError::Key(error)))?;
         let keyring = repository.repository().keyring();
-        Ok(Self { repository, chunk_id_key: keyring.chunk_key(ChunkKind::Data).clone() })
+        Ok(Self {
+            repository,
+            chunk_id_key: keyring.chunk_key(ChunkKind::Data).clone(),
+            subtree: Mutex::default(),
+        })
     }
 }
 
 impl RestoreSource for RepositorySource<'_> {
     fn repository_id(&self) -> String {
         self.repository.repository().id().to_string()
-    }
-
-    fn is_remote(&self) -> bool {
-        self.repository.is_remote()
     }
 
     fn tree(&self, list: &ChunkList) -> Result<Vec<TreeEntry>, SourceError> {
@@ -66,9 +72,14 @@ impl RestoreSource for RepositorySource<'_> {
     ) -> Result<OmittedEntries, SourceError> {
         let mut decoder = TreeDecoder::default();
         for id in self.repository.resolve_chunk_list(list)? {
-            let chunk = self.repository.read_chunk(ChunkKind::Meta, &id)?;
-            let entries = decoder.push(&chunk).map_err(ReadError::Tree)?;
-            self.repository.fetch_directories_ahead(&entries);
+            let prefetched = lock(&self.subtree).get(&id).map(|chunk| decoder.push(chunk));
+            let entries = match prefetched {
+                Some(entries) => entries,
+                None => decoder
+                    .push(&self.repository.read_chunk(ChunkKind::Meta, &id)?)
+                    .inspect(|entries| self.repository.fetch_directories_ahead(entries)),
+            };
+            let entries = entries.map_err(ReadError::Tree)?;
             entries.into_iter().try_for_each(&mut *visit)?;
         }
         Ok(decoder.finish().map_err(ReadError::Tree)?)
@@ -78,7 +89,17 @@ impl RestoreSource for RepositorySource<'_> {
         self.repository.expect_all_trees();
     }
 
+    fn prefetch_subtree(&self, list: &ChunkList, interrupt: &Interrupt) -> bool {
+        if !self.repository.is_remote() {
+            return true;
+        }
+        let mut subtree = lock(&self.subtree);
+        *subtree = TreeChunks::default();
+        self.repository.read_subtree(list, interrupt).map(|chunks| *subtree = chunks).is_some()
+    }
+
     fn release_trees(&self) {
+        *lock(&self.subtree) = TreeChunks::default();
         self.repository.release_trees();
     }
 

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, PackName, SnapshotId};
+use crate::base::monitor::Interrupt;
 use crate::chunker::Chunker;
 use crate::index::rows::ChunkLocation;
 use crate::repo::tree::{ChunkList, OmittedEntries, TreeEntry};
@@ -46,8 +47,6 @@ pub trait RestoreSource: Sync {
     fn state_dir(&self) -> Option<PathBuf> {
         None
     }
-    /// True if each request costs a round trip.
-    fn is_remote(&self) -> bool;
     /// The entries of the tree in `list`, sorted by name and checked.
     fn tree(&self, list: &ChunkList) -> Result<Vec<TreeEntry>, SourceError>;
     /// Passes the entries of a directory to `visit`, and returns the names that the backup left out.
@@ -58,6 +57,11 @@ pub trait RestoreSource: Sync {
     ) -> Result<OmittedEntries, SourceError>;
     /// Announces that most trees of a snapshot will be read.
     fn prefetch_all_trees(&self) {}
+    /// Announces that the directory `list` is read next, with all below it. False if they are too many to prepare for:
+    /// its subdirectories are then announced one by one.
+    fn prefetch_subtree(&self, _list: &ChunkList, _interrupt: &Interrupt) -> bool {
+        true
+    }
     /// Frees what was kept for reading trees.
     fn release_trees(&self) {}
     /// The chunk ids of `list`, with any indirection resolved.

@@ -34,6 +34,10 @@ const STALE_READS_MAX: u64 = 16;
 const SINGLE_PACK_CHECKS_MAX: usize = 8;
 /// The cost of one such check, in bytes of index: listing the packs that those bytes describe takes as long.
 const CHECK_COST_BYTES: u64 = 256 << 10;
+/// The bytes of index that one directory is worth: to find its tree and its files may take a round trip.
+const TREE_COST_BYTES: u64 = 1 << 20;
+/// However many they are: a round trip finds more with each step, and most of a larger index is other hosts'.
+const TREES_COST_MAX_BYTES: u64 = 32 << 20;
 
 #[derive(Debug, Default)]
 pub(super) struct PartialIndex {
@@ -235,6 +239,17 @@ impl IndexedRepository {
     /// Announces which snapshot is read next.
     pub fn expect_snapshot(&self, id: SnapshotId) {
         lock(&self.partial_index).iter_mut().for_each(|partial| partial.snapshot = Some(id));
+    }
+
+    /// Announces that `count` directories are read next, with their files. Fetches the rest of the index if that is
+    /// faster than to seek them.
+    pub(super) fn expect_directories(&self, count: usize) -> Result<(), ReadError> {
+        let max_bytes = (count as u64).saturating_mul(TREE_COST_BYTES).min(TREES_COST_MAX_BYTES);
+        let is_cheaper = |partial: &PartialIndex| fetch::cost_bytes(&partial.listed) <= max_bytes;
+        if lock(&self.partial_index).as_ref().is_some_and(is_cheaper) {
+            self.complete_index()?;
+        }
+        Ok(())
     }
 
     /// The segments that the store had when the index was opened.

@@ -16,7 +16,7 @@ use crate::base::budget::MemoryBudget;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
 use crate::crypto::sealed::{SEALED_HEADER_MAX_BYTES, expected_sealed_range};
-use crate::index::rows::PackRow;
+use crate::index::rows::{ChunkLocation, PackRow};
 use crate::pack::reader::{PackError, PackReader};
 use crate::repo::objects::copies::slice;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
@@ -24,10 +24,12 @@ use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::store::error::StoreError;
 use crate::store::key::ObjectKey;
 use crate::store::kind::ObjectKind;
+use crate::store::window::REMOTE_GAP_BYTES;
 use crate::sys::parallel;
 use crate::sys::process::run_concurrently;
 
-/// Maximum gap between a pack's header and its first range for both to be fetched in one request.
+/// Maximum gap between the header of a pack of trees and its first range for both to be fetched in one request. The
+/// trees in between are kept.
 const HEADER_GAP_BYTES: u64 = 4 << 20;
 /// Initial read-ahead in a pack of trees.
 const INITIAL_BYTES: u64 = 1 << 20;
@@ -150,6 +152,13 @@ impl IndexedRepository {
         }
     }
 
+    /// Whether the block at `location` can be read without a request.
+    pub(super) fn is_read_ahead(&self, location: &ChunkLocation) -> bool {
+        let prefix = self.read_ahead.prefix(&location.pack);
+        let range = expected_sealed_range(location.frame(), location.pack_len);
+        range.is_ok_and(|range| range.end <= parallel::lock(&prefix).len() as u64)
+    }
+
     /// Whether to fetch the whole pack at once. This pays off because the root tree is stored last.
     fn reads_whole(&self, pack: &PackRow) -> bool {
         let wants_all = self.read_ahead.wants_all.load(Ordering::Relaxed);
@@ -173,7 +182,8 @@ impl IndexedRepository {
         // Only an estimate: the header has the exact value.
         let hint = expected_sealed_range(plain.clone(), pack.sealed_len).ok()?;
         let is_first = self.read_ahead.claim_header_fetch(pack.name);
-        if hint.start > HEADER_GAP_BYTES && !self.reads_whole(pack) {
+        let gap_bytes = if pack.kind == ChunkKind::Meta { HEADER_GAP_BYTES } else { REMOTE_GAP_BYTES };
+        if hint.start > gap_bytes && !self.reads_whole(pack) {
             return self.read_parallel_to_header(pack, plain, hint, is_first);
         }
         let identities = self.identities(pack.kind).ok()?;

@@ -91,6 +91,8 @@ impl RestorePlanner<'_> {
         {
             return Ok(None);
         }
+        let is_prefetched = parent.is_prefetched
+            || selected && scope.is_requested && self.source.prefetch_subtree(&entry.chunks, self.interrupt);
         let Some((entries, omitted)) = self.entries_of(item, entry, frames)? else { return Ok(None) };
         self.record_directory(entry, is_ancestor, entries.names().len() == 0);
         let existing = match existing_dir.as_ref().map(|there| self.enter(there, parent, entry, frames.len()))
@@ -118,6 +120,7 @@ impl RestorePlanner<'_> {
             existing,
             stat,
             selected,
+            is_prefetched,
             scope,
             path_len: self.current_path.len(),
         };
@@ -193,8 +196,7 @@ impl RestorePlanner<'_> {
         } else if frames.iter().any(is_cycle) {
             "the directory contains itself: the snapshot was forged".to_owned()
         } else {
-            let prefetched = self.prefetched.directory.take().and_then(|ticket| ticket.take());
-            match prefetched.map_or_else(|| DirEntryQueue::read(self.source, &entry.chunks), Ok) {
+            match DirEntryQueue::read(self.source, &entry.chunks) {
                 Ok(directory) => return Ok(Some(directory)),
                 Err(error) if error.kind == ErrorKind::Damage => chain(&error),
                 Err(error) => return Err(error.into()),

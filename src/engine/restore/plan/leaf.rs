@@ -6,7 +6,6 @@ use std::os::unix::ffi::OsStringExt as _;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::ChunkId;
 use crate::base::limits;
-use crate::index::rows::ChunkLocation;
 use crate::repo::tree::links::identity;
 use crate::repo::tree::{EntryKind, TreeEntry};
 use crate::restore::device;
@@ -294,13 +293,10 @@ impl RestorePlanner<'_> {
 
     /// Returns the bytes placed, or a description of the damage.
     fn try_place(&mut self, item: u32, entry: &TreeEntry) -> Result<Result<u64, SourceError>, RestoreError> {
-        let (mut content_offset, mut prefetched) =
-            (0u64, std::mem::take(&mut self.prefetched.locations).into_iter());
+        let mut content_offset = 0u64;
         for ids in self.source.resolve_parts(&entry.chunks) {
             let placed = ids.map_err(RestoreError::Source).and_then(|ids| {
-                let place = |at: u64, id| {
-                    Ok(at.saturating_add(u64::from(self.place_chunk(item, id, prefetched.next(), at)?)))
-                };
+                let place = |at: u64, id| Ok(at.saturating_add(u64::from(self.place_chunk(item, id, at)?)));
                 ids.into_iter().try_fold(content_offset, place)
             });
             match placed {
@@ -312,14 +308,8 @@ impl RestorePlanner<'_> {
         Ok(Ok(content_offset))
     }
 
-    fn place_chunk(
-        &mut self,
-        item: u32,
-        id: ChunkId,
-        prefetched: Option<ChunkLocation>,
-        content_offset: u64,
-    ) -> Result<u32, RestoreError> {
-        let location = prefetched.map_or_else(|| self.source.locate(&id), Ok)?;
+    fn place_chunk(&mut self, item: u32, id: ChunkId, content_offset: u64) -> Result<u32, RestoreError> {
+        let location = self.source.locate(&id)?;
         if location.len == 0 || location.len as usize > limits::CHUNK_MAX_BYTES {
             return Err(SourceError::damage(format!("chunk {id} has an impossible length")).into());
         }

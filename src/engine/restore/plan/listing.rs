@@ -4,15 +4,12 @@
 //! decoded. The rest are kept as encoded lines, in a table that can spill to disk.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use crate::base::error_kind::chain;
 use crate::filter::IGNORE_FILE;
-use crate::index::rows::ChunkLocation;
 use crate::repo::tree::{
-    ChunkList, EntryKind, OmittedEntries, TreeEntry, TreeError, decode_entry, encode_entry, entry_lines,
+    ChunkList, OmittedEntries, TreeEntry, TreeError, decode_entry, encode_entry, entry_lines,
 };
-use crate::restore::plan::prefetch::{PrefetchTicket, TreePrefetcher};
 use crate::restore::source::{RestoreSource, SourceError};
 use crate::sys::path::check_name;
 use crate::sys::spill_vec::SpillVec;
@@ -25,21 +22,10 @@ pub(in crate::restore) struct DirEntryQueue {
     /// Where each name begins and ends in `names`.
     bounds: SpillVec<(usize, usize)>,
     ignore_file: Option<TreeEntry>,
-    decoded: VecDeque<(TreeEntry, PrefetchedEntry)>,
-    /// How many of `decoded` were offered to the prefetcher, and how many of those have a ticket.
-    offered: usize,
-    ticket_count: usize,
+    decoded: VecDeque<TreeEntry>,
     lines: SpillVec<u8>,
     /// Bytes of `lines` that were taken.
     taken_bytes: usize,
-}
-
-/// Prefetched or pending data for an entry.
-#[derive(Default)]
-pub(in crate::restore) struct PrefetchedEntry {
-    /// The locations of a file's first chunks.
-    pub locations: Vec<ChunkLocation>,
-    pub directory: Option<Arc<PrefetchTicket<(DirEntryQueue, OmittedEntries)>>>,
 }
 
 impl DirEntryQueue {
@@ -71,7 +57,7 @@ impl DirEntryQueue {
             self.ignore_file = Some(entry.clone());
         }
         if self.bounds.len() <= DECODED_ENTRIES_MAX {
-            self.decoded.push_back((entry, PrefetchedEntry::default()));
+            self.decoded.push_back(entry);
         } else {
             let mut line = Vec::new();
             encode_entry(&entry, &mut line).map_err(damage_error)?;
@@ -93,45 +79,16 @@ impl DirEntryQueue {
         self.ignore_file.as_ref()
     }
 
-    /// Like [`Self::read`], and looks up the chunks of the files too.
-    pub(crate) fn prefetch(source: &dyn RestoreSource, list: &ChunkList) -> Option<(Self, OmittedEntries)> {
-        let (mut listing, omitted) = Self::read(source, list).ok()?;
-        let files = listing
-            .decoded
-            .iter_mut()
-            .filter(|(entry, _)| entry.kind == EntryKind::File && !entry.chunks.indirect);
-        for (entry, prefetched) in files {
-            prefetched.locations = entry.chunks.ids.iter().map_while(|id| source.locate(id).ok()).collect();
-        }
-        Some((listing, omitted))
-    }
-
-    /// Queues the next subdirectories for prefetching.
-    pub(crate) fn prefetch_subdirs(&mut self, prefetcher: &TreePrefetcher<(Self, OmittedEntries)>) {
-        while self.ticket_count < prefetcher.lookahead
-            && let Some((entry, prefetched)) = self.decoded.get_mut(self.offered)
-        {
-            prefetched.directory =
-                (entry.kind == EntryKind::Dir).then(|| prefetcher.request(&entry.chunks)).flatten();
-            self.ticket_count += usize::from(prefetched.directory.is_some());
-            self.offered += 1;
-        }
-    }
-
     /// Takes the next entry.
-    pub(crate) fn take(&mut self) -> Result<Option<(TreeEntry, PrefetchedEntry)>, SourceError> {
-        if let Some((entry, prefetched)) = self.decoded.pop_front() {
-            self.offered = self.offered.saturating_sub(1);
-            self.ticket_count -= usize::from(prefetched.directory.is_some());
-            return Ok(Some((entry, prefetched)));
+    pub(crate) fn take(&mut self) -> Result<Option<TreeEntry>, SourceError> {
+        if let Some(entry) = self.decoded.pop_front() {
+            return Ok(Some(entry));
         }
         let Some((number, line)) = entry_lines(&self.lines[self.taken_bytes..]).next() else {
             return Ok(None);
         };
         self.taken_bytes += line.len();
-        decode_entry(line, number)
-            .map(|entry| Some((entry, PrefetchedEntry::default())))
-            .map_err(damage_error)
+        decode_entry(line, number).map(Some).map_err(damage_error)
     }
 }
 

@@ -56,6 +56,9 @@ impl RestorePlanner<'_> {
         let scope = DirScope { is_requested: is_everything, is_in_source, is_ancestor, is_named: true };
         self.patterns.set_prefix(&self.prefix);
         let selected = self.patterns.selects_all();
+        let is_prefetched = selected
+            && is_everything
+            && tree.as_ref().is_some_and(|tree| self.source.prefetch_subtree(tree, self.interrupt));
         let stat = self.root.as_ref().map(|root| root.stat()).transpose().map_err(RestoreError::Target)?;
         let frame = PlanFrame {
             item: ROOT,
@@ -71,6 +74,7 @@ impl RestorePlanner<'_> {
             rules: self.rules_at_start(&entries, stat.as_ref()),
             stat,
             selected,
+            is_prefetched,
             scope,
             boundary: None,
             path_len: 0,

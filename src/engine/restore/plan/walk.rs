@@ -11,16 +11,15 @@ use crate::base::ids::PackName;
 use crate::base::monitor::{Interrupt, Monitor, MonitorEvent};
 use crate::filter::{DirFilter, Filter};
 use crate::repo::tree::links::FileIdentity;
-use crate::repo::tree::{ChunkList, EntryKind, OmittedEntries, TreeEntry};
+use crate::repo::tree::{ChunkList, EntryKind, TreeEntry};
 use crate::restore::error::RestoreError;
 use crate::restore::guard::inodes::ProtectedInodes;
 use crate::restore::guard::trust::{REMOVED_KEY_WARNING, WithheldFeatures};
 use crate::restore::options::OverwriteMode;
 use crate::restore::options::{FileSample, RestoreOptions};
 use crate::restore::plan::items::{CaseRename, Deletion, EntryAction, PlanItems, ROOT, is_device};
-use crate::restore::plan::listing::{DirEntryQueue, PrefetchedEntry};
+use crate::restore::plan::listing::DirEntryQueue;
 use crate::restore::plan::owners::OwnerResolver;
-use crate::restore::plan::prefetch::TreePrefetcher;
 use crate::restore::plan::schedule::BlockRef;
 use crate::restore::plan::selection::{SelectionMatch, SelectionPatterns};
 use crate::restore::previous::journal::JournalState;
@@ -37,8 +36,6 @@ use crate::sys::stat::Stat;
 
 /// Maximum directories kept open during the walk; deeper ones are opened on demand.
 const OPEN_DEPTH_MAX: u64 = 128;
-/// Each level keeps some directories that were read ahead, so deeper ones get none.
-const PREFETCH_DEPTH_MAX: usize = 16;
 /// Number of entries between interrupt checks and progress reports.
 const REPORT_INTERVAL_ENTRIES: u32 = 4096;
 /// ENAMETOOLONG on Linux: an entry with such a name cannot exist.
@@ -126,6 +123,8 @@ pub(in crate::restore) struct PlanFrame {
     pub stat: Option<Stat>,
     /// True if the patterns select everything in this directory.
     pub selected: bool,
+    /// True if the source has prefetched the trees of this directory and of all below it.
+    pub is_prefetched: bool,
     pub scope: DirScope,
     /// Index into `boundaries`, if this directory is on another file system, where nothing is deleted.
     pub boundary: Option<usize>,
@@ -172,8 +171,6 @@ pub(crate) struct RestorePlanner<'a> {
     pub(in crate::restore) prefix: Vec<u8>,
     /// The current path below the target, starting with `/`.
     pub(in crate::restore) current_path: Vec<u8>,
-    /// Prefetched data for the current entry.
-    pub(in crate::restore) prefetched: PrefetchedEntry,
 }
 
 impl<'a> RestorePlanner<'a> {
@@ -214,26 +211,15 @@ impl<'a> RestorePlanner<'a> {
             paths: Vec::new(),
             prefix: Vec::new(),
             current_path: Vec::new(),
-            prefetched: PrefetchedEntry::default(),
         })
     }
 
-    pub(in crate::restore) fn run(
-        mut self,
-        prefetcher: &TreePrefetcher<(DirEntryQueue, OmittedEntries)>,
-    ) -> Result<RestoreDraft, RestoreError> {
+    pub(in crate::restore) fn run(mut self) -> Result<RestoreDraft, RestoreError> {
         self.load_rules()?;
         let mut frames = vec![self.start()?];
-        while let (depth, Some(frame)) = (frames.len(), frames.last_mut()) {
-            // Where files exist already, most of their chunks are not needed.
-            let is_all_new =
-                frame.existing.is_none() && frame.selected && self.options.selection.sample.is_none();
-            if is_all_new && frame.scope.is_requested && depth <= PREFETCH_DEPTH_MAX {
-                frame.entries.prefetch_subdirs(prefetcher);
-            }
+        while let Some(frame) = frames.last_mut() {
             match frame.entries.take()? {
-                Some((entry, prefetched)) => {
-                    self.prefetched = prefetched;
+                Some(entry) => {
                     self.current_path.truncate(frame.path_len);
                     self.current_path.push(b'/');
                     self.current_path.extend_from_slice(&entry.name);

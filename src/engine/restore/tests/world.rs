@@ -274,10 +274,6 @@ impl RestoreSource for World {
         "world".into()
     }
 
-    fn is_remote(&self) -> bool {
-        !self.is_local
-    }
-
     fn tree(&self, list: &ChunkList) -> Result<Vec<TreeEntry>, SourceError> {
         match list.ids.first() {
             None => Ok(Vec::new()),

@@ -22,6 +22,8 @@ pub struct Operation {
     pub key: String,
     /// Body bytes that came back.
     pub read_bytes: u64,
+    /// How many operations had ended when it began.
+    pub began_after: usize,
 }
 
 /// Wraps a store and records. Clones share the record.
@@ -47,6 +49,17 @@ impl RecordingStore {
         self.log().iter().filter(|one| one.action == action && one.key.starts_with(prefix)).count()
     }
 
+    /// The longest chain of operations on keys that begin with `prefix`, each begun after the one before had ended.
+    pub fn round_trips(&self, prefix: &str) -> usize {
+        let (mut count, mut ended) = (0, 0);
+        for (at, one) in self.log().iter().enumerate().filter(|(_, one)| one.key.starts_with(prefix)) {
+            if one.began_after >= ended {
+                (count, ended) = (count + 1, at + 1);
+            }
+        }
+        count
+    }
+
     /// The record stays whole even where a thread died holding it.
     fn log(&self) -> MutexGuard<'_, Vec<Operation>> {
         self.log.lock().unwrap_or_else(PoisonError::into_inner)
@@ -62,9 +75,10 @@ impl RecordingStore {
     ) -> StoreFuture<'a, T> {
         let key = key.to_owned();
         Box::pin(async move {
+            let began_after = self.log().len();
             let result = run.await;
             let read_bytes = result.as_ref().map_or(0, read_bytes) as u64;
-            self.log().push(Operation { action, key, read_bytes });
+            self.log().push(Operation { action, key, read_bytes, began_after });
             result
         })
     }
