@@ -34,6 +34,16 @@ today prune --max-unused 0%
 test -n "$(find repo/lookup -type f)"
 earlier check --read-data
 
+# Every other file changes, so that `prune` regroups what the newest snapshot needs.
+mkdir source/halves
+head -c 60M /dev/urandom | split -b 60k -d -a 4 - source/halves/
+today backup source
+for file in source/halves/*[02468]; do head -c 60k /dev/urandom > "$file"; done
+today backup source
+today prune | grep regrouped
+earlier check --read-data
+restores
+
 cp -a repo/packs sound
 find repo/packs -type f -size +8k -exec dd if=/dev/zero of={} bs=4096 seek=1 count=1 conv=notrunc status=none \;
 restores

@@ -3866,7 +3866,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('-n', '-n', [CompletionResultType]::ParameterName, 'Show what would be freed, and delete nothing')
             [CompletionResult]::new('--dry-run', '--dry-run', [CompletionResultType]::ParameterName, 'Show what would be freed, and delete nothing')
             [CompletionResult]::new('--delete-only', '--delete-only', [CompletionResultType]::ParameterName, 'Only delete, and leave index updates to the next run; use this when the store is full')
-            [CompletionResult]::new('--no-regroup', '--no-regroup', [CompletionResultType]::ParameterName, 'Do not regroup old versions')
+            [CompletionResult]::new('--no-regroup', '--no-regroup', [CompletionResultType]::ParameterName, 'Do not regroup data to save space or to speed up restores')
             [CompletionResult]::new('--take-over', '--take-over', [CompletionResultType]::ParameterName, 'Take over from the machine that has pruned so far')
             [CompletionResult]::new('--delete-revoked', '--delete-revoked', [CompletionResultType]::ParameterName, 'Also delete snapshots that appeared after their key was removed')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print only a single JSON document on standard output')

@@ -3746,7 +3746,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand -n 'Show what would be freed, and delete nothing'
             cand --dry-run 'Show what would be freed, and delete nothing'
             cand --delete-only 'Only delete, and leave index updates to the next run; use this when the store is full'
-            cand --no-regroup 'Do not regroup old versions'
+            cand --no-regroup 'Do not regroup data to save space or to speed up restores'
             cand --take-over 'Take over from the machine that has pruned so far'
             cand --delete-revoked 'Also delete snapshots that appeared after their key was removed'
             cand --json 'Print only a single JSON document on standard output'

@@ -3146,7 +3146,7 @@ always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s n -l dry-run -d 'Show what would be freed, and delete nothing'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l delete-only -d 'Only delete, and leave index updates to the next run; use this when the store is full'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l no-regroup -d 'Do not regroup old versions'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l no-regroup -d 'Do not regroup data to save space or to speed up restores'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l take-over -d 'Take over from the machine that has pruned so far'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l delete-revoked -d 'Also delete snapshots that appeared after their key was removed'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l json -d 'Print only a single JSON document on standard output'

@@ -69,8 +69,8 @@ keys! {
         /// How much parity new data gets, to repair bad sectors: up to "25%", and "on" is "3%" (default: on in a
         /// directory and over SSH, off in a bucket). See lifeboat-parity(7).
         parity: Option<String> = PARITY,
-        /// Let `prune` rewrite old versions so that they take less space (default: true). Switch it off where reading costs
-        /// more than space.
+        /// Let `prune` rewrite packs so that old versions take less space and the newest snapshots restore faster (default:
+        /// true). Switch it off where reading is expensive.
         regroup: Option<bool>,
         /// With rotating disks: how long one disk may stay connected before a problem is reported, or "0s" for no limit
         /// (default: 40d, once a disk has been reconnected). If this is set, a mirror may stay unmounted for the same time.

@@ -38,7 +38,8 @@ pub fn ok(world: &World, line: &str) -> Run {
 pub fn pruned(shape: Shape) -> World {
     let world = World::new();
     fill(&world.path(""), shape).unwrap();
-    assert!(!ok(&world, "prune").stderr.contains("warning"));
+    // The tiny packs stand for large ones, so they must not be joined.
+    assert!(!ok(&world, "prune --no-regroup").stderr.contains("warning"));
     world
 }
 

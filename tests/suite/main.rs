@@ -208,6 +208,7 @@ mod quoting;
 mod random_histories;
 mod rclone;
 mod regrouping;
+mod regrouping_newest;
 mod releases;
 mod remedies;
 mod replicas;

@@ -76,10 +76,11 @@ pub struct Args {
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     pub max_repack: Option<u64>,
 
-    /// Do not regroup old versions
+    /// Do not regroup data to save space or to speed up restores
     ///
     /// With a restorer's key, data that only older snapshots need is sampled, and rewritten if its versions
-    /// take less space when stored together. Use this option where reading from the store costs more than space.
+    /// take less space when stored together. What the newest snapshots need is separated from the rest, if they then
+    /// restore faster. Use this option where reading from the store is expensive.
     #[arg(long)]
     pub no_regroup: bool,
     /// Take over from the machine that has pruned so far
@@ -275,7 +276,7 @@ fn summary(report: &CollectReport, args: &Args) -> String {
     );
     if report.packs_regrouped > 0 {
         let packs = format::pluralize(report.packs_regrouped, "pack", "packs");
-        text.push_str(&format!("regrouped the old versions in {packs}\n"));
+        text.push_str(&format!("regrouped {packs}\n"));
     }
     if report.log_files_deleted > 0 {
         let files = format::pluralize(report.log_files_deleted, "file", "files");

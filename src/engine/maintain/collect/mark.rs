@@ -43,6 +43,8 @@ pub(crate) struct MarkResult {
     current_rows: Option<AtomicBitSet>,
     /// The packs with chunks that only other snapshots need.
     pub(super) anchors: HashMap<PackName, PackAnchor>,
+    /// The packs with chunks that the newest snapshots need, each with one of those snapshots.
+    pub(super) newest_users: HashMap<PackName, SnapshotId>,
 }
 
 /// Which snapshots need a chunk.
@@ -310,7 +312,7 @@ pub(crate) fn mark(
     } else {
         HashSet::new()
     };
-    let anchors = walker.take_anchors();
+    let (anchors, newest_users) = (walker.take_anchors(), walker.take_newest_users());
     let MarkWalker { locations, needed_rows: seen, current_rows: current, .. } = walker;
     let mut marked = MarkResult {
         needed_packs: needed,
@@ -320,6 +322,7 @@ pub(crate) fn mark(
         redundant_packs: redundant,
         current_rows: current,
         anchors,
+        newest_users,
     };
     marked.adjust_grouped_usage()?;
     Ok(marked)

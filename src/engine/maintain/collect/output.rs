@@ -152,11 +152,18 @@ impl<'a> PackOutput<'a> {
         result.map(drop).map_err(|error| pack_error(pack.name, error))
     }
 
-    pub(crate) fn finish(&self) -> Result<Vec<PackName>, CollectError> {
+    /// Makes the next block begin a new pack.
+    pub(crate) fn close_packs(&self) -> Result<(), CollectError> {
         let mut state = lock(&self.unpublished);
         while let Some(class) = state.open_packs.keys().next().copied() {
             self.upload(&mut state, class)?;
         }
+        Ok(())
+    }
+
+    pub(crate) fn finish(&self) -> Result<Vec<PackName>, CollectError> {
+        self.close_packs()?;
+        let mut state = lock(&self.unpublished);
         state.wait_for_uploads(0)?;
         self.publish(&mut state)?;
         Ok(std::mem::take(&mut state.written))

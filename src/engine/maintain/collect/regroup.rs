@@ -1,13 +1,15 @@
-//! Regrouping: puts the versions of a chunk side by side in one block, where zstd finds what they share.
+//! Regrouping: puts the versions of a chunk side by side in one block, where zstd finds what they share. Then it
+//! separates what the newest snapshots need from the rest, where `newest` finds that this speeds up their restores.
 //!
 //! A dump in which a few rows change everywhere shares no chunk with the one before. Regrouping needs no deltas and no
 //! new format, and is as safe as repacking: the new packs are read back and published, and the old ones are deleted
 //! only after the next mark phase. Chunks that a job's newest snapshot needs keep their order.
 //!
-//! Each batch of packs must pass three tests of rising cost: a sample contains similar chunks; a pack has enough of
+//! Each batch of versions must pass three tests of rising cost: a sample contains similar chunks; a pack has enough of
 //! them; trial blocks compress better. The cache remembers the packs that were not worth rewriting.
 
 pub(super) mod batches;
+mod newest;
 mod read;
 mod similarity;
 
@@ -21,6 +23,7 @@ use similarity::{ClusterId, Clusterer, Sketch};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{ChunkKind, PackName};
 use crate::base::monitor::{MonitorEvent, NullMonitor};
+use crate::index::rows::PackRow;
 use crate::maintain::collect::CollectContext;
 use crate::maintain::collect::copier::{self, LocatedChunk};
 use crate::maintain::collect::error::CollectError;
@@ -45,18 +48,24 @@ const SAMPLE_PACKS: (usize, usize) = (3, 16);
 const TRIAL_BLOCKS: usize = 12;
 /// Packs are rewritten if that saves 1/N of their size.
 const GAIN_DIVISOR: u64 = 6;
+/// For the newest snapshots, one run rewrites at most 1/N of the repository, or this many bytes if that is more. The packs of
+/// a large file age together, and the store needs room for the old and the new ones.
+const NEWEST_SHARE_DIVISOR: u64 = 8;
+const NEWEST_MIN_BYTES: u64 = 1 << 30;
 
 #[derive(Clone, Copy, Debug)]
 pub struct RegroupLimits {
     /// Minimum saving for a batch to be rewritten.
     pub min_gain_bytes: u64,
+    /// Minimum saving in the restore of a job's newest snapshot, for its packs to be rewritten.
+    pub min_overhead_bytes: u64,
     /// Most bytes of packs to rewrite in one run.
     pub max_bytes: u64,
 }
 
 impl Default for RegroupLimits {
     fn default() -> Self {
-        Self { min_gain_bytes: 512 << 10, max_bytes: u64::MAX }
+        Self { min_gain_bytes: 512 << 10, min_overhead_bytes: 4 << 20, max_bytes: u64::MAX }
     }
 }
 
@@ -71,7 +80,7 @@ pub(super) struct RegroupResult {
     pub may_have_stored: bool,
 }
 
-/// Regroups the packs where that saves space, until `is_past_deadline`. Deleting does not depend on it, so a failure is only a
+/// Regroups the packs where that saves space or speeds up restores, until `is_past_deadline`. Deleting does not depend on it, so a failure is only a
 /// warning.
 pub(super) fn regroup(
     context: CollectContext<'_>,
@@ -103,23 +112,16 @@ pub(super) fn regroup(
         tried_packs: tried,
         result: RegroupResult::default(),
     };
-    for batch in batches::find(marked, snapshots, may_move)?.into_iter().take_while(|_| !is_past_deadline()) {
-        match regrouper.process_skipping_damage(batch) {
-            Ok(()) => {}
-            Err(_) if context.interrupt.is_set() => return Err(CollectError::Interrupted),
-            // Another collector has deleted it.
-            Err(CollectError::Repack(ReadError::Fetch { source: StoreError::NotFound { .. }, .. })) => break,
-            Err(CollectError::Repack(error)) if error.kind() == ErrorKind::Damage => {
-                repository.monitor().warn(&format!(
-                    "some old versions were not regrouped: {}; run `lifeboat check --read-data`",
-                    chain(&error)
-                ))
-            }
-            Err(error) => {
-                repository.monitor().warn(&format!("old versions were not regrouped: {}", chain(&error)));
-                break;
-            }
-        }
+    let versions = batches::find(marked, snapshots, may_move)?;
+    if regrouper.run(versions, |one| one.pack.name, Regrouper::process, is_past_deadline)?
+        && !is_past_deadline()
+    {
+        let share_bytes =
+            (survey.stored_packs.values().sum::<u64>() / NEWEST_SHARE_DIVISOR).max(NEWEST_MIN_BYTES);
+        regrouper.limits.max_bytes = regrouper.limits.max_bytes.min(share_bytes);
+        let is_left = |name: &PackName| may_move(name) && !regrouper.result.emptied_packs.contains(name);
+        let batches = newest::find(marked, snapshots, limits.min_overhead_bytes, is_left)?;
+        regrouper.run(batches, |pack| pack.name, Regrouper::separate_newest, is_past_deadline)?;
     }
     if regrouper.tried_packs != previously_tried {
         write_cache_file(repository, TRIED_PACKS_FILE, &regrouper.tried_packs);
@@ -138,6 +140,8 @@ struct BatchChunk {
     is_duplicate: bool,
 }
 
+type ProcessBatch<R, P> = fn(&mut R, Vec<P>) -> Result<(), CollectError>;
+
 struct Regrouper<'a> {
     context: CollectContext<'a>,
     survey: &'a IndexAndPacks,
@@ -148,15 +152,52 @@ struct Regrouper<'a> {
     result: RegroupResult,
 }
 
-impl Regrouper<'_> {
-    fn process_skipping_damage(&mut self, mut batch: Vec<CandidatePack>) -> Result<(), CollectError> {
+impl<'a> Regrouper<'a> {
+    /// Calls `process` for each batch. Returns false after a failure that would affect the others too.
+    fn run<P: Clone>(
+        &mut self,
+        batches: Vec<Vec<P>>,
+        name_of: fn(&P) -> PackName,
+        process: ProcessBatch<Self, P>,
+        is_past_deadline: &dyn Fn() -> bool,
+    ) -> Result<bool, CollectError> {
+        let monitor = self.context.repository.monitor();
+        for batch in batches.into_iter().take_while(|_| !is_past_deadline()) {
+            match self.process_skipping_damage(batch, name_of, process) {
+                Ok(()) => {}
+                Err(_) if self.context.interrupt.is_set() => return Err(CollectError::Interrupted),
+                // Another collector has deleted it.
+                Err(CollectError::Repack(ReadError::Fetch {
+                    source: StoreError::NotFound { .. }, ..
+                })) => return Ok(false),
+                Err(CollectError::Repack(error)) if error.kind() == ErrorKind::Damage => {
+                    monitor.warn(&format!(
+                        "some packs were not regrouped: {}; run `lifeboat check --read-data`",
+                        chain(&error)
+                    ))
+                }
+                Err(error) => {
+                    monitor.warn(&format!("regrouping stopped: {}", chain(&error)));
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    fn process_skipping_damage<P: Clone>(
+        &mut self,
+        mut batch: Vec<P>,
+        name_of: fn(&P) -> PackName,
+        process: ProcessBatch<Self, P>,
+    ) -> Result<(), CollectError> {
         loop {
-            match self.process(batch.clone()) {
+            match process(self, batch.clone()) {
                 Err(CollectError::Repack(
                     error @ (ReadError::Pack { pack, .. } | ReadError::Mismatch { pack, .. }),
-                )) if error.kind() == ErrorKind::Damage && batch.iter().any(|one| one.pack.name == pack) => {
+                )) if error.kind() == ErrorKind::Damage && batch.iter().any(|one| name_of(one) == pack) => {
                     self.record_damage(pack)?;
-                    batch.retain(|one| one.pack.name != pack);
+                    batch.retain(|one| name_of(one) != pack);
                 }
                 taken => return taken,
             }
@@ -181,20 +222,7 @@ impl Regrouper<'_> {
         if !self.is_due(&batch) {
             return Ok(());
         }
-        let (client, now) = (self.context.repository.client(), self.context.clock.now());
-        let can_rewrite = |one: &CandidatePack| {
-            ObjectKey::new(pack_key(&one.pack.name)).is_ok_and(|key| !client.is_locked(&key, now))
-                && self.reader.has_newest_key(&one.pack)
-        };
-        batch =
-            parallel::map(client.concurrency(batch.len()), &batch, |one| can_rewrite(one).then_some(*one))
-                .into_iter()
-                .flatten()
-                .collect();
-        let (count, mut remaining_bytes) = (batch.len(), self.limits.max_bytes);
-        batch.retain(|one| {
-            remaining_bytes.checked_sub(one.pack.sealed_len).map(|left| remaining_bytes = left).is_some()
-        });
+        let is_complete = self.retain_movable(&mut batch, |one| one.pack);
         if !self.is_due(&batch) {
             return Ok(());
         }
@@ -204,7 +232,7 @@ impl Regrouper<'_> {
             self.rewrite(&packs, members)?;
         }
         // If the size limit excluded packs, they may hold the similar chunks, so try the batch again later.
-        if batch.len() == count {
+        if is_complete {
             self.tried_packs.extend(
                 batch
                     .iter()
@@ -213,6 +241,65 @@ impl Regrouper<'_> {
             );
         }
         Ok(())
+    }
+
+    /// Keeps the packs that are not locked, have the newest key, and fit in the size limit. False if that limit excluded any.
+    fn retain_movable<P: Copy + Send + Sync>(&self, batch: &mut Vec<P>, row_of: fn(&P) -> PackRow) -> bool {
+        let (client, now, reader) = (self.context.repository.client(), self.context.clock.now(), self.reader);
+        let can_rewrite = |pack: PackRow| {
+            ObjectKey::new(pack_key(&pack.name)).is_ok_and(|key| !client.is_locked(&key, now))
+                && reader.has_newest_key(&pack)
+        };
+        let movable = parallel::map(client.concurrency(batch.len()), batch, |one| {
+            can_rewrite(row_of(one)).then_some(*one)
+        });
+        *batch = movable.into_iter().flatten().collect();
+        let (count, mut remaining_bytes) = (batch.len(), self.limits.max_bytes);
+        batch.retain(|one| {
+            remaining_bytes.checked_sub(row_of(one).sealed_len).map(|left| remaining_bytes = left).is_some()
+        });
+        batch.len() == count
+    }
+
+    /// Copies the needed chunks of `packs`: those of the newest snapshots to some packs, and the rest to others.
+    fn separate_newest(&mut self, mut packs: Vec<PackRow>) -> Result<(), CollectError> {
+        self.retain_movable(&mut packs, |pack| *pack);
+        if packs.is_empty() {
+            return Ok(());
+        }
+        let CollectContext { monitor, interrupt, .. } = self.context;
+        monitor.event(MonitorEvent::Stage("regrouping the newest snapshots"));
+        let doomed = packs.iter().map(|pack| &pack.name).chain(&self.result.emptied_packs).copied().collect();
+        let (mut current, mut history, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
+        for chunk @ (id, place) in self.reader.chunks_of_all(&packs)?.into_iter().flatten() {
+            let Some(chunk_use) = self.marked.use_of(&id, &place)? else { continue };
+            if seen.insert(id) && !self.marked.has_other_copy(&id, &self.survey.stored_packs, &doomed)? {
+                if chunk_use == ChunkUse::Current { &mut current } else { &mut history }.push(chunk);
+            }
+        }
+        let output = self.begin_output(stored_bytes(&current) + stored_bytes(&history))?;
+        monitor.event(MonitorEvent::Total { files: (current.len() + history.len()) as u64, bytes: 0 });
+        for mut chunks in [current, history] {
+            chunks.sort_unstable_by_key(|(_, place)| (place.pack, place.block_offset, place.offset));
+            copier::copy_to(&output, &self.survey.indexed, &chunks, monitor, interrupt, &|| false)?;
+            output.close_packs()?;
+        }
+        self.record_rewrite(&packs, output.finish()?);
+        Ok(())
+    }
+
+    fn begin_output(&mut self, bytes: u64) -> Result<PackOutput<'a>, CollectError> {
+        if let Some(location) = self.context.repository.client().location_without_room(bytes + bytes / 2) {
+            return Err(CollectError::InsufficientSpace { location });
+        }
+        self.result.may_have_stored = true;
+        Ok(PackOutput::with_read_back(self.survey))
+    }
+
+    fn record_rewrite(&mut self, emptied: &[PackRow], written: Vec<PackName>) {
+        self.result.written.extend(written);
+        self.result.emptied_packs.extend(emptied.iter().map(|pack| pack.name));
+        self.limits.max_bytes -= emptied.iter().map(|pack| pack.sealed_len).sum::<u64>();
     }
 
     fn is_due(&self, batch: &[CandidatePack]) -> bool {
@@ -273,9 +360,7 @@ impl Regrouper<'_> {
     fn read_members(&self, batch: &[CandidatePack]) -> Result<Vec<BatchChunk>, CollectError> {
         let doomed =
             batch.iter().map(|one| &one.pack.name).chain(&self.result.emptied_packs).copied().collect();
-        let threads = self.context.repository.client().concurrency(batch.len());
-        let listed = parallel::try_map(threads, batch, |one| self.reader.chunks_of(&one.pack))
-            .map_err(CollectError::Repack)?;
+        let listed = self.reader.chunks_of_all(&Vec::from_iter(batch.iter().map(|one| one.pack)))?;
         let (mut members, mut history) = (Vec::new(), Vec::new());
         for (CandidatePack { age, .. }, chunks) in batch.iter().zip(listed) {
             for chunk in chunks {
@@ -320,14 +405,8 @@ impl Regrouper<'_> {
         if gain <= self.limits.min_gain_bytes.max(bytes_before / GAIN_DIVISOR) {
             return Ok(());
         }
-        if let Some(location) =
-            self.context.repository.client().location_without_room(bytes_after + bytes_after / 2)
-        {
-            return Err(CollectError::InsufficientSpace { location });
-        }
-        self.result.may_have_stored = true;
         let (output, CollectContext { monitor, interrupt, .. }) =
-            (PackOutput::with_read_back(self.survey), self.context);
+            (self.begin_output(bytes_after)?, self.context);
         monitor.event(MonitorEvent::Total { files: grouped.len() as u64, bytes: 0 });
         self.reader.compress(&blocks, &|grouping, frame, rows| {
             monitor.event(MonitorEvent::Advance {
@@ -340,9 +419,7 @@ impl Regrouper<'_> {
         copier::copy_to(&output, &self.survey.indexed, &others, &NullMonitor, interrupt, &|| false)?;
         let written = output.finish()?;
         self.tried_packs.extend(&written);
-        self.result.written.extend(written);
-        self.result.emptied_packs.extend(packs.iter().map(|one| one.pack.name));
-        self.limits.max_bytes -= packs.iter().map(|one| one.pack.sealed_len).sum::<u64>();
+        self.record_rewrite(&Vec::from_iter(packs.iter().map(|one| one.pack)), written);
         Ok(())
     }
 

@@ -44,6 +44,7 @@ pub(super) struct PackAnchor {
 
 #[derive(Default)]
 struct WalkQueue {
+    newest_users: HashMap<PackName, SnapshotId>,
     anchors: HashMap<PackName, PackAnchor>,
     pending_trees: Vec<PendingTree>,
     /// Threads that are reading a directory, and may find others in it.
@@ -68,6 +69,7 @@ pub(super) struct MarkWalker<'a> {
     has_duplicates: AtomicBool,
     /// For each row: whether the newest snapshot of a job needs the chunk. Set once those have been read.
     pub(super) current_rows: Option<AtomicBitSet>,
+    is_reading_newest: bool,
     /// Trees and lists of several chunks that have been marked.
     seen_lists: Mutex<HashSet<(EntryKind, [u8; 16])>>,
     /// Hashes of recently marked tree lines.
@@ -92,6 +94,9 @@ impl From<ReadError> for MarkError {
 #[derive(Default)]
 struct ThreadMarks {
     copies: Vec<LocatedRow>,
+    /// The snapshot that is being read, if it is among the newest.
+    newest_snapshot: Option<SnapshotId>,
+    newest_users: HashMap<PackName, SnapshotId>,
     anchors: HashMap<PackName, PackAnchor>,
     needed_packs: HashMap<PackName, u64>,
 }
@@ -133,6 +138,7 @@ impl<'a> MarkWalker<'a> {
             seen_lists: Mutex::default(),
             seen_lines: Mutex::default(),
             current_rows: None,
+            is_reading_newest: false,
             queue: Mutex::default(),
             queue_changed: Condvar::new(),
         }
@@ -160,7 +166,9 @@ impl<'a> MarkWalker<'a> {
             snapshots.iter().partition(|one| newest.is_some_and(|ids| ids.contains(&one.id)));
         // The newest snapshots have trees in most packs of the others.
         self.survey.indexed.with_large_header_cache(|| {
+            self.is_reading_newest = true;
             self.read_all(&newest_snapshots);
+            self.is_reading_newest = false;
             self.current_rows = newest.map(|_| self.needed_rows.copy());
             self.read_all(&older_snapshots);
         });
@@ -172,6 +180,11 @@ impl<'a> MarkWalker<'a> {
     /// The packs with chunks that only older snapshots need.
     pub(super) fn take_anchors(&self) -> HashMap<PackName, PackAnchor> {
         std::mem::take(&mut self.lock_queue().anchors)
+    }
+
+    /// The packs with chunks that the newest snapshots need, each with one of those snapshots.
+    pub(super) fn take_newest_users(&self) -> HashMap<PackName, SnapshotId> {
+        std::mem::take(&mut self.lock_queue().newest_users)
     }
 
     fn read_all(&self, snapshots: &[&Snapshot]) {
@@ -240,6 +253,7 @@ impl<'a> MarkWalker<'a> {
             .needed_packs
             .into_iter()
             .for_each(|(pack, used)| *queue.needed_packs.entry(pack).or_default() += used);
+        queue.newest_users.extend(marks.newest_users);
         for (pack, anchor) in marks.anchors {
             if queue.anchors.get(&pack).is_none_or(|other| anchor < *other) {
                 queue.anchors.insert(pack, anchor);
@@ -271,6 +285,7 @@ impl<'a> MarkWalker<'a> {
         marks: &mut ThreadMarks,
     ) -> Result<Vec<PendingTree>, CollectError> {
         let PendingTree { list, path, snapshot } = tree;
+        marks.newest_snapshot = self.is_reading_newest.then_some(*snapshot);
         if path.is_empty() {
             self.monitor.event(MonitorEvent::CurrentItem(&snapshot.short()));
             self.monitor.event(MonitorEvent::Advance { files: 1, bytes: 0 });
@@ -396,6 +411,7 @@ impl<'a> MarkWalker<'a> {
         if self.needed_rows.set(first.row) {
             for copy in &marks.copies {
                 self.needed_rows.set(copy.row);
+                marks.newest_users.extend(marks.newest_snapshot.map(|id| (copy.location.pack, id)));
             }
             if marks.copies.iter().all(|place| place.location.pack == first.location.pack) {
                 mark_needed(&mut marks.needed_packs, &first.location);

@@ -33,8 +33,13 @@ pub(crate) struct BatchReader<'a> {
 }
 
 impl BatchReader<'_> {
-    /// The chunks of `pack` in storage order, by its own directory. That saves a pass over the index for each batch.
-    pub(crate) fn chunks_of(&self, pack: &PackRow) -> Result<Vec<LocatedChunk>, ReadError> {
+    /// The chunks of each pack in storage order, by its own directory. That saves a pass over the index for each batch.
+    pub(crate) fn chunks_of_all(&self, packs: &[PackRow]) -> Result<Vec<Vec<LocatedChunk>>, CollectError> {
+        let threads = self.indexed.repository().client().concurrency(packs.len());
+        parallel::try_map(threads, packs, |pack| self.chunks_of(pack)).map_err(CollectError::Repack)
+    }
+
+    fn chunks_of(&self, pack: &PackRow) -> Result<Vec<LocatedChunk>, ReadError> {
         let mut rows = SegmentRows::default();
         rows.add_pack(*pack, &self.indexed.pack_directory(pack)?);
         let chunks = rows.chunks.iter();

@@ -328,7 +328,11 @@ impl World {
             session_timeout: patience,
             max_time: self.max_time,
             repack: self.repack,
-            regroup: self.regroups.then_some(RegroupLimits { min_gain_bytes: 0, max_bytes: u64::MAX }),
+            regroup: self.regroups.then_some(RegroupLimits {
+                min_gain_bytes: 0,
+                min_overhead_bytes: 0,
+                max_bytes: u64::MAX,
+            }),
             takes_over: self.takes_over,
             keeps_replaced: false,
             deletes_revoked: true,

@@ -1,0 +1,133 @@
+//! `prune` separates what the newest snapshots need from the rest, so that their restores fetch little else.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs;
+
+use crate::cold_storage::fake::Fake;
+use crate::large_repository::{as_new_machine, ok, remotely, upload};
+use crate::trees::tree;
+use crate::world::{World, noise};
+
+const FILE_COUNT: u64 = 200;
+const FILE_BYTES: usize = 60_000;
+const SOURCE_BYTES: u64 = FILE_COUNT * FILE_BYTES as u64;
+
+/// Backups of directories in which every other file was replaced once.
+struct History {
+    world: World,
+    /// Each snapshot's id and source, and what that held.
+    snapshots: Vec<(String, &'static str, BTreeMap<OsString, String>)>,
+}
+
+impl History {
+    fn of(sources: &[&'static str]) -> Self {
+        let (world, mut snapshots, mut seed) = (World::new(), Vec::new(), 0);
+        for (step, source) in [1, 2].into_iter().flat_map(|step| sources.iter().map(move |one| (step, *one)))
+        {
+            fs::create_dir_all(world.path(source)).unwrap();
+            for number in (0..FILE_COUNT).step_by(step) {
+                seed += 2;
+                fs::write(world.path(source).join(format!("{number:03}")), noise(FILE_BYTES, seed)).unwrap();
+            }
+            let id = world.json(&["backup", source, "--json"])["snapshot"].as_str().unwrap().to_owned();
+            snapshots.push((id, source, tree(&world.path(source))));
+        }
+        Self { world, snapshots }
+    }
+
+    /// What the restore of a snapshot fetches, as a multiple of its size.
+    fn fetched_share(&self, number: usize) -> f64 {
+        let plan = self.world.json(&[
+            "restore",
+            &self.snapshots[number].0,
+            "--target",
+            "new",
+            "--dry-run",
+            "--json",
+        ]);
+        plan["counts"]["fetch_bytes"].as_u64().unwrap() as f64 / SOURCE_BYTES as f64
+    }
+
+    fn assert_intact(&self) {
+        ok(&self.world, "check --read-data");
+        for (id, source, expected) in &self.snapshots {
+            as_new_machine(&self.world);
+            let name = format!("{id}:{}", self.world.path(source).display());
+            assert_eq!(self.world.run(&["restore", &name, "--target", "out"]).status, Some(0));
+            assert!(tree(&self.world.path("out")) == *expected, "{id}");
+        }
+    }
+}
+
+#[test]
+fn the_newest_snapshot_of_each_job_fetches_only_its_own_data_and_the_older_ones_stay_intact() {
+    let history = History::of(&["one", "two"]);
+    let (world, packs) = (&history.world, history.world.objects("packs"));
+    assert!(history.fetched_share(2).min(history.fetched_share(3)) > 1.4);
+    for line in ["prune --no-regroup", "prune --dry-run", "prune --delete-only", "prune --max-repack 1M"] {
+        ok(world, line);
+        assert_eq!(world.objects("packs"), packs, "{line}");
+    }
+    assert_eq!(world.json(&["prune", "--json"])["packs_regrouped"], 2);
+    assert!((0..4).all(|number| history.fetched_share(number) < 1.01));
+    history.assert_intact();
+
+    let packs = world.objects("packs");
+    ok(world, "prune --max-unused 0%");
+    assert_eq!(world.objects("packs"), packs);
+
+    // The older data has packs of its own now, which go without a rewrite.
+    ok(world, &format!("forget {} {}", history.snapshots[0].0, history.snapshots[1].0));
+    let report = world.json(&["prune", "--json"]);
+    assert!(report["bytes_unused"] == 0 && report["bytes_written"] == 0, "{report}");
+}
+
+#[test]
+#[ignore = "system"]
+fn locked_cold_and_prepaid_packs_and_those_of_an_older_key_are_left_alone() {
+    let history = History::of(&["one"]);
+    let world = &history.world;
+    let packs = world.objects("packs");
+    let keys = packs.iter().map(|pack| pack.strip_prefix(world.path("repo")).unwrap().display().to_string());
+    let keys: Vec<String> = keys.filter(|key| !key.starts_with("packs/0")).collect();
+    let fakes = ["free", "locked", "GLACIER", "STANDARD_IA"].map(|state| (state, Fake::locking()));
+    for (state, fake) in &fakes {
+        upload(world, fake);
+        for key in &keys {
+            match *state {
+                "free" => {}
+                "locked" => {
+                    let retained =
+                        fake.bucket(|bucket| bucket.retain(&format!("pre/fix/{key}"), "COMPLIANCE", 1 << 32));
+                    assert_eq!(retained, Some(true));
+                }
+                class => fake.move_to(key, class),
+            }
+        }
+        let (run, _) = remotely(world, fake, "prune");
+        assert!(
+            run.status == Some(0) && run.stdout.contains("regrouped") == (*state == "free"),
+            "{state}: {run:?}"
+        );
+    }
+    ok(world, "key rotate");
+    assert_eq!(world.json(&["prune", "--json"])["packs_regrouped"], 0);
+}
+
+#[test]
+fn a_damaged_pack_is_reported_and_kept_and_blocks_no_other_job() {
+    let history = History::of(&["one", "two"]);
+    let world = &history.world;
+    let damaged =
+        world.objects("packs").into_iter().max_by_key(|pack| pack.metadata().unwrap().len()).unwrap();
+    let mut bytes = fs::read(&damaged).unwrap();
+    bytes[2_000_000..5_000_000].fill(0);
+    fs::write(&damaged, bytes).unwrap();
+    let run = world.run(&["prune"]);
+    assert!(
+        run.status == Some(4) && run.stderr.contains(damaged.file_name().unwrap().to_str().unwrap()),
+        "{run:?}"
+    );
+    assert!(damaged.exists() && history.fetched_share(2).min(history.fetched_share(3)) < 1.01);
+}
