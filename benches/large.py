@@ -5,7 +5,8 @@
     python3 benches/large.py --work DIR --lifeboat target/release/lifeboat --restic PATH --hosts 20
 
 `fill` makes the repository once, in 9 GB; each host then makes one real backup that the lookup table does not know.
-`prune` and `check` work on the directory. With `--restic`, both tools instead back up 200,000 tiny files for each host,
+`prune` and `check` work on the directory; the last `prune` joins each host's packs of trees.
+With `--restic`, both tools instead back up 200,000 tiny files for each host,
 which gives them the same number of chunks.
 
 The chunks are tiny, so that the repository fits. With large files, restic would have about an eighth as many as lifeboat.
@@ -70,8 +71,8 @@ def generated(args: argparse.Namespace) -> None:
     if not (work / "repo").exists():
         init(work, lifeboat)
         subprocess.run([*args.fill.split(), work, str(args.hosts), str(NIGHTS), str(CHUNKS)], check=True)
-    for command in ["prune", "check"] if "upkeep" in args.only else []:
-        cost = run(work, lifeboat, command)
+    for command in ["prune --no-regroup", "check", "prune"] if "upkeep" in args.only else []:
+        cost = run(work, lifeboat, *command.split())
         each = cost.cpu_seconds * 1e6 / (args.hosts * NIGHTS * CHUNKS)
         print(f"{command}: {cost.seconds:.0f} s, {each:.1f} µs a chunk, peak {cost.peak_mb:.0f} MB", flush=True)
     if "upkeep" in args.only:

@@ -24,7 +24,7 @@ const PAUSE_MAX_ROUNDS: u32 = 16;
 /// The wider of two windows is kept if the throughput follows this share of the step between them.
 const RESPONSE_MIN: f64 = 0.2;
 /// If it follows this share, the line has room for another step.
-const RESPONSE_FULL: f64 = 0.8;
+const RESPONSE_FULL: f64 = 0.6;
 /// Slower transfers get no company: at a quarter of this rate, `remote` takes them for stalled.
 const RATE_MIN_BYTES_PER_SECOND: f64 = (256 << 10) as f64;
 
