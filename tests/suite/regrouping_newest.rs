@@ -4,7 +4,18 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 
+use engine::base::monitor::{Interrupt, NullMonitor};
+use engine::base::time::Timestamp;
+use engine::repo::snapshot::listing;
+use engine::restore::execute::execute;
+use engine::restore::guard::trust::{AuthorTrust, TrustOverrides};
+use engine::restore::guard::{ProtectedPaths, RestoreGuards};
+use engine::restore::options::RestoreOptions;
+use engine::restore::plan::plan;
+use engine::restore::repository::{RepositorySource, origin_of};
+
 use crate::cold_storage::fake::Fake;
+use crate::fleet::scale::open;
 use crate::large_repository::{as_new_machine, ok, remotely, upload};
 use crate::trees::tree;
 use crate::world::{World, noise};
@@ -81,6 +92,31 @@ fn the_newest_snapshot_of_each_job_fetches_only_its_own_data_and_the_older_ones_
     ok(world, &format!("forget {} {}", history.snapshots[0].0, history.snapshots[1].0));
     let report = world.json(&["prune", "--json"]);
     assert!(report["bytes_unused"] == 0 && report["bytes_written"] == 0, "{report}");
+}
+
+#[test]
+fn a_restore_follows_the_chunks_that_a_prune_moves_and_reports_no_damage() {
+    let history = History::of(&["one"]);
+    let (world, (id, source, expected)) = (&history.world, &history.snapshots[1]);
+    let indexed = open(&world.path("repo"), &world.path("identity")).load_index().unwrap();
+    let repository = indexed.repository();
+    let snapshot = listing::find(repository.client(), repository.keyring(), id).unwrap();
+    let mut options = RestoreOptions::new(world.path("out"), world.path("journal"));
+    options.selection.subpath = Some(world.path(source).into_os_string().into_encoded_bytes());
+    let (restore_source, interrupt) = (RepositorySource::new(&indexed).unwrap(), Interrupt::default());
+    let trust = AuthorTrust::of(repository, &snapshot, TrustOverrides::uniform(None));
+    let (stores, other_stores, local_dirs, key_files, config_files) = Default::default();
+    let protected = &ProtectedPaths { stores, other_stores, local_dirs, key_files, config_files };
+    let guards = RestoreGuards { protected, trust, user_excludes: &[] };
+    let planned =
+        plan(&restore_source, &origin_of(&snapshot).unwrap(), &options, guards, &NullMonitor, &interrupt)
+            .unwrap();
+
+    assert_eq!(world.json(&["prune", "--json"])["packs_regrouped"], 1);
+    let summary = execute(&restore_source, &planned, &options, &NullMonitor, &interrupt).unwrap();
+    assert!(summary.failed.is_empty() && tree(&world.path("out")) == *expected, "{summary:?}");
+    assert_eq!(indexed.updated_damage(Timestamp::default()), None);
+    assert_eq!(summary.requests, planned.counts().requests, "the missing pack was asked for block by block");
 }
 
 #[test]

@@ -76,6 +76,11 @@ pub enum ReadError {
 }
 
 impl ReadError {
+    /// True if the store lacks the pack. That is no damage if `prune` has moved its chunks since the index was read.
+    pub(crate) fn is_missing_pack(&self) -> bool {
+        matches!(self, ReadError::Fetch { source: StoreError::NotFound { .. }, .. })
+    }
+
     pub fn kind(&self) -> ErrorKind {
         match self {
             ReadError::Key(error) => error.kind(),
@@ -113,6 +118,8 @@ pub struct IndexedRepository {
     repair_lock: Mutex<()>,
     /// True after searching all packs for chunks that are not in the index.
     has_searched_packs: Mutex<bool>,
+    /// The missing packs for which the index was refreshed.
+    followed_packs: Mutex<BTreeSet<PackName>>,
     /// `None` if the index is fully loaded.
     partial_index: Mutex<Option<partial::PartialIndex>>,
     /// `None` if a backup has listed all packs, or this is not a backup.
@@ -132,6 +139,7 @@ impl IndexedRepository {
             index,
             damage,
             damaged_blocks: Mutex::default(),
+            followed_packs: Mutex::default(),
             partial_index: Mutex::default(),
             presence: None,
             reconstructions: ReconstructionCache::default(),
@@ -255,7 +263,7 @@ impl IndexedRepository {
         let location = self.locate(kind, id)?;
         match self.read_at(id, &location) {
             Err(error) if error.kind() == ErrorKind::Damage => {
-                self.read_elsewhere(kind, id, &location).ok_or(error)
+                self.read_elsewhere(kind, id, &location, error.is_missing_pack()).ok_or(error)
             }
             read => read,
         }
@@ -287,7 +295,7 @@ impl IndexedRepository {
                 Ok(chunk)
             }
             None => {
-                if self.is_at_location(id, location) {
+                if !error.is_missing_pack() && self.is_at_location(id, location) {
                     self.record_damage(location.pack, location.block_offset);
                 }
                 let intact_chunk = |block: Bytes| slice_chunk(block).filter(&is_valid);

@@ -10,6 +10,7 @@ use crate::base::ids::{ChunkId, PackName, SnapshotId};
 use crate::base::monitor::Interrupt;
 use crate::chunker::Chunker;
 use crate::index::rows::ChunkLocation;
+use crate::repo::read::ReadError;
 use crate::repo::tree::{ChunkList, OmittedEntries, TreeEntry};
 use crate::store::archive::{ArchiveStatus, WarmUpRequest};
 
@@ -25,6 +26,10 @@ pub struct SourceError {
 }
 
 impl SourceError {
+    pub(crate) fn is_missing_pack(&self) -> bool {
+        self.source.as_ref().and_then(|source| source.downcast_ref()).is_some_and(ReadError::is_missing_pack)
+    }
+
     pub(crate) fn damage(message: impl Into<String>) -> Self {
         Self { kind: ErrorKind::Damage, message: message.into(), source: None }
     }

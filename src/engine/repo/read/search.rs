@@ -28,6 +28,7 @@ impl IndexedRepository {
         kind: ChunkKind,
         id: &ChunkId,
         bad_location: &ChunkLocation,
+        is_pack_missing: bool,
     ) -> Option<Bytes> {
         self.complete_index().ok()?;
         let mut tried = HashSet::from([*bad_location]);
@@ -36,10 +37,22 @@ impl IndexedRepository {
             let mut untried = locations.filter(|location| location.kind == kind && tried.insert(*location));
             untried.find_map(|place| self.read_at(id, &place).ok())
         };
-        read_from_index().or_else(|| {
+        let mut found = read_from_index();
+        if is_pack_missing {
+            // Its other chunks are then sought elsewhere first.
+            self.index().mark_suspect([bad_location.pack]);
+            found = found.or_else(|| self.follow_prune(bad_location.pack).and_then(|()| read_from_index()));
+        }
+        found.or_else(|| {
             self.index_unindexed_packs().ok()?;
             read_from_index()
         })
+    }
+
+    /// Refreshes the index, once for each missing pack: `prune` publishes the new packs before it deletes the old ones.
+    fn follow_prune(&self, missing: PackName) -> Option<()> {
+        let mut followed = parallel::lock(&self.followed_packs);
+        if followed.insert(missing) { self.index().refresh().ok() } else { Some(()) }
     }
 
     /// False if the pack's directory shows that the chunk is not at `location`, so only the index is wrong.

@@ -41,6 +41,15 @@ fn incomplete_name(path: &[u8]) -> Vec<u8> {
     format!(".lifeboat-incomplete-{}", hex::encode(&path_hash(path))).into_bytes()
 }
 
+/// What could be read of a block.
+pub(crate) enum BlockRead {
+    Frame(Bytes),
+    /// Put together from the chunks of other packs, because its own is missing.
+    Assembled(Vec<u8>),
+    /// With the reason.
+    Damaged(String),
+}
+
 /// The state of one writing thread.
 pub(crate) struct FileWriter<'r> {
     run: &'r RestoreRun<'r>,
@@ -63,14 +72,9 @@ impl<'r> FileWriter<'r> {
         Ok(Self { run, dirs: run.dirs(), decompressor, block, checked: HashMap::new() })
     }
 
-    /// Writes the contents of a job's block; `frame` is its data, or the reason why it could not be read.
-    pub(crate) fn write_job(
-        &mut self,
-        schedule: &FetchSchedule,
-        job: &BlockJob,
-        frame: Result<Bytes, String>,
-    ) {
-        self.write_block(schedule, job, frame);
+    /// Writes the contents of a job's block.
+    pub(crate) fn write_job(&mut self, schedule: &FetchSchedule, job: &BlockJob, read: BlockRead) {
+        self.write_block(schedule, job, read);
         self.run.journal.flush();
     }
 
@@ -86,15 +90,23 @@ impl<'r> FileWriter<'r> {
         }
     }
 
-    fn write_block(&mut self, schedule: &FetchSchedule, job: &BlockJob, frame: Result<Bytes, String>) {
+    fn write_block(&mut self, schedule: &FetchSchedule, job: &BlockJob, read: BlockRead) {
         let run = self.run;
         let block_ref = &run.plan.blocks[job.block as usize];
         let mut block = std::mem::take(&mut self.block);
-        let decoded = frame.and_then(|frame| {
-            let decoded = self.decompressor.decompress_into(&frame, block_ref.raw_len as usize, &mut block);
-            let name = run.plan.packs[block_ref.pack as usize].name;
-            decoded.map_err(|error| format!("pack {name} is damaged: {}", chain(&error)))
-        });
+        let decoded = match read {
+            BlockRead::Frame(frame) => {
+                let decoded =
+                    self.decompressor.decompress_into(&frame, block_ref.raw_len as usize, &mut block);
+                let name = run.plan.packs[block_ref.pack as usize].name;
+                decoded.map_err(|error| format!("pack {name} is damaged: {}", chain(&error)))
+            }
+            BlockRead::Assembled(assembled) => {
+                block.clone_from(&assembled);
+                Ok(())
+            }
+            BlockRead::Damaged(why) => Err(why),
+        };
         let is_verified = decoded.is_ok() && run.is_block_valid(schedule, job, &block);
         if !is_verified && let Some(better) = run.recover_block(schedule, job) {
             block = better;

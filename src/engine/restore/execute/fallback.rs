@@ -1,4 +1,4 @@
-//! Replaces a damaged block: from another copy of its pack, or from other packs that hold the same chunks.
+//! Replaces a damaged or moved block: from another copy of its pack, or from other packs that hold the same chunks.
 
 use std::collections::{HashMap, HashSet};
 
@@ -33,14 +33,13 @@ impl RestoreRun<'_> {
         let plain = u64::from(block.offset)..block.end();
         let pack = &self.plan.packs[block.pack as usize];
         let other_copy = self.source.read_other_copy(pack, plain, &|frame| decode(frame).is_some());
-        other_copy
-            .and_then(|frame| decode(&frame))
-            .or_else(|| self.assemble_block(schedule, job, block.raw_len as usize))
+        other_copy.and_then(|frame| decode(&frame)).or_else(|| self.assemble_block(schedule, job))
     }
 
-    fn assemble_block(&self, schedule: &FetchSchedule, job: &BlockJob, raw_len: usize) -> Option<Vec<u8>> {
+    /// The block with those of its needed chunks that any pack has, and zeros elsewhere; `None` if there are none.
+    pub(crate) fn assemble_block(&self, schedule: &FetchSchedule, job: &BlockJob) -> Option<Vec<u8>> {
         let placements = self.plan.items.placements();
-        let mut block = vec![0; raw_len];
+        let mut block = vec![0; self.plan.blocks[job.block as usize].raw_len as usize];
         let mut filled = HashSet::new();
         for number in &schedule.order[job.order_range.clone()] {
             let placement = &placements[*number as usize];

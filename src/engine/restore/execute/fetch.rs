@@ -8,14 +8,13 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use bytes::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
 use crate::base::budget::MemoryBudget;
 use crate::base::buffer_pool;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::restore::error::RestoreError;
-use crate::restore::execute::content::FileWriter;
+use crate::restore::execute::content::{BlockRead, FileWriter};
 use crate::restore::execute::run::RestoreRun;
 use crate::restore::options::DOWNLOADS_MIN;
 use crate::restore::plan::schedule::{FetchSchedule, FetchSpan};
@@ -23,8 +22,8 @@ use crate::restore::source::SourceError;
 use crate::store::window::TransferWindow;
 use crate::sys::parallel::lock;
 
-/// A job's number, and the frame of its block, or why that is lost.
-type FetchedBlock = (usize, Result<Bytes, String>);
+/// A job's number, and its block.
+type FetchedBlock = (usize, BlockRead);
 
 pub(crate) fn write_all(run: &RestoreRun<'_>, schedule: &FetchSchedule) -> Result<(), RestoreError> {
     let fetchers = run.options.fetchers.min(schedule.spans.len());
@@ -69,7 +68,7 @@ impl Fetcher<'_> {
         while !self.run.is_stopped() {
             let fetched = if give.is_some() { receiver.try_recv().ok() } else { receiver.recv().ok() };
             match (fetched, &give) {
-                (Some((job, frame)), _) => writer.write_job(self.schedule, &self.schedule.jobs[job], frame),
+                (Some((job, read)), _) => writer.write_job(self.schedule, &self.schedule.jobs[job], read),
                 (None, Some(sender)) if self.fetch_next(sender) => {}
                 (None, Some(_)) => give = None,
                 (None, None) => return,
@@ -104,16 +103,22 @@ impl Fetcher<'_> {
                 jobs.all(|job| {
                     let start = (u64::from(block(job).offset) - span.plain_range.start) as usize;
                     let frame = plain.get(start..start + block(job).frame_len as usize).unwrap_or_default();
-                    sender.send((job, Ok(plain.slice_ref(frame)))).is_ok()
+                    sender.send((job, BlockRead::Frame(plain.slice_ref(frame)))).is_ok()
                 })
             }
+            // `prune` may have moved the chunks. This thread follows them, so that the window covers those requests too.
+            Err(error) if error.is_missing_pack() => jobs.all(|job| {
+                let assembled = run.assemble_block(self.schedule, &self.schedule.jobs[job]);
+                let read = assembled.map_or_else(|| BlockRead::Damaged(chain(&error)), BlockRead::Assembled);
+                !run.is_stopped() && sender.send((job, read)).is_ok()
+            }),
             // Part of it may still be intact: try each block separately.
             Err(error) if error.kind == ErrorKind::Damage && jobs.len() > 1 => jobs.all(|job| {
                 let plain = u64::from(block(job).offset)..block(job).end();
                 self.fetch(&FetchSpan { pack: span.pack, plain_range: plain, jobs: job..job + 1 }, sender)
             }),
             Err(error) if error.kind == ErrorKind::Damage => {
-                sender.send((jobs.start, Err(chain(&error)))).is_ok()
+                sender.send((jobs.start, BlockRead::Damaged(chain(&error)))).is_ok()
             }
             Err(error) => {
                 run.stop(error.into());
