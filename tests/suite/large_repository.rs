@@ -165,7 +165,7 @@ fn a_damaged_stale_or_missing_lookup_table_only_costs_time() {
         }
         fs::write(file, body).unwrap();
     }
-    ok(&world, "prune");
+    ok(&world, "prune --no-regroup");
     assert!(objects_below(&world.path("repo/lookup")) == stale);
 
     // An earlier release moves chunks, and leaves the table as it is.

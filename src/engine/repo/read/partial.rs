@@ -36,7 +36,7 @@ const SINGLE_PACK_CHECKS_MAX: usize = 8;
 const CHECK_COST_BYTES: u64 = 256 << 10;
 /// The bytes of index that one directory is worth: to find its tree and its files may take a round trip.
 const TREE_COST_BYTES: u64 = 1 << 20;
-/// However many they are: a round trip finds more with each step, and most of a larger index is other hosts'.
+/// However many they are: the search doubles its steps, and may not need the older segments.
 const TREES_COST_MAX_BYTES: u64 = 32 << 20;
 
 #[derive(Debug, Default)]
@@ -175,12 +175,15 @@ impl PartialIndex {
         Some(())
     }
 
+    fn is_of_snapshot_host(&self, name: &SegmentName) -> bool {
+        self.snapshot.is_some_and(|id| segment::is_of_host(name, &id))
+    }
+
     /// The most promising of the unread segments that the table does not cover, up to about `bytes` in total.
     fn next_recent(&self, mut bytes: u64) -> Option<HashSet<SegmentName>> {
         let table = self.table.get().and_then(Option::as_ref);
         let is_recent = |name: &&SegmentName| table.is_none_or(|table| !table.segments().contains(name));
-        let is_from_snapshot_host =
-            |name: &SegmentName| self.snapshot.is_some_and(|id| segment::is_of_host(name, &id));
+        let is_from_snapshot_host = |name: &SegmentName| self.is_of_snapshot_host(name);
         let mut recent: Vec<SegmentName> = self.unread_segments.iter().filter(is_recent).copied().collect();
         if recent.iter().any(is_from_snapshot_host) {
             recent.retain(is_from_snapshot_host);
@@ -241,12 +244,23 @@ impl IndexedRepository {
         lock(&self.partial_index).iter_mut().for_each(|partial| partial.snapshot = Some(id));
     }
 
-    /// Announces that `count` directories are read next, with their files. Fetches the rest of the index if that is
-    /// faster than to seek them.
+    /// Announces that `count` directories are read next, with their files. Fetches all segments of the snapshot's host at
+    /// once if that is faster than to seek in them, and lists the packs if these are the whole index.
     pub(super) fn expect_directories(&self, count: usize) -> Result<(), ReadError> {
         let max_bytes = (count as u64).saturating_mul(TREE_COST_BYTES).min(TREES_COST_MAX_BYTES);
-        let is_cheaper = |partial: &PartialIndex| fetch::cost_bytes(&partial.listed) <= max_bytes;
-        if lock(&self.partial_index).as_ref().is_some_and(is_cheaper) {
+        let mut guard = lock(&self.partial_index);
+        let Some(partial) = guard.as_mut() else { return Ok(()) };
+        let own: HashSet<SegmentName> = partial
+            .unread_segments
+            .iter()
+            .filter(|name| partial.is_of_snapshot_host(name))
+            .copied()
+            .collect();
+        if own.iter().map(|name| partial.listed[name].cost_bytes()).sum::<u64>() <= max_bytes {
+            partial.load(self, &own)?;
+        }
+        if partial.unread_segments.is_empty() && fetch::cost_bytes(&partial.listed) <= max_bytes {
+            drop(guard);
             self.complete_index()?;
         }
         Ok(())
