@@ -42,6 +42,13 @@ impl Bandwidth {
         *overdrawn_until = start.saturating_add(cost.unwrap_or(Duration::MAX));
         start.saturating_sub(now)
     }
+
+    /// Gives back `bytes` that were taken and not transferred.
+    pub(crate) fn refund(&self, bytes: u64, bytes_per_second: u64) {
+        let cost = Duration::try_from_secs_f64(bytes as f64 / bytes_per_second.max(1) as f64);
+        let mut overdrawn_until = self.overdrawn_until.lock().unwrap_or_else(PoisonError::into_inner);
+        *overdrawn_until = overdrawn_until.saturating_sub(cost.unwrap_or(Duration::MAX));
+    }
 }
 
 #[cfg(test)]
@@ -60,6 +67,14 @@ mod tests {
         assert_eq!(bandwidth.charge(1000, 1000), Duration::ZERO);
         assert_eq!(bandwidth.charge(1000, 1000), Duration::ZERO);
         assert_eq!(bandwidth.charge(1, 1000), Duration::from_secs(1));
+    }
+
+    #[test]
+    fn what_is_refunded_delays_nobody() {
+        let bandwidth = Bandwidth::new(Arc::new(VirtualClock::default()));
+        bandwidth.charge(5000, 1000);
+        bandwidth.refund(3000, 1000);
+        assert_eq!(bandwidth.charge(1, 1000), Duration::from_secs(2));
     }
 
     #[test]

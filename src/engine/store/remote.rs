@@ -145,6 +145,9 @@ impl RemoteStore {
         });
         if let Some(rate) = rates.download {
             self.download_bandwidth.charge(result.as_ref().map_or(0, received), rate);
+            if matches!(result, Err(StoreError::NotFound { .. })) {
+                self.download_bandwidth.refund(spec.expected_bytes, rate);
+            }
         }
         if !matches!(result, Err(StoreError::Io { .. } | StoreError::Expired { .. })) {
             self.has_responded.store(true, Ordering::Relaxed);
