@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use engine::base::monitor::{Interrupt, NullMonitor};
 use engine::base::time::Timestamp;
@@ -18,7 +20,7 @@ use crate::cold_storage::fake::Fake;
 use crate::fleet::scale::open;
 use crate::large_repository::{as_new_machine, ok, remotely, upload};
 use crate::trees::tree;
-use crate::world::{World, noise};
+use crate::world::{World, noise, wait_for};
 
 const FILE_COUNT: u64 = 200;
 const FILE_BYTES: usize = 60_000;
@@ -121,6 +123,33 @@ fn a_restore_follows_the_chunks_that_a_prune_moves_and_reports_no_damage() {
 
 #[test]
 #[ignore = "system"]
+fn a_snapshot_that_is_pruned_during_its_restore_is_not_reported_as_damage() {
+    let history = History::of(&["one"]);
+    let (world, id) = (&history.world, &history.snapshots[0].0);
+    let mut command = world.command(&["restore", id, "--target", "out", "--limit-download", "3M"]);
+    let restore = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let signal = |name| {
+        assert!(
+            Command::new("sh")
+                .args(["-c", &format!("kill -{name} {}", restore.id())])
+                .status()
+                .unwrap()
+                .success()
+        )
+    };
+    wait_for("the restore to begin", Duration::from_secs(60), || world.path("out").exists());
+    signal("STOP");
+    let pruned = world.run(&["forget", id, "--prune"]);
+    signal("CONT");
+    let ended = restore.wait_with_output().unwrap();
+    let stderr = String::from_utf8_lossy(&ended.stderr);
+    assert!(pruned.status == Some(0) && ended.status.code() == Some(1), "{pruned:?} {ended:?}");
+    assert!(stderr.contains("pruned during the restore") && !stderr.contains("damaged"), "{stderr}");
+    assert!(!world.path("repo/evidence/checks/damage").exists());
+}
+
+#[test]
+#[ignore = "system"]
 fn locked_cold_and_prepaid_packs_and_those_of_an_older_key_are_left_alone() {
     let history = History::of(&["one"]);
     let world = &history.world;
@@ -158,12 +187,14 @@ fn a_damaged_pack_is_reported_and_kept_and_blocks_no_other_job() {
     let damaged =
         world.objects("packs").into_iter().max_by_key(|pack| pack.metadata().unwrap().len()).unwrap();
     let mut bytes = fs::read(&damaged).unwrap();
-    bytes[2_000_000..5_000_000].fill(0);
+    // So far back that a new pack is stored before the damage is met.
+    bytes[10_000_000..11_500_000].fill(0);
     fs::write(&damaged, bytes).unwrap();
     let run = world.run(&["prune"]);
     assert!(
         run.status == Some(4) && run.stderr.contains(damaged.file_name().unwrap().to_str().unwrap()),
         "{run:?}"
     );
+    assert!(!run.stderr.contains("the index"), "{run:?}");
     assert!(damaged.exists() && history.fetched_share(2).min(history.fetched_share(3)) < 1.01);
 }

@@ -35,7 +35,7 @@ use crate::repo::snapshot::choose::series;
 use crate::repo::snapshot::{RootChunks, Snapshot, SnapshotOrigin, listing};
 use crate::repo::status::protections::{self, Protections};
 use crate::repo::tree::ChunkList;
-use crate::repo::validity::visible::Visibility;
+use crate::repo::validity::visible::{self, Visibility};
 
 /// The result for one snapshot.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -274,10 +274,7 @@ impl<'a> SnapshotCopier<'a> {
         let existing_copy = self.copy_of(snapshot).map(|copy| (copy.snapshot.id, copy.snapshot.faults));
         let tags = self.copy_of(snapshot).map_or(&snapshot.tags, |copy| &copy.snapshot.tags).clone();
         let dating = self.target.dating(source, snapshot)?;
-        let is_pruned = || {
-            Visibility::read_gc_state(source.client(), source.keyring())
-                .is_ok_and(|now| now.is_void(&snapshot.id, snapshot.epoch))
-        };
+        let is_pruned = || visible::is_pruned(source.client(), source.keyring(), snapshot);
         let committed = self.target.commit(&snapshot.host, |session| {
             let reference = reference.as_ref().filter(|_| session.has_all_packs);
             let walker = CopyWalker { source_context: reading, session, reuse };

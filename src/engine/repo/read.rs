@@ -118,6 +118,8 @@ pub struct IndexedRepository {
     repair_lock: Mutex<()>,
     /// True after searching all packs for chunks that are not in the index.
     has_searched_packs: Mutex<bool>,
+    /// Packs that this run has written, and publishes itself.
+    own_packs: Mutex<BTreeSet<PackName>>,
     /// The missing packs for which the index was refreshed.
     followed_packs: Mutex<BTreeSet<PackName>>,
     /// `None` if the index is fully loaded.
@@ -139,6 +141,7 @@ impl IndexedRepository {
             index,
             damage,
             damaged_blocks: Mutex::default(),
+            own_packs: Mutex::default(),
             followed_packs: Mutex::default(),
             partial_index: Mutex::default(),
             presence: None,

@@ -117,6 +117,7 @@ impl<'a> PackOutput<'a> {
             kind,
             sealed_len: sealed.body.len() as u64,
         };
+        self.indexed.expect_own_pack(row.name);
         state.wait_for_uploads(client.concurrency(UPLOADS_MAX) - 1)?;
         let upload = client.create_in_background(ObjectKey::new(pack_key(&row.name))?, sealed.body);
         state.uploads.push_back((upload, row, sealed.directory));

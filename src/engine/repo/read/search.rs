@@ -69,6 +69,11 @@ impl IndexedRepository {
         })
     }
 
+    /// Announces a pack that this run writes, so that a search does not take it for one that the index has lost.
+    pub(crate) fn expect_own_pack(&self, name: PackName) {
+        parallel::lock(&self.own_packs).insert(name);
+    }
+
     /// Adds unindexed packs, and those of the wrong length, to the index. This is slow, so it runs only once.
     pub(crate) fn index_unindexed_packs(&self) -> Result<(), ReadError> {
         let mut is_done = self.has_searched_packs.lock().unwrap_or_else(PoisonError::into_inner);
@@ -88,6 +93,7 @@ impl IndexedRepository {
         self.index().readmit(&missing);
         let mut unindexed: Vec<(PackName, u64)> =
             stored.into_iter().filter(|(name, _)| !indexed_names.contains(name)).collect();
+        unindexed.retain(|(name, _)| !parallel::lock(&self.own_packs).contains(name));
         unindexed.sort_unstable();
         let directories =
             parallel::try_map(READ_CONCURRENCY, &unindexed, |(name, size)| self.directory_of(*name, *size))?;

@@ -104,6 +104,11 @@ impl Visibility {
     }
 }
 
+/// Whether a `prune` has discarded `snapshot` since it was read. Its missing data is then no damage.
+pub fn is_pruned(client: &Client, keyring: &Keyring, snapshot: &Snapshot) -> bool {
+    Visibility::read_gc_state(client, keyring).is_ok_and(|now| now.is_void(&snapshot.id, snapshot.epoch))
+}
+
 /// The visible ones among `listed`, and the host of each that is void because its key was removed.
 pub(crate) fn filter_visible(
     visibility: &Visibility,
