@@ -224,7 +224,9 @@ fn the_log_survives_forget_prune_copy_and_an_earlier_release() {
 #[test]
 #[ignore = "system"]
 fn an_account_with_the_manuals_privileges_archives_over_the_network() {
-    let options = ["--log-bin=log", "--skip-networking=0", "--bind-address=127.0.0.1", "--port=33871"];
+    let port = crate::ports::free_port();
+    let options =
+        ["--log-bin=log", "--skip-networking=0", "--bind-address=127.0.0.1", &format!("--port={port}")];
     let Some(shop) = Shop::with(&options, "") else { return };
     shop.ask(
         r#"CREATE USER saver@'127.0.0.1' IDENTIFIED BY 'a "b" #\\c';
@@ -237,7 +239,7 @@ fn an_account_with_the_manuals_privileges_archives_over_the_network() {
     let keys = format!(
         "password_file = {password:?}\ncredentials_file = {credentials:?}\nrun_as = 'daemon'\npoint_in_time = '1d'"
     );
-    configure(&shop.world, &format!("engine = 'mariadb'\nhost = '127.0.0.1'\nport = 33871\n{keys}"));
+    configure(&shop.world, &format!("engine = 'mariadb'\nhost = '127.0.0.1'\nport = {port}\n{keys}"));
     assert!(shop.run("backup db", 3).stderr.contains("REPLICATION SLAVE ON *.* TO 'saver'@'127.0.0.1'"));
     shop.ask("GRANT REPLICATION SLAVE ON *.* TO saver@'127.0.0.1'");
     shop.run("backup db", 0);

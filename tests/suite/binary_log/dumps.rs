@@ -81,14 +81,16 @@ fn views_of_what_the_job_leaves_out_pass_a_drill_and_survive_a_replacement() {
 #[test]
 #[ignore = "system"]
 fn a_password_does_not_turn_verification_off_and_the_jobs_options_reach_every_client() {
-    let options = ["--skip-networking=0", "--bind-address=127.0.0.1", "--port=33872", "--skip-ssl"];
+    let port = crate::ports::free_port();
+    let options =
+        ["--skip-networking=0", "--bind-address=127.0.0.1", &format!("--port={port}"), "--skip-ssl"];
     let Some((shop, bin)) = Shop::with(&options, "").zip(tool("LIFEBOAT_TEST_NEW_MARIADB", "MariaDB 11.8"))
     else {
         return;
     };
     shop.ask("GRANT ALL ON *.* TO saver@'127.0.0.1' IDENTIFIED BY 'secret word' WITH GRANT OPTION");
     let keys = format!(
-        "engine = 'mariadb'\nhost = '127.0.0.1'\nport = 33872\nuser = 'saver'\nbin_dir = {bin:?}\nglobals = false"
+        "engine = 'mariadb'\nhost = '127.0.0.1'\nport = {port}\nuser = 'saver'\nbin_dir = {bin:?}\nglobals = false"
     );
     configure(&shop.world, &format!("{keys}\npassword_env = 'REDIS_PASSWORD'"));
     assert!(shop.run("backup db", 1).stderr.contains("SSL"));
@@ -96,7 +98,7 @@ fn a_password_does_not_turn_verification_off_and_the_jobs_options_reach_every_cl
     shop.run("backup db", 0);
     shop.run("database restore main --replace", 0);
     let elsewhere =
-        "database restore main --replace --to saver@localhost:33872 --password-env REDIS_PASSWORD";
+        &format!("database restore main --replace --to saver@localhost:{port} --password-env REDIS_PASSWORD");
     assert!(shop.run(elsewhere, 1).stderr.contains("SSL"));
 }
 
