@@ -231,9 +231,11 @@ impl S3Store {
         let request = request!(self, delete_object, key)
             .version_id(&id.0)
             .set_bypass_governance_retention(bypass_governance.then_some(true));
+        // The lock may have ended by the time its refusal arrives.
+        let sent_at = self.clock.now();
         match self.await_response(self.context(key.as_str(), "delete a version of"), request.send()).await {
             Ok(_) | Err(StoreError::NotFound { .. }) => Ok(()),
-            Err(error) => Err(self.classify_refusal(error, key, Some(id), self.clock.now()).await),
+            Err(error) => Err(self.classify_refusal(error, key, Some(id), sent_at).await),
         }
     }
 

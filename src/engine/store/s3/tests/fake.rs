@@ -31,6 +31,8 @@ pub enum Fault {
     Silence,
     /// It is done, and then the connection breaks.
     LostAnswer,
+    /// The server's clock has moved on by so many seconds when the answer arrives.
+    Late(i64),
     /// The body breaks off after so many bytes.
     CutOff(usize),
     /// The body stands still after so many bytes.
@@ -337,6 +339,11 @@ fn serve(state: &Mutex<State>, stream: TcpStream) -> Option<()> {
                     (response, None)
                 }
                 Some(Fault::Silence) => (Response::new(200), fault),
+                Some(Fault::Late(seconds)) => {
+                    let response = answer(&mut state, &request, None);
+                    state.bucket.now += seconds;
+                    (response, None)
+                }
                 Some(Fault::Flood(status)) => (Response::new(*status).header("etag", etag(b"")), fault),
                 _ => (answer(&mut state, &request, fault.as_ref()), fault),
             }

@@ -121,6 +121,18 @@ fn a_delete_hides_and_the_version_goes_only_when_its_lock_has_ended() {
 }
 
 #[test]
+fn a_lock_that_ends_while_its_refusal_is_on_the_way_still_counts_as_a_lock() {
+    let fake = Fake::locking();
+    let client = client(fake.store(LOCK));
+    put(&client, "packs/00/a", "body");
+    let id = client.block_on(vault(&client).versions("packs/")).unwrap()[0].id.clone();
+    fake.pass(10 * DAY - 1);
+    fake.fail([Fault::Late(2)]);
+    let refused = client.block_on(vault(&client).delete_version(&key("packs/00/a"), &id)).unwrap_err();
+    assert!(matches!(refused, StoreError::Locked { .. }), "{refused:?}");
+}
+
+#[test]
 fn a_retention_grows_and_never_shrinks() {
     let fake = Fake::locking();
     let client = client(fake.store(LOCK));
