@@ -766,6 +766,35 @@ fn a_sync_does_not_resurrect_objects_that_the_other_replicas_have_deleted() {
 }
 
 #[test]
+fn of_two_packs_with_the_same_data_prune_keeps_the_one_that_every_replica_has() {
+    let repacked = || {
+        let world = Replicated::new();
+        world.expect(0, &["backup", "sample"]);
+        let old = world.largest_pack();
+        world.with_writes_missed_by("c", || {
+            world.expect(0, &["rewrite", "latest", "--exclude", "large"]);
+            world.expect(0, &["prune", "--max-unused", "0%"]);
+        });
+        (world, old)
+    };
+    // Other things being equal, the first name wins.
+    let is_first = |(world, old): &(Replicated, PathBuf)| {
+        let is_data = |key: &PathBuf| key.starts_with("packs") && key.as_path() > Path::new("packs/0g");
+        world.objects("a").into_iter().filter(is_data).all(|new| *old < new)
+    };
+    let (world, old) = std::iter::repeat_with(repacked).find(is_first).unwrap();
+    fs::remove_dir_all(world.path("state")).unwrap();
+    world.expect(0, &["replica", "sync", "--from", "c"]);
+    // A read from `c` can queue this copy, which gives the old pack a quorum again.
+    fs::create_dir_all(world.path("b").join(&old).parent().unwrap()).unwrap();
+    fs::copy(world.path("c").join(&old), world.path("b").join(&old)).unwrap();
+    world.expect(0, &["prune"]);
+    assert!(!world.objects("c").contains(&old));
+    assert_eq!([world.objects("b"), world.objects("c")], [world.objects("a"), world.objects("a")]);
+    world.expect(0, &["check", "--read-data"]);
+}
+
+#[test]
 fn after_a_sync_no_host_is_alarmed_by_records_that_a_single_replica_has() {
     let world = Replicated::new();
     for name in ["one", "two", "three"] {

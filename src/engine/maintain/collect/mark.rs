@@ -6,7 +6,8 @@
 //! A chunk may be in several packs. Of those published by one key, one is kept. Those published by different
 //! keys are all kept, because a stolen key could publish packs that do not contain what they claim, and the
 //! genuine ones must not be deleted for them. Everybody relies on a restorer's packs, so one of these is
-//! enough. Packs that a check found damaged are the last choice, and never replace those of other keys.
+//! enough. Packs that a check found damaged are the last choice, and never replace those of other keys. A pack that
+//! every replica has is preferred to one that some lack.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -17,6 +18,7 @@ use crate::index::rows::ChunkLocation;
 use crate::index::run::BrokenRun;
 use crate::index::trust::{Publisher, TrustGroup};
 use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::replicas::unsynced_packs;
 use crate::maintain::collect::walk::{MarkWalker, PackAnchor, mark_needed};
 use crate::pack::grouping::PackGrouping;
 use crate::repo::open::OpenError;
@@ -308,7 +310,9 @@ pub(crate) fn mark(
     };
     let trust = PackTrust { suspect_packs: index.suspect_packs(), revoked_keys: options.revoked.clone() };
     let redundant = if walker.has_duplicates() {
-        walker.choose_copies(&trust, options.condemned, &mut needed)?
+        let unsynced = unsynced_packs(survey.indexed.repository().client())?;
+        let disfavored = DisfavoredPacks { condemned: options.condemned, unsynced: &unsynced };
+        walker.choose_copies(&trust, disfavored, &mut needed)?
     } else {
         HashSet::new()
     };
@@ -328,19 +332,26 @@ pub(crate) fn mark(
     Ok(marked)
 }
 
+/// Packs whose copy of a chunk is kept only if there is no better one.
+#[derive(Clone, Copy)]
+struct DisfavoredPacks<'a> {
+    condemned: &'a HashSet<PackName>,
+    unsynced: &'a HashSet<PackName>,
+}
+
 impl MarkWalker<'_> {
     /// Chooses among the copies of chunks that are in several packs. Returns the packs with a copy not chosen.
     fn choose_copies(
         &self,
         trust: &PackTrust,
-        condemned: &HashSet<PackName>,
+        disfavored: DisfavoredPacks<'_>,
         needed: &mut HashMap<PackName, u64>,
     ) -> Result<HashSet<PackName>, CollectError> {
         let (mut copies, mut redundant, mut is_cache_damaged) = (Vec::new(), HashSet::new(), false);
         let result = self.locations.for_each(&mut |row, id, location| {
             if self.in_several_packs.is_set(row) {
                 is_cache_damaged |= self.find_copies(location.kind, id, &mut copies).is_err();
-                let kept = Self::keep_copies(&mut copies, trust, condemned, needed);
+                let kept = Self::keep_copies(&mut copies, trust, disfavored, needed);
                 redundant.extend(
                     copies.iter().map(|place| place.location.pack).filter(|pack| !kept.contains(pack)),
                 );
@@ -353,14 +364,14 @@ impl MarkWalker<'_> {
     fn keep_copies(
         copies: &mut [LocatedRow],
         trust: &PackTrust,
-        condemned: &HashSet<PackName>,
+        disfavored: DisfavoredPacks<'_>,
         needed: &mut HashMap<PackName, u64>,
     ) -> HashSet<PackName> {
         copies.sort_by_key(|LocatedRow { location: ChunkLocation { pack, .. }, .. }| {
-            let is_condemned = condemned.contains(pack);
             (
                 trust.suspect_packs.contains(pack),
-                is_condemned,
+                disfavored.condemned.contains(pack),
+                disfavored.unsynced.contains(pack),
                 !needed.contains_key(pack),
                 PackGrouping::of(pack),
                 *pack,

@@ -2,9 +2,9 @@
 
 use std::collections::HashSet;
 
-use crate::base::ids::SnapshotId;
+use crate::base::ids::{PackName, SnapshotId};
 use crate::maintain::collect::error::CollectError;
-use crate::pack::reader::pack_key;
+use crate::pack::reader::{pack_key, pack_name};
 use crate::repo::open::Repository;
 use crate::repo::open::load_index::IndexAndPacks;
 use crate::repo::read::ReadError;
@@ -26,6 +26,12 @@ pub fn require_all(client: &Client) -> Result<(), CollectError> {
         }
         (listed, _) => Ok(listed.map(drop)?),
     }
+}
+
+/// The packs that a required replica lacks.
+pub(super) fn unsynced_packs(client: &Client) -> Result<HashSet<PackName>, StoreError> {
+    let keys = client.with_replicas(|set| set.list_unsynced(ObjectKind::Pack.prefix())).transpose()?;
+    Ok(keys.iter().flatten().filter_map(|key| pack_name(key.as_str())).collect())
 }
 
 /// Replaces an `error` about missing data with a more precise one if the replicas are the cause.

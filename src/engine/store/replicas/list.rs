@@ -43,6 +43,15 @@ impl ReplicaSet {
             .merge_listings(self.list_with_quorum(prefix, self.write_quorum()).await?, self.write_quorum()))
     }
 
+    /// The keys that some replica holds, and that a required one is seen to lack.
+    pub(crate) async fn list_unsynced(&self, prefix: &str) -> Result<Vec<ObjectKey>, StoreError> {
+        let responses = self.list_with_quorum(prefix, self.write_quorum()).await?;
+        let response_count = self.count_responses(&responses);
+        let unsynced =
+            self.copies_by_key(responses).into_iter().filter(|(_, (required, _))| *required < response_count);
+        Ok(unsynced.map(|(key, _)| key).collect())
+    }
+
     /// The keys that any replica holds, even if they are queued for deletion; `None` unless all respond.
     pub(crate) async fn list_everywhere(&self, prefix: &str) -> Option<Vec<ObjectKey>> {
         let responses = self
@@ -119,6 +128,16 @@ impl ReplicaSet {
 
     /// The objects that at least `min_holders` required replicas have.
     fn merge_listings(&self, responses: Vec<Option<ListResult>>, min_holders: usize) -> Vec<ObjectMeta> {
+        let kept =
+            self.copies_by_key(responses).into_values().filter(|(required, _)| *required >= min_holders);
+        kept.filter_map(|(_, metas)| merge_metadata(metas)).collect()
+    }
+
+    /// For each key, the number of required replicas that have it, and what every replica says of it.
+    fn copies_by_key(
+        &self,
+        responses: Vec<Option<ListResult>>,
+    ) -> BTreeMap<ObjectKey, (usize, Vec<ObjectMeta>)> {
         let mut union: BTreeMap<ObjectKey, (usize, Vec<ObjectMeta>)> = BTreeMap::new();
         for (member, response) in self.members.iter().zip(responses) {
             let listed = response.and_then(Result::ok).unwrap_or_default();
@@ -128,8 +147,7 @@ impl ReplicaSet {
                 metas.push(meta);
             }
         }
-        let kept = union.into_values().filter(|(required, _)| *required >= min_holders);
-        kept.filter_map(|(_, metas)| merge_metadata(metas)).collect()
+        union
     }
 }
 
