@@ -24,7 +24,7 @@ use crate::backup::options::{BackupOptions, BackupSource};
 use crate::backup::prepare::prepare;
 use crate::backup::run::backup;
 use crate::base::budget::MemoryBudget;
-use crate::base::error_kind::chain;
+use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::monitor::{Interrupt, NullMonitor};
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
@@ -39,6 +39,7 @@ use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::choose;
 use crate::repo::snapshot::choose::name::{SnapshotFilter, SnapshotName};
+use crate::restore::error::RestoreError;
 use crate::restore::execute::execute;
 use crate::restore::guard::trust::{AuthorTrust, TrustOverrides};
 use crate::restore::guard::{RestoreGuards, UNPROTECTED};
@@ -538,4 +539,23 @@ fn a_lost_pack_of_trees_costs_a_remote_restore_only_its_own_directory() {
     lost.sort_unstable();
     // The last backup's pack has the root.
     assert_eq!(lost, [1, 1, 1, 1, 1, 1, 1, 8]);
+}
+
+#[test]
+fn a_missing_pack_is_not_called_lost_if_the_store_fails_during_the_search_for_its_chunks() {
+    let sample = Sample::new();
+    let mut run = Run::new(&sample, 1, FaultPlan::new(1));
+    run.back_up().unwrap();
+    let packs = run.client.list("packs/").unwrap();
+    let pack = &packs.iter().find(|pack| !pack.key.as_str().starts_with("packs/0")).unwrap().key;
+    let body = run.client.get(pack).unwrap();
+    for prefix in ["index/", "packs/"] {
+        let plan = FaultPlan::new(1).from(1, Fault::Kill).only(StoreOperation::List).under(prefix);
+        run.client = Client::new(Arc::new(FaultyStore::new(Arc::new(run.faulty.clone()), plan))).unwrap();
+        let failure =
+            run.restore_with(prefix, |_| run.client.delete(pack).unwrap(), |options| options).unwrap_err();
+        let kind = failure.downcast_ref::<RestoreError>().map(RestoreError::kind);
+        assert_eq!(kind, Some(ErrorKind::Failed), "{prefix}: {failure}");
+        run.client.create(pack, body.clone()).unwrap();
+    }
 }

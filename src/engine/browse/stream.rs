@@ -239,10 +239,16 @@ fn to_stream_item<T>(repository: &IndexedRepository, item: BatchItem<T>) -> Stre
         }
         Err(error) => Arc::clone(error),
     };
+    if error.kind() != ErrorKind::Damage {
+        return StreamItem::Lost(Some(location.len), error);
+    }
     // Another pack may hold a copy of the chunk.
     match repository.read_chunk(ChunkKind::Data, &id) {
-        Ok(chunk) if error.kind() == ErrorKind::Damage => StreamItem::Chunk(chunk),
-        _ => StreamItem::Lost(Some(location.len), error),
+        Ok(chunk) => StreamItem::Chunk(chunk),
+        Err(failure) if failure.kind() != ErrorKind::Damage => {
+            StreamItem::Lost(Some(location.len), Arc::new(failure))
+        }
+        Err(_) => StreamItem::Lost(Some(location.len), error),
     }
 }
 

@@ -81,6 +81,17 @@ impl ReadError {
         matches!(self, ReadError::Fetch { source: StoreError::NotFound { .. }, .. })
     }
 
+    /// True if the store fails as a whole, which says nothing about the data in it.
+    fn is_store_failure(&self) -> bool {
+        match self {
+            ReadError::Fetch { source, .. } | ReadError::Index(IndexError::Store(source)) => {
+                !source.affects_one_object()
+            }
+            ReadError::List(_) => true,
+            _ => false,
+        }
+    }
+
     pub fn kind(&self) -> ErrorKind {
         match self {
             ReadError::Key(error) => error.kind(),
@@ -266,7 +277,12 @@ impl IndexedRepository {
         let location = self.locate(kind, id)?;
         match self.read_at(id, &location) {
             Err(error) if error.kind() == ErrorKind::Damage => {
-                self.read_elsewhere(kind, id, &location, error.is_missing_pack()).ok_or(error)
+                match self.read_elsewhere(kind, id, &location, error.is_missing_pack()) {
+                    Ok(Some(chunk)) => Ok(chunk),
+                    // The chunk may only have moved, so nothing is known to be damaged.
+                    Err(failure) if failure.is_store_failure() && error.is_missing_pack() => Err(failure),
+                    _ => Err(error),
+                }
             }
             read => read,
         }

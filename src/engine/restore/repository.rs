@@ -137,8 +137,8 @@ impl RestoreSource for RepositorySource<'_> {
         self.repository.record_damage(pack, offset);
     }
 
-    fn chunk(&self, id: &ChunkId) -> Option<Bytes> {
-        self.repository.read_chunk(ChunkKind::Data, id).ok()
+    fn chunk(&self, id: &ChunkId) -> Result<Bytes, SourceError> {
+        Ok(self.repository.read_chunk(ChunkKind::Data, id)?)
     }
 
     fn reports_archive_status(&self) -> bool {

@@ -95,7 +95,7 @@ pub trait RestoreSource: Sync {
     /// Records that the block at `offset` of a pack is damaged in all copies, for the next backup.
     fn record_damage(&self, _pack: PackName, _offset: u32) {}
     /// Reads one chunk from any location that has it.
-    fn chunk(&self, id: &ChunkId) -> Option<Bytes>;
+    fn chunk(&self, id: &ChunkId) -> Result<Bytes, SourceError>;
     /// True if the store reports which packs must be warmed up before reading.
     fn reports_archive_status(&self) -> bool {
         false

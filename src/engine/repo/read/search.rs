@@ -29,30 +29,46 @@ impl IndexedRepository {
         id: &ChunkId,
         bad_location: &ChunkLocation,
         is_pack_missing: bool,
-    ) -> Option<Bytes> {
-        self.complete_index().ok()?;
+    ) -> Result<Option<Bytes>, ReadError> {
+        self.complete_index()?;
         let mut tried = HashSet::from([*bad_location]);
-        let mut read_from_index = || {
-            let locations = self.index().locations(id).ok()?.into_iter();
-            let mut untried = locations.filter(|location| location.kind == kind && tried.insert(*location));
-            untried.find_map(|place| self.read_at(id, &place).ok())
-        };
-        let mut found = read_from_index();
+        let mut found = self.read_untried(kind, id, &mut tried)?;
         if is_pack_missing {
             // Its other chunks are then sought elsewhere first.
             self.index().mark_suspect([bad_location.pack]);
-            found = found.or_else(|| self.follow_prune(bad_location.pack).and_then(|()| read_from_index()));
         }
-        found.or_else(|| {
-            self.index_unindexed_packs().ok()?;
-            read_from_index()
-        })
+        if found.is_none() && is_pack_missing {
+            self.follow_prune(bad_location.pack)?;
+            found = self.read_untried(kind, id, &mut tried)?;
+        }
+        if found.is_none() {
+            self.index_unindexed_packs()?;
+            found = self.read_untried(kind, id, &mut tried)?;
+        }
+        Ok(found)
+    }
+
+    /// Reads the chunk from the first intact location in the index that is not in `tried`.
+    fn read_untried(
+        &self,
+        kind: ChunkKind,
+        id: &ChunkId,
+        tried: &mut HashSet<ChunkLocation>,
+    ) -> Result<Option<Bytes>, ReadError> {
+        let locations = self.index().locations(id)?.into_iter();
+        let untried = locations.filter(|location| location.kind == kind && tried.insert(*location));
+        let mut reads = untried.map(|location| self.read_at(id, &location));
+        reads.find(|read| read.as_ref().err().is_none_or(ReadError::is_store_failure)).transpose()
     }
 
     /// Refreshes the index, once for each missing pack: `prune` publishes the new packs before it deletes the old ones.
-    fn follow_prune(&self, missing: PackName) -> Option<()> {
+    fn follow_prune(&self, missing: PackName) -> Result<(), ReadError> {
         let mut followed = parallel::lock(&self.followed_packs);
-        if followed.insert(missing) { self.index().refresh().ok() } else { Some(()) }
+        if !followed.contains(&missing) {
+            self.index().refresh()?;
+            followed.insert(missing);
+        }
+        Ok(())
     }
 
     /// False if the pack's directory shows that the chunk is not at `location`, so only the index is wrong.

@@ -59,7 +59,7 @@ impl RestorePlanner<'_> {
     }
 
     fn has_log_header(&self, name: &[u8], first: &ChunkId) -> bool {
-        self.source.chunk(first).is_some_and(|chunk| is_log(name, &chunk))
+        self.source.chunk(first).is_ok_and(|chunk| is_log(name, &chunk))
     }
 
     /// Skips the logs of databases that will not be restored.

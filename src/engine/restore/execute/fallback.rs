@@ -2,9 +2,11 @@
 
 use std::collections::{HashMap, HashSet};
 
+use crate::base::error_kind::ErrorKind;
 use crate::compress::Decompressor;
 use crate::restore::execute::run::RestoreRun;
 use crate::restore::plan::schedule::{BlockJob, FetchSchedule};
+use crate::restore::source::SourceError;
 
 impl RestoreRun<'_> {
     /// True if every needed chunk of a block matches its id.
@@ -33,11 +35,15 @@ impl RestoreRun<'_> {
         let plain = u64::from(block.offset)..block.end();
         let pack = &self.plan.packs[block.pack as usize];
         let other_copy = self.source.read_other_copy(pack, plain, &|frame| decode(frame).is_some());
-        other_copy.and_then(|frame| decode(&frame)).or_else(|| self.assemble_block(schedule, job))
+        other_copy.and_then(|frame| decode(&frame)).or_else(|| self.assemble_block(schedule, job).ok()?)
     }
 
     /// The block with those of its needed chunks that any pack has, and zeros elsewhere; `None` if there are none.
-    pub(crate) fn assemble_block(&self, schedule: &FetchSchedule, job: &BlockJob) -> Option<Vec<u8>> {
+    pub(crate) fn assemble_block(
+        &self,
+        schedule: &FetchSchedule,
+        job: &BlockJob,
+    ) -> Result<Option<Vec<u8>>, SourceError> {
         let placements = self.plan.items.placements();
         let mut block = vec![0; self.plan.blocks[job.block as usize].raw_len as usize];
         let mut filled = HashSet::new();
@@ -46,11 +52,16 @@ impl RestoreRun<'_> {
             if filled.contains(&placement.offset) {
                 continue;
             }
-            // A chunk that cannot be found stays zeroed, and is reported when its file is written.
-            let Some(chunk) = self.source.chunk(&placement.id) else { continue };
-            block.get_mut(placement.offset as usize..)?.get_mut(..chunk.len())?.copy_from_slice(&chunk);
+            let chunk = match self.source.chunk(&placement.id) {
+                // It stays zeroed, and is reported when its file is written.
+                Err(error) if error.kind == ErrorKind::Damage => continue,
+                chunk => chunk?,
+            };
+            let start = placement.offset as usize;
+            let Some(room) = block.get_mut(start..start + chunk.len()) else { return Ok(None) };
+            room.copy_from_slice(&chunk);
             filled.insert(placement.offset);
         }
-        (!filled.is_empty()).then_some(block)
+        Ok((!filled.is_empty()).then_some(block))
     }
 }

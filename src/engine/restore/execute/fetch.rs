@@ -109,6 +109,9 @@ impl Fetcher<'_> {
             // `prune` may have moved the chunks. This thread follows them, so that the window covers those requests too.
             Err(error) if error.is_missing_pack() => jobs.all(|job| {
                 let assembled = run.assemble_block(self.schedule, &self.schedule.jobs[job]);
+                let Ok(assembled) = assembled.map_err(|failure| run.stop(failure.into())) else {
+                    return false;
+                };
                 let read = assembled.map_or_else(|| BlockRead::Damaged(chain(&error)), BlockRead::Assembled);
                 !run.is_stopped() && sender.send((job, read)).is_ok()
             }),

@@ -107,7 +107,7 @@ impl RestorePlanner<'_> {
         let mut contents = Vec::new();
         if entry.size <= IGNORE_FILE_MAX_BYTES {
             for id in self.source.resolve(&entry.chunks).ok()? {
-                contents.extend_from_slice(&self.source.chunk(&id)?);
+                contents.extend_from_slice(&self.source.chunk(&id).ok()?);
             }
         }
         Some(contents)

@@ -90,7 +90,7 @@ impl RestorePlanner<'_> {
             }
             content_offset += len;
             if actual.iter().any(|byte| *byte != 0) && self.source.chunk_id(&actual) != id {
-                let expected = self.source.chunk(&id)?;
+                let expected = self.source.chunk(&id).ok()?;
                 if actual.iter().zip(&expected).any(|(found, wanted)| *found != 0 && found != wanted) {
                     return Some(false);
                 }

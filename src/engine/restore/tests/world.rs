@@ -324,14 +324,17 @@ impl RestoreSource for World {
         })
     }
 
-    fn chunk(&self, id: &ChunkId) -> Option<Bytes> {
-        let place = self.places.get(id)?;
-        let number = pack_number(&place.pack);
-        let pack = self.packs.get(number).filter(|_| !self.gone.contains(&number))?;
-        let frame = pack.get(place.block_offset as usize..)?.get(..place.frame_len as usize)?;
-        let block = Decompressor::new().ok()?.decompress(frame, place.raw_len as usize).ok()?;
-        let chunk = block.get(place.offset as usize..)?.get(..place.len as usize)?;
-        (World::id_of(chunk) == *id).then(|| Bytes::copy_from_slice(chunk))
+    fn chunk(&self, id: &ChunkId) -> Result<Bytes, SourceError> {
+        let read = || {
+            let place = self.places.get(id)?;
+            let number = pack_number(&place.pack);
+            let pack = self.packs.get(number).filter(|_| !self.gone.contains(&number))?;
+            let frame = pack.get(place.block_offset as usize..)?.get(..place.frame_len as usize)?;
+            let block = Decompressor::new().ok()?.decompress(frame, place.raw_len as usize).ok()?;
+            let chunk = block.get(place.offset as usize..)?.get(..place.len as usize)?;
+            (World::id_of(chunk) == *id).then(|| Bytes::copy_from_slice(chunk))
+        };
+        read().ok_or_else(|| SourceError::damage(format!("chunk {id} is lost")))
     }
 
     fn archive_status(&self, packs: &[PackRef]) -> Result<Vec<ArchiveStatus>, SourceError> {
