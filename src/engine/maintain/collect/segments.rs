@@ -31,6 +31,8 @@ use crate::sys::{parallel, process};
 
 /// Segments with fewer chunks are merged when they are old.
 const SMALL_SEGMENT_CHUNKS: usize = limits::SEGMENT_TARGET_CHUNKS / 4;
+/// Rows that wait to be merged, of all publishers together. Without a limit, a fleet's whole index could wait.
+const PENDING_CHUNKS_MAX: usize = 8 * limits::SEGMENT_TARGET_CHUNKS;
 
 /// How many small segments are read concurrently; each read costs a round trip to the store.
 const CONCURRENT_READS: usize = 32;
@@ -194,15 +196,23 @@ pub(crate) fn merge(
         publisher_merge.publisher.get_or_insert(published.signed);
         publisher_merge.add(name, &segment.rows, &is_obsolete);
         publisher_merge.needs_rewrite |= needs_rewrite;
-        if publisher_merge.rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS {
-            let full = std::mem::take(publisher_merge);
-            full.replace(repository, permit, &mut stats)?;
+        while let Some(due) = take_due(&mut pending_merges) {
+            due.replace(repository, permit, &mut stats)?;
         }
     }
     for remaining_merge in pending_merges.into_values() {
         remaining_merge.replace(repository, permit, &mut stats)?;
     }
     Ok(stats)
+}
+
+/// Takes the largest merge, if it fills a segment or if all of them together take too much memory.
+fn take_due(pending: &mut HashMap<PublicKey, SegmentMerge>) -> Option<SegmentMerge> {
+    let counts = pending.iter().map(|(publisher, merge)| (merge.rows.chunks.len(), *publisher));
+    let total_count: usize = counts.clone().map(|(count, _)| count).sum();
+    let (count, largest) = counts.max()?;
+    let is_due = count >= limits::SEGMENT_TARGET_CHUNKS || total_count > PENDING_CHUNKS_MAX;
+    is_due.then(|| pending.remove(&largest))?
 }
 
 /// For each pack, a hash of its rows: only equal rows are duplicates.
@@ -271,5 +281,31 @@ impl SegmentMerge {
         permit.delete(repository.client(), &old.collect::<Result<Vec<ObjectKey>, _>>()?)?;
         stats.deleted += self.sources.len() as u64;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::ids::ChunkId;
+
+    /// The sizes of the merges that are due, in quarters of a segment.
+    fn due(quarters: &[usize]) -> Vec<usize> {
+        let row = ChunkRow { id: ChunkId([0; 32]), block: 0, offset: 0, len: 1 };
+        let mut pending: HashMap<PublicKey, SegmentMerge> = HashMap::new();
+        for (publisher, count) in (0..).zip(quarters) {
+            pending.entry(PublicKey([publisher; 32])).or_default().rows.chunks =
+                vec![row; count * SMALL_SEGMENT_CHUNKS];
+        }
+        std::iter::from_fn(|| take_due(&mut pending))
+            .map(|merge| merge.rows.chunks.len() / SMALL_SEGMENT_CHUNKS)
+            .collect()
+    }
+
+    #[test]
+    fn a_merge_is_written_when_it_is_full_or_is_the_largest_of_too_many() {
+        assert_eq!(due(&[1, 4, 3]), [4]);
+        assert_eq!(due(&[2; 16]), [0; 0]);
+        assert_eq!(due(&[[1; 31].as_slice(), &[2, 3]].concat()), [3, 2]);
     }
 }
