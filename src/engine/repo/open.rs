@@ -135,9 +135,13 @@ impl Repository {
         self.caching_with(self.client.with_cache())
     }
 
-    /// A clone for a run that looks up its snapshots again at each step: the ledger is fetched only once.
+    /// A clone for a run that looks up its snapshots again at each step: the ledger and its note are fetched only once.
     pub fn with_snapshot_cache(&self) -> Self {
-        self.caching_with(self.client.with_cache_for(&[ObjectKind::Snapshot, ObjectKind::Epoch]))
+        self.caching_with(self.client.with_cache_for(&[
+            ObjectKind::Snapshot,
+            ObjectKind::Epoch,
+            ObjectKind::Lookup,
+        ]))
     }
 
     fn caching_with(&self, client: Client) -> Self {

@@ -45,13 +45,15 @@ impl NewestNote {
         epoch: &Epoch,
         snapshot_count: usize,
     ) -> Option<Self> {
-        let object = client.get_bounded(&Self::key(epoch, snapshot_count)?, RECORD_MAX_BYTES).ok()?;
+        let key = Self::key(epoch, snapshot_count)?;
+        let object = client.cached(&key).or_else(|| client.get_bounded(&key, RECORD_MAX_BYTES).ok())?;
         let identities = keyring.meta_identities("reading snapshots").ok()?;
         let (note, signer) =
             record::unseal::<Self>(keyring, SIGN_CONTEXT, &object, identities, RECORD_MAX_BYTES).ok()?;
         let is_trusted =
             signer.role >= Role::Maintainer && epoch.removed_keys().all(|key| *key != signer.public_key);
-        (is_trusted && note.schema == SCHEMA && note.ledger == epoch.ledger).then_some(note)
+        let is_valid = is_trusted && note.schema == SCHEMA && note.ledger == epoch.ledger;
+        is_valid.then_some(note).inspect(|_| client.add_to_cache(&key, &object))
     }
 
     pub(crate) fn encode(

@@ -5,13 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use engine::base::ids::PackName;
+use engine::index::rows::PackRow;
 use engine::restore::repository::RepositorySource;
 use engine::restore::source::SourceError;
 use engine::restore::source::{PackRef, RestoreSource as _};
 use engine::store::archive::{ArchiveClass, WarmUpSpeed};
+use engine::sys::parallel;
 use engine::text::format::pluralize;
 
-use crate::plan::artefact::{FilesStep, PlanComponent, PlanContent, PlanStep, StepWork, WorkSize};
+use crate::plan::artefact::{FilesStep, PackUse, PlanComponent, PlanContent, PlanStep, StepWork, WorkSize};
 use crate::plan::build::{BuildContext, pinned_of};
 use crate::plan::environment;
 use crate::plan::error::PlanError;
@@ -26,7 +28,7 @@ use crate::plan::predict::{
 const MEASURED_BYTES: u64 = 8 << 20;
 /// Minimum bytes for a valid measurement. A smaller read would time a cache, not the repository.
 const MEASURED_MIN_BYTES: u64 = 512 << 10;
-/// The packs are read one after another, and a long history has thousands of small ones.
+/// The packs are read at once, as by a restore, and a long history has thousands of small ones.
 const MEASURED_PACKS_MAX: usize = 8;
 
 /// The forecast for `content`; `missing_programs` are programs that are not installed.
@@ -157,25 +159,29 @@ fn measure_if_needed(context: &BuildContext<'_>, content: &PlanContent, key: &st
 /// Fetches and decrypts a part of `files`, and returns the slowdown against a reference machine.
 fn measure_slowdown(context: &BuildContext<'_>, files: &FilesStep) -> Option<f64> {
     let source = RepositorySource::new(context.indexed).ok()?;
-    let mut packs = Vec::from_iter(&files.packs);
-    packs.sort_by_key(|used| Reverse(used.bytes));
-    packs.truncate(MEASURED_PACKS_MAX);
-    let rows = context.indexed.pack_rows(&packs.iter().map(|used| used.pack).collect()).ok()?;
-    let started = Instant::now();
-    let (mut bytes, mut requests) = (0u64, 0u64);
-    for pack_use in packs {
-        let row = rows.iter().find(|row| row.name == pack_use.pack)?;
+    let sample = sample_packs(&files.packs)?;
+    let rows = context.indexed.pack_rows(&sample.keys().copied().collect()).ok()?;
+    let read = |row: &PackRow| {
         let pack = PackRef { name: row.name, sealed_len: row.sealed_len };
-        let read_bytes = (MEASURED_BYTES - bytes).min(pack_use.bytes);
-        bytes += source.read_plain(&pack, 0..read_bytes).ok()?.len() as u64;
-        requests += 1;
-        if bytes >= MEASURED_BYTES {
-            break;
-        }
-    }
-    let workload = Workload { bytes, entries: 0, requests };
-    (bytes >= MEASURED_MIN_BYTES)
+        source.read_plain(&pack, 0..sample[&row.name]).map(|plain| plain.len() as u64)
+    };
+    let (threads, started) = (context.indexed.repository().client().concurrency(rows.len()), Instant::now());
+    let bytes = parallel::try_map(threads, &rows, read).ok()?.into_iter().sum();
+    let workload = Workload { bytes, entries: 0, requests: rows.len() as u64 };
+    (rows.len() == sample.len())
         .then(|| started.elapsed().as_secs_f64() / reference_seconds("files", workload))
+}
+
+/// The packs to measure with, and the bytes to read of each; `None` if they are too small to tell anything.
+fn sample_packs(packs: &[PackUse]) -> Option<BTreeMap<PackName, u64>> {
+    let (mut largest, mut left_bytes) = (Vec::from_iter(packs), MEASURED_BYTES);
+    largest.sort_by_key(|used| Reverse(used.bytes));
+    let sample = largest.into_iter().take(MEASURED_PACKS_MAX).map_while(|used| {
+        let bytes = used.bytes.min(left_bytes);
+        left_bytes -= bytes;
+        (bytes > 0).then_some((used.pack, bytes))
+    });
+    Some(sample.collect()).filter(|_| MEASURED_BYTES - left_bytes >= MEASURED_MIN_BYTES)
 }
 
 fn warnings(
@@ -214,4 +220,23 @@ fn warnings(
         warnings.push(format!("no check verifies {}", unverified.join(", ")));
     }
     warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_speed_is_measured_on_the_largest_packs_and_not_at_all_on_tiny_ones() {
+        let sample = |kibibytes: &[u64]| {
+            let used =
+                |(number, size)| PackUse { pack: PackName([number; 16]), requests: 1, bytes: size << 10 };
+            let packs = Vec::from_iter((0..).zip(kibibytes).map(used));
+            sample_packs(&packs)
+                .map(|sample| Vec::from_iter(sample.iter().map(|(pack, bytes)| (pack.0[0], bytes >> 10))))
+        };
+        assert_eq!(sample(&[100, 5000, 6000]), Some(vec![(1, 2192), (2, 6000)]));
+        assert_eq!(sample(&[64; 100]).unwrap().len(), MEASURED_PACKS_MAX);
+        assert_eq!(sample(&[63; 100]), None);
+    }
 }
