@@ -188,9 +188,11 @@ fn a_lost_pack_is_detected_before_anything_is_written_and_a_new_copy_is_found() 
     for above in ["repo", "repo/parity"] {
         fs::remove_file(world.path(above).join(pack_key(&pack))).unwrap();
     }
-    as_new_machine(&world);
-    let planned = world.run(&["restore", "latest@host1", "--target", "out", "--dry-run"]);
-    assert!(format!("{planned:?}").contains("is lost: no pack"), "{planned:?}");
+    for name in ["latest@host1", "latest@host1:/data/001/00040"] {
+        as_new_machine(&world);
+        let planned = world.run(&["restore", name, "--target", "out", "--dry-run"]);
+        assert!(format!("{planned:?}").contains("is lost: no pack"), "{planned:?}");
+    }
 
     fs::create_dir(world.path("parts")).unwrap();
     contents
@@ -199,6 +201,22 @@ fn a_lost_pack_is_detected_before_anything_is_written_and_a_new_copy_is_found() 
         .for_each(|(at, chunk)| fs::write(world.path(format!("parts/{at}")), chunk).unwrap());
     ok(&world, "backup parts --host other");
     assert_host_is_restored(&world, "stored again");
+}
+
+#[test]
+fn a_plan_asks_the_store_for_exactly_the_packs_that_it_needs() {
+    let (world, fake) = (usual(), Fake::new());
+    upload(&world, &fake);
+    as_new_machine(&world);
+    let (run, log) = remotely(
+        &world,
+        &fake,
+        "restore latest@host1:/data/000 --exclude 0000* --exclude 0001* --target out --dry-run --json",
+    );
+    let plan: serde_json::Value = serde_json::from_str(&run.stdout).unwrap();
+    let asked = log.iter().filter(|line| line.starts_with("HEAD pre/fix/packs/")).count();
+    let is_listed = fake.listed_pages().iter().any(|prefix| prefix.starts_with("pre/fix/packs/"));
+    assert_eq!((plan["counts"]["packs"].as_u64(), asked, is_listed), (Some(12), 12, false));
 }
 
 #[test]

@@ -338,6 +338,12 @@ impl Index {
         state.suspect.extend(names);
     }
 
+    /// True if look-ups pass over `pack`, because it is excluded or is stored with another length.
+    pub(crate) fn is_ignored(&self, pack: &PackRow) -> bool {
+        let state = self.state();
+        state.excluded.contains(&pack.name) || state.mismatched.contains(pack)
+    }
+
     /// True if `pack` is known to be damaged, or no segment describes it.
     pub(crate) fn is_suspect(&self, pack: &PackName) -> bool {
         !self.state().is_reliable(pack)

@@ -210,9 +210,17 @@ impl IndexedRepository {
 
     /// The location of a chunk. Searches unindexed packs before reporting the chunk as missing.
     pub fn locate(&self, kind: ChunkKind, id: &ChunkId) -> Result<ChunkLocation, ReadError> {
-        if let Some(location) = self.find_in_partial_index(kind, id)? {
-            return Ok(location);
-        }
+        let found = self.find_in_partial_index(kind, id)?.filter(|location| self.is_confirmed(location));
+        found.map_or_else(|| self.locate_in_whole_index(kind, id), Ok)
+    }
+
+    /// Like [`Self::locate`] for a data chunk, if the caller passes its pack to [`Self::confirm_packs`] before relying on it.
+    pub(crate) fn locate_unconfirmed(&self, id: &ChunkId) -> Result<ChunkLocation, ReadError> {
+        let found = self.find_in_partial_index(ChunkKind::Data, id)?;
+        found.map_or_else(|| self.locate_in_whole_index(ChunkKind::Data, id), Ok)
+    }
+
+    fn locate_in_whole_index(&self, kind: ChunkKind, id: &ChunkId) -> Result<ChunkLocation, ReadError> {
         self.complete_index()?;
         if let Some(location) = self.find(kind, id)? {
             return Ok(location);

@@ -154,7 +154,7 @@ pub fn plan(
         None => false,
     };
     let protected_inodes = ProtectedInodes::of(guards.protected);
-    let (mut draft, withheld) = walk_as_trusted(guards.trust, |withheld| {
+    let walk = |withheld| {
         let (restrictions, progress) = ((&protected_inodes, withheld), (monitor, interrupt));
         let planner = RestorePlanner::new(
             source,
@@ -166,7 +166,9 @@ pub fn plan(
             progress,
         )?;
         planner.run()
-    })?;
+    };
+    let (mut draft, withheld) =
+        walk_as_trusted(guards.trust, |withheld| walk_with_stored_packs(source, || walk(withheld)))?;
     source.release_trees();
     draft.unmatched_excludes.retain(|pattern| guards.user_excludes.contains(pattern));
     let RestoreDraft { items, packs, blocks, deletions, incomplete, warnings, root, .. } = draft;
@@ -218,6 +220,19 @@ fn walk_as_trusted(
     }
     drop(draft);
     Ok((walk(withheld)?, withheld))
+}
+
+/// Walks the snapshot, and then asks the store for just the packs that it needs. If one is missing, the walk is repeated.
+fn walk_with_stored_packs(
+    source: &dyn RestoreSource,
+    walk: impl Fn() -> Result<RestoreDraft, RestoreError>,
+) -> Result<RestoreDraft, RestoreError> {
+    let draft = walk()?;
+    if source.confirm_packs(&draft.packs)? {
+        return Ok(draft);
+    }
+    drop(draft);
+    walk()
 }
 
 impl RestorePlan {

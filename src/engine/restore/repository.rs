@@ -112,7 +112,11 @@ impl RestoreSource for RepositorySource<'_> {
     }
 
     fn locate(&self, id: &ChunkId) -> Result<ChunkLocation, SourceError> {
-        Ok(self.repository.locate(ChunkKind::Data, id)?)
+        Ok(self.repository.locate_unconfirmed(id)?)
+    }
+
+    fn confirm_packs(&self, packs: &[PackRef]) -> Result<bool, SourceError> {
+        Ok(self.repository.confirm_packs(&Vec::from_iter(packs.iter().map(row_of)))?)
     }
 
     fn complete_index(&self) -> Result<(), SourceError> {
@@ -129,8 +133,7 @@ impl RestoreSource for RepositorySource<'_> {
         plain: Range<u64>,
         is_valid: &dyn Fn(&[u8]) -> bool,
     ) -> Option<Vec<u8>> {
-        let row = PackRow { name: pack.name, kind: ChunkKind::Data, sealed_len: pack.sealed_len };
-        self.repository.read_plain_from_copies(&row, plain, is_valid)
+        self.repository.read_plain_from_copies(&row_of(pack), plain, is_valid)
     }
 
     fn record_damage(&self, pack: PackName, offset: u32) {
@@ -168,6 +171,10 @@ impl RestoreSource for RepositorySource<'_> {
             source: Some(Box::new(error)),
         })
     }
+}
+
+fn row_of(pack: &PackRef) -> PackRow {
+    PackRow { name: pack.name, kind: ChunkKind::Data, sealed_len: pack.sealed_len }
 }
 
 fn names(packs: &[PackRef]) -> Vec<PackName> {

@@ -75,7 +75,12 @@ pub trait RestoreSource: Sync {
     fn resolve_parts<'s>(&'s self, list: &'s ChunkList) -> ChunkIdBatches<'s> {
         Box::new(std::iter::once(self.resolve(list)))
     }
+    /// Where a chunk is. Its pack may be missing: see [`RestoreSource::confirm_packs`].
     fn locate(&self, id: &ChunkId) -> Result<ChunkLocation, SourceError>;
+    /// False if one of the located `packs` is not stored. [`RestoreSource::locate`] gives only stored ones from then on.
+    fn confirm_packs(&self, _packs: &[PackRef]) -> Result<bool, SourceError> {
+        Ok(true)
+    }
     /// Makes [`RestoreSource::locate`] use the full index from here on.
     fn complete_index(&self) -> Result<(), SourceError> {
         Ok(())

@@ -4,8 +4,9 @@
 //! is read, or whose whole segment once that is cheaper. Then come the segments that are newer than the table:
 //! first those of the snapshot's host, the newest first. The last step is the whole index.
 //!
-//! Only a chunk in a pack that is stored and not known to be damaged is found in this way. At any sign of trouble the
-//! index is completed, so that nothing is reported as lost or damaged based on an incomplete index.
+//! Only a chunk in a pack that is not known to be damaged is found in this way, and nobody relies on a data pack until it
+//! is confirmed to be stored. At any sign of trouble the index is completed, so that nothing is reported as lost or
+//! damaged based on an incomplete index.
 
 use std::cell::OnceCell;
 use std::cmp::Reverse;
@@ -20,7 +21,7 @@ use crate::index::rows::{ChunkLocation, PackRow};
 use crate::index::segment::{self, SegmentRows};
 use crate::index::state::BestLocation;
 use crate::pack::reader::pack_key;
-use crate::repo::read::{IndexedRepository, ReadError};
+use crate::repo::read::{IndexedRepository, ReadError, pack_row};
 use crate::store::key::ObjectKey;
 use crate::sys::parallel::{self, lock};
 
@@ -83,9 +84,7 @@ impl PartialIndex {
             self.load(indexed, &names)?;
             (found, bytes) = (self.find_cached(indexed, kind, id)?, bytes.saturating_mul(2));
         }
-        // Only data packs need an existence check: a tree is read immediately, but a restore plan relies on data packs
-        // long before it reads them.
-        Ok(found.filter(|place| kind == ChunkKind::Meta || self.is_stored(indexed, place)))
+        Ok(found)
     }
 
     fn find_cached(
@@ -204,27 +203,36 @@ impl PartialIndex {
         Ok(())
     }
 
-    fn is_stored(&mut self, indexed: &IndexedRepository, location: &ChunkLocation) -> bool {
-        if !self.stored_packs.contains_key(&location.pack) {
-            let (repository, mut names) = (indexed.repository(), vec![location.pack]);
-            if self.stored_packs.len() >= SINGLE_PACK_CHECKS_MAX {
-                let packs = indexed.index().packs().into_iter().filter(|row| row.kind == ChunkKind::Data);
-                names =
-                    packs.map(|row| row.name).filter(|name| !self.stored_packs.contains_key(name)).collect();
-            }
-            if names.len() as u64 * CHECK_COST_BYTES > fetch::cost_bytes(&self.listed) {
-                self.stored_packs.extend(repository.stored_packs(false).unwrap_or_default());
-            } else {
-                let client = repository.client();
-                let stat_pack = |name: &PackName| {
-                    Some((*name, client.stat(&ObjectKey::new(pack_key(name)).ok()?).ok()?.size))
-                };
-                self.stored_packs.extend(
-                    parallel::map(client.concurrency(names.len()), &names, stat_pack).into_iter().flatten(),
-                );
-            }
+    /// For a reader that does not know which packs it needs next.
+    fn is_stored(&mut self, indexed: &IndexedRepository, pack: PackRow) -> bool {
+        if self.stored_packs.len() >= SINGLE_PACK_CHECKS_MAX && !self.stored_packs.contains_key(&pack.name) {
+            let mut packs = indexed.index().packs();
+            packs.retain(|row| row.kind == ChunkKind::Data);
+            self.check_packs(indexed, &packs);
         }
-        self.stored_packs.get(&location.pack) == Some(&location.pack_len)
+        self.are_stored(indexed, &[pack])
+    }
+
+    fn are_stored(&mut self, indexed: &IndexedRepository, packs: &[PackRow]) -> bool {
+        self.check_packs(indexed, packs);
+        packs.iter().all(|pack| self.stored_packs.get(&pack.name) == Some(&pack.sealed_len))
+    }
+
+    /// Asks the store for those of `packs` that have not been found there yet.
+    fn check_packs(&mut self, indexed: &IndexedRepository, packs: &[PackRow]) {
+        let names = packs.iter().map(|pack| pack.name);
+        let names: Vec<PackName> = names.filter(|name| !self.stored_packs.contains_key(name)).collect();
+        if names.is_empty() {
+            return;
+        }
+        let (repository, client) = (indexed.repository(), indexed.repository().client());
+        if names.len() as u64 * CHECK_COST_BYTES > fetch::cost_bytes(&self.listed) {
+            return self.stored_packs.extend(repository.stored_packs(false).unwrap_or_default());
+        }
+        let stat_pack =
+            |name: &PackName| Some((*name, client.stat(&ObjectKey::new(pack_key(name)).ok()?).ok()?.size));
+        self.stored_packs
+            .extend(parallel::map(client.concurrency(names.len()), &names, stat_pack).into_iter().flatten());
     }
 }
 
@@ -292,6 +300,28 @@ impl IndexedRepository {
         // This is most of the work, so threads do it in parallel, outside the lock.
         let index_hit = self.index().find(kind, id)?;
         lock(&self.partial_index).as_mut().map_or(Ok(None), |partial| partial.find(self, kind, id, index_hit))
+    }
+
+    /// Whether the pack of a `location` from the partial index may be relied on. Only data packs need a check: a tree is
+    /// read immediately, but a plan relies on data packs long before it reads them.
+    pub(super) fn is_confirmed(&self, location: &ChunkLocation) -> bool {
+        location.kind == ChunkKind::Meta
+            || lock(&self.partial_index)
+                .as_mut()
+                .is_some_and(|partial| partial.is_stored(self, pack_row(location)))
+    }
+
+    /// Checks all at once that the `packs` from [`Self::locate_unconfirmed`] are stored. If one is not, the index is
+    /// complete afterwards, and the chunks must be located again.
+    pub(crate) fn confirm_packs(&self, packs: &[PackRow]) -> Result<bool, ReadError> {
+        let are_stored = match lock(&self.partial_index).as_mut() {
+            Some(partial) => partial.are_stored(self, packs),
+            None => !packs.iter().any(|pack| self.index().is_ignored(pack)),
+        };
+        if !are_stored {
+            self.complete_index()?;
+        }
+        Ok(are_stored)
     }
 
     /// Fetches the rest of the index. Returns false if it was already complete.
