@@ -22,16 +22,14 @@ static POOL: BufferPool = BufferPool(Mutex::new(Vec::new()));
 struct BufferPool(Mutex<Vec<Vec<u8>>>);
 
 impl BufferPool {
-    /// The smallest buffer with room for `bytes`, unless more than half of it would be wasted.
+    /// The smallest buffer with room for `bytes`, unless more than half of it would be wasted. If none fits, the oldest is
+    /// freed in exchange for the caller's new one, or the pool would collect a full set of every size.
     fn take(&self, bytes: usize) -> Option<Vec<u8>> {
         let mut buffers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let fits = |buffer: &Vec<u8>| (bytes..=bytes.saturating_mul(2)).contains(&buffer.capacity());
-        let (index, _) = buffers
-            .iter()
-            .enumerate()
-            .filter(|(_, buffer)| fits(buffer))
-            .min_by_key(|(_, buffer)| buffer.capacity())?;
-        Some(buffers.remove(index))
+        let fitting = (0..buffers.len()).filter(|index| fits(&buffers[*index]));
+        let index = fitting.min_by_key(|index| buffers[*index].capacity()).unwrap_or(0);
+        (!buffers.is_empty()).then(|| buffers.remove(index)).filter(fits)
     }
 
     fn release(&self, mut buffer: Vec<u8>) {
@@ -123,12 +121,21 @@ mod tests {
             pool.release(vec![7; capacity]);
         }
         assert_eq!(kept(&pool), [8 << 20, 2 << 20, 3 << 20], "small ones are not kept");
-        assert!(pool.take((8 << 20) + 1).is_none(), "none is long enough");
-        assert!(pool.take(1 << 19).is_none(), "all would be wasted");
         let again = pool.take(2 << 20).unwrap();
         assert_eq!((again.len(), again.capacity()), (0, 2 << 20), "the smallest that fits, empty");
         assert_eq!(pool.take(2 << 20).unwrap().capacity(), 3 << 20);
         assert_eq!(kept(&pool), [8 << 20]);
+    }
+
+    #[test]
+    fn a_request_that_no_buffer_fits_frees_the_oldest() {
+        let pool = BufferPool(Mutex::default());
+        for capacity in [8 << 20, 2 << 20, 3 << 20] {
+            pool.release(vec![7; capacity]);
+        }
+        assert!(pool.take((8 << 20) + 1).is_none(), "none is long enough");
+        assert!(pool.take(1 << 19).is_none(), "all would be wasted");
+        assert_eq!(kept(&pool), [3 << 20]);
     }
 
     #[test]

@@ -22,6 +22,7 @@ use crate::restore::source::{
 };
 use crate::store::archive::{ArchiveStatus, WarmUpRequest};
 use crate::store::error::StoreError;
+use crate::sys::memory;
 use crate::sys::parallel::lock;
 
 impl From<ReadError> for SourceError {
@@ -47,6 +48,10 @@ impl<'a> RepositorySource<'a> {
     /// Fails if the key slot's role does not allow reading files.
     pub fn new(repository: &'a IndexedRepository) -> Result<Self, SourceError> {
         repository.identities(ChunkKind::Data).map_err(|error| SourceError::from(ReadError::Key(error)))?;
+        if repository.is_remote() {
+            // Each of the many threads that download would keep its largest buffers in a heap of its own.
+            memory::release_large_allocations_on_free();
+        }
         let keyring = repository.repository().keyring();
         Ok(Self {
             repository,
