@@ -181,7 +181,8 @@ fn sample_packs(packs: &[PackUse]) -> Option<BTreeMap<PackName, u64>> {
         left_bytes -= bytes;
         (bytes > 0).then_some((used.pack, bytes))
     });
-    Some(sample.collect()).filter(|_| MEASURED_BYTES - left_bytes >= MEASURED_MIN_BYTES)
+    let sample = BTreeMap::from_iter(sample);
+    (sample.values().sum::<u64>() >= MEASURED_MIN_BYTES).then_some(sample)
 }
 
 fn warnings(
