@@ -1,4 +1,8 @@
-# Prints the last lines of each failed test's output, so that the end of a long log says what went wrong.
+# Prints the last lines of each failed test's output, and the tests that have not ended, so that the end of a long log says
+# what went wrong.
+/^test .* has been running for over / { running[$2] }
+/^test .* \.\.\. / { delete running[$2] }
+END { for (test in running) print "test " test " ... FAILED: it has not ended" }
 /^---- .* stdout ----$|^failures:$/ {
   if (name) {
     print name
