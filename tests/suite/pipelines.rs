@@ -130,7 +130,8 @@ fn the_default_rpo_applies_only_to_jobs_without_an_rpo_or_a_schedule() {
 fn a_drill_saves_only_its_own_record_and_logs_progress_only_on_request() {
     let world = World::new();
     fs::create_dir_all(world.path("source")).unwrap();
-    fs::write(world.path("source/file"), noise(200_000, 1)).unwrap();
+    // The restore must outlast the interval by far, although the limit lets a burst through.
+    fs::write(world.path("source/file"), noise(400_000, 1)).unwrap();
     let run = |line: &str, interval: &str| {
         let mut command = world.command(&Vec::from_iter(line.split(' ')));
         command.env("LIFEBOAT_PROGRESS_INTERVAL", interval);
