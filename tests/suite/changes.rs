@@ -327,6 +327,66 @@ fn the_snapshots_of_an_outage_survive_although_their_mirror_has_missed_a_prune()
     }
 }
 
+/// A site whose mirror has missed a prune that rewrote packs, and is back just as the first store fails.
+fn with_stranded_mirror() -> Site {
+    let site = Site::set_up("--mirror mirror");
+    site.write(CONFIG, &site.read(CONFIG).replace("system = true", ""));
+    site.ends(0, "prune");
+    site.write("data/other.txt", "forgotten");
+    site.write("data/kept.txt", "kept");
+    site.ends(0, "backup files");
+    fs::remove_file(site.0.path("data/other.txt")).unwrap();
+    site.ends(0, "backup files");
+    site.rename("mirror", "drawer");
+    site.ends(6, "forget latest~1");
+    site.ends(6, "prune --max-unused 0%");
+    site.rename("drawer", "mirror");
+    site.rename("repo", "away");
+    site
+}
+
+#[test]
+fn a_mirror_that_has_missed_a_rewrite_of_packs_hands_back_the_snapshot_of_an_outage() {
+    let site = with_stranded_mirror();
+    site.write("data/file.txt", "outage");
+    let said = site.ends(1, "backup files").stderr;
+    assert!(said.contains("lies only on") && !said.contains("missing"), "{said}");
+    site.rename("away", "repo");
+    site.write("data/file.txt", "later");
+    site.ends(0, "backup files");
+    site.ends(0, "prune");
+    site.ends(0, "check --read-data");
+    let names = |store: &str| {
+        Vec::from_iter(
+            files_below(&site.0.path(store)).iter().map(|file| file.file_name().unwrap().to_owned()),
+        )
+    };
+    assert_eq!(names("mirror/packs"), names("repo/packs"));
+    site.change(0, "--remove-mirror mirror");
+    assert_eq!(site.ends(0, "cat latest~2:@/data/file.txt").stdout, "outage");
+    assert_eq!(site.ends(0, "cat latest~2:@/data/kept.txt").stdout, "kept");
+}
+
+#[test]
+fn a_mirror_that_has_missed_a_rewrite_of_packs_restores_alone_and_replaces_the_first_store() {
+    for (has_backup, new) in [(false, "new"), (false, "repo"), (true, "new")] {
+        let site = with_stranded_mirror();
+        if has_backup {
+            site.ends(1, "backup files");
+        }
+        if new == "new" {
+            let run = site.ends(0, "cat latest:@/data/kept.txt");
+            assert!(run.stdout == "kept" && !run.stderr.contains("repair"), "{run:?}");
+        }
+        site.change(if new == "new" { 3 } else { 0 }, &format!("--move-to {new}"));
+        site.ends(0, "backup files");
+        site.ends(0, "prune");
+        site.ends(0, "check --read-data");
+        site.change(0, "--remove-mirror mirror");
+        assert_eq!(site.ends(0, "cat latest~3:@/data/kept.txt").stdout, "kept");
+    }
+}
+
 #[test]
 fn a_mirror_takes_no_snapshot_without_its_data() {
     let site = Site::set_up("--mirror mirror");

@@ -87,12 +87,8 @@ impl ReplicaSet {
         let keys = |task| {
             entries.iter().filter(move |(_, entry)| entry.operation == task).map(|(key, _)| key.clone())
         };
-        // During an outage, a mirror cannot get the packs that replace those that were pruned.
-        let must_wait = !member.is_required()
-            && member.lacks_data()
-            && self.required_members().all(|one| one.store().is_none() || !one.is_participating());
-        let may_delete = |key: &ObjectKey| !must_wait || !key.kind().properties().is_data;
-        for key in keys(MissedOperation::Delete).filter(may_delete).collect::<Vec<_>>() {
+        for key in keys(MissedOperation::Delete).filter(self.may_replay_deletion(member)).collect::<Vec<_>>()
+        {
             if context.should_stop() {
                 break;
             }

@@ -45,18 +45,21 @@ impl ReplicaSet {
         self.fallback.cause.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(cause);
     }
 
-    /// The names of the replicas that have the object `snapshot`, and each of `packs` that any replica has.
+    /// The names of the replicas that have the object `snapshot`, and each of `packs` and of the segments that any replica
+    /// has. What else they have missed does not matter: a backup that began during the outage has not seen it.
     pub(crate) async fn complete_holders(
         &self,
         snapshot: &ObjectKey,
         packs: &BTreeSet<String>,
     ) -> Vec<String> {
         let listed = self.list_healthy().await;
-        let is_needed = |key: &ObjectKey| key == snapshot || packs.contains(key.as_str());
+        let is_pack = |key: &ObjectKey| packs.contains(key.as_str());
+        let is_needed =
+            |key: &ObjectKey| key == snapshot || key.kind() == ObjectKind::Segment || is_pack(key);
         let has_all = |(index, member): &(usize, &std::sync::Arc<Replica>)| {
             let mut needed = listed.holders.iter().filter(|(key, _)| is_needed(key));
             listed.holders.contains_key(snapshot)
-                && !member.lacks_data()
+                && !member.queue.has_pending_put(is_pack)
                 && needed.all(|(_, holders)| holders.iter().any(|(at, _)| at == index))
         };
         self.members.iter().enumerate().filter(has_all).map(|(_, member)| member.spec.name.clone()).collect()

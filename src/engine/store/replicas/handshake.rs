@@ -75,6 +75,10 @@ impl ReplicaSet {
             let responders = self.members.iter().zip(&responses).filter(|(_, answer)| has_responded(answer));
             return (responders.map(|(member, _)| Arc::clone(member)).collect(), None);
         };
+        let has_repository = |(member, id): (&Arc<Replica>, &Option<String>)| {
+            member.is_required() && id.as_ref() == Some(&majority_id)
+        };
+        let is_outage = !self.members.iter().zip(&repository_ids).any(has_repository);
         let mut unverified = Vec::new();
         for ((member, response), id) in self.members.iter().zip(responses).zip(repository_ids) {
             match (response, id) {
@@ -102,6 +106,9 @@ impl ReplicaSet {
                     }
                 }
             }
+        }
+        if is_outage {
+            self.drop_deletions_of_stranded_mirrors();
         }
         (unverified, Some(majority_id))
     }

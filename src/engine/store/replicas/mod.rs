@@ -26,7 +26,8 @@
 //! *incomplete*, and an incomplete set deletes nothing but sessions and keys: `prune` never works from
 //! incomplete information.
 //!
-//! A backup goes on below the write quorum, and then fails; see `fallback`.
+//! A backup goes on below the write quorum, and then fails; see `fallback`. A mirror that is behind then keeps
+//! its older state; see `stranded`.
 //!
 //! A delete is acknowledged by Q replicas. This host then no longer sees the object, but a replica that
 //! missed the delete may still show it to other hosts until its queue is drained.
@@ -52,6 +53,7 @@ mod replica;
 pub mod spec;
 mod speed;
 pub mod status;
+mod stranded;
 mod vote;
 mod write;
 

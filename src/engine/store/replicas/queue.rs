@@ -84,6 +84,16 @@ impl ReplicaQueue {
         self.append(&format!("end 0 {key}"))
     }
 
+    /// Removes the queued deletions of the keys that `is_match`, with one write.
+    pub(super) fn drop_deletions(&self, is_match: impl Fn(&ObjectKey) -> bool) -> SysResult<()> {
+        let is_dropped = |key: &ObjectKey, entry: &mut QueueEntry| {
+            entry.operation == MissedOperation::Delete && is_match(key)
+        };
+        let lines =
+            Vec::from_iter(self.pending().extract_if(.., is_dropped).map(|(key, _)| format!("end 0 {key}")));
+        if lines.is_empty() { Ok(()) } else { self.append(&lines.join(" .\n")) }
+    }
+
     pub(crate) fn entries(&self) -> BTreeMap<ObjectKey, QueueEntry> {
         self.pending().clone()
     }
@@ -205,6 +215,19 @@ mod tests {
         );
         two.reload().unwrap();
         assert_eq!(two.entries(), again.entries());
+    }
+
+    #[test]
+    fn dropped_deletions_stay_dropped_and_the_rest_stays_queued() {
+        let dir = tempfile::tempdir().unwrap();
+        let queue = ReplicaQueue::open(dir.path(), "r").unwrap();
+        for name in ["packs/00/a", "packs/00/b", "sessions/c"] {
+            queue.add(&key(name), MissedOperation::Delete).unwrap();
+        }
+        queue.add(&key("packs/00/d"), MissedOperation::Put).unwrap();
+        queue.drop_deletions(|key| key.as_str().starts_with("packs/")).unwrap();
+        assert_eq!(Vec::from_iter(queue.entries().into_keys()), [key("packs/00/d"), key("sessions/c")]);
+        assert_eq!(ReplicaQueue::open(dir.path(), "r").unwrap().entries(), queue.entries());
     }
 
     #[test]

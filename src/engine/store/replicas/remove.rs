@@ -17,11 +17,15 @@ use crate::store::replicas::queue::MissedOperation;
 /// Minimum wait for the remaining replicas once a quorum has acknowledged the deletion.
 const GRACE: Duration = Duration::from_millis(500);
 
+/// Whether no snapshot depends on `key`, whatever the replicas that do not respond may hold.
+pub(super) fn is_always_safe_to_delete(key: &ObjectKey) -> bool {
+    [ObjectKind::Slot, ObjectKind::Session].contains(&key.kind())
+}
+
 impl ReplicaSet {
     pub(super) async fn delete_everywhere(&self, key: &ObjectKey) -> Result<(), StoreError> {
         let is_slot = key.kind() == ObjectKind::Slot;
-        let is_always_safe = is_slot || key.kind() == ObjectKind::Session;
-        if self.is_incomplete() && !is_always_safe {
+        if self.is_incomplete() && !is_always_safe_to_delete(key) {
             let why =
                 "too few replicas responded, so the deletion may be based on outdated information".to_owned();
             return Err(self.quorum_error(key, "delete", why));
