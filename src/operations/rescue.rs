@@ -246,6 +246,10 @@ fn restore(
 ) -> Result<Option<Vec<HostRescue>>, Failure> {
     let mut hosts = plan::prepare(scope, rescue, context, indexed)?;
     if request.dry_run {
+        let mut findings = hosts.iter().flat_map(|host| &host.jobs).flat_map(|job| &job.findings);
+        if findings.any(|finding| finding.verdict == RecoveryVerdict::Damage) {
+            context.report_damage("the backups are damaged; `lifeboat check` reports what is lost");
+        }
         return Ok(None);
     }
     if scope.target == Path::new("/") {

@@ -191,8 +191,9 @@ fn a_lost_pack_is_detected_before_anything_is_written_and_a_new_copy_is_found() 
     for name in ["latest@host1", "latest@host1:/data/001/00040"] {
         as_new_machine(&world);
         let planned = world.run(&["restore", name, "--target", "out", "--dry-run"]);
-        assert!(format!("{planned:?}").contains("is lost: no pack"), "{planned:?}");
+        assert!(planned.status == Some(4) && planned.stdout.contains("is lost: no pack"), "{planned:?}");
     }
+    assert_eq!(world.run(&["rescue", "host1", "--target", "out", "--dry-run"]).status, Some(4));
 
     fs::create_dir(world.path("parts")).unwrap();
     contents

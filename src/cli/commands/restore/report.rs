@@ -35,6 +35,12 @@ fn action_word(action: EntryAction) -> &'static str {
 }
 
 pub(crate) fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
+    if plan.counts().lost > 0 {
+        let entries = format::pluralize(plan.counts().lost, "entry is", "entries are");
+        context.report_damage(&format!(
+            "{entries} lost, and would not be restored; `lifeboat check` reports what is damaged"
+        ));
+    }
     if context.output.json {
         return context.output.document(plan);
     }
