@@ -206,6 +206,10 @@ impl From<&RemakeError> for Failure {
 impl From<&RestoreError> for Failure {
     fn from(error: &RestoreError) -> Self {
         let failure = Failure::from_error(error.kind(), error);
+        if let RestoreError::Pruned { .. } = error {
+            return failure
+                .hint("restore another snapshot; `lifeboat protect` keeps one during a long restore");
+        }
         if let RestoreError::Refused(refusal) = error {
             return failure.hint(refusal.remedy());
         }

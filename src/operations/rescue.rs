@@ -11,6 +11,7 @@ mod database_space;
 mod disks;
 mod ending;
 mod execute;
+mod later_snapshots;
 mod pick;
 mod plan;
 mod progress;

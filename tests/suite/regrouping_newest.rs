@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use engine::base::monitor::{Interrupt, NullMonitor};
@@ -121,31 +121,72 @@ fn a_restore_follows_the_chunks_that_a_prune_moves_and_reports_no_damage() {
     assert_eq!(summary.requests, planned.counts().requests, "the missing pack was asked for block by block");
 }
 
-#[test]
-#[ignore = "system"]
-fn a_snapshot_that_is_pruned_during_its_restore_is_not_reported_as_damage() {
-    let history = History::of(&["one"]);
-    let (world, id) = (&history.world, &history.snapshots[0].0);
-    let mut command = world.command(&["restore", id, "--target", "out", "--limit-download", "3M"]);
-    let restore = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+/// Starts `line` with a slow download, and returns when it has begun to write.
+fn begin_slowly(world: &World, line: &str) -> Child {
+    let mut command =
+        world.command(&Vec::from_iter(line.split(' ').chain(["--target", "out", "--limit-download", "3M"])));
+    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    wait_for("the first file", Duration::from_secs(60), || {
+        world.path("out").exists() && !world.objects("../out").is_empty()
+    });
+    child
+}
+
+/// The status and the output of `line`, which is stopped while `others` run.
+fn overtaken(world: &World, line: &str, others: &[&str]) -> (Option<i32>, String) {
+    let child = begin_slowly(world, line);
     let signal = |name| {
         assert!(
             Command::new("sh")
-                .args(["-c", &format!("kill -{name} {}", restore.id())])
+                .args(["-c", &format!("kill -{name} {}", child.id())])
                 .status()
                 .unwrap()
                 .success()
         )
     };
-    wait_for("the restore to begin", Duration::from_secs(60), || world.path("out").exists());
     signal("STOP");
-    let pruned = world.run(&["forget", id, "--prune"]);
+    let runs = Vec::from_iter(others.iter().map(|line| world.run(&Vec::from_iter(line.split(' ')))));
     signal("CONT");
-    let ended = restore.wait_with_output().unwrap();
-    let stderr = String::from_utf8_lossy(&ended.stderr);
-    assert!(pruned.status == Some(0) && ended.status.code() == Some(1), "{pruned:?} {ended:?}");
-    assert!(stderr.contains("pruned during the restore") && !stderr.contains("damaged"), "{stderr}");
-    assert!(!world.path("repo/evidence/checks/damage").exists());
+    let ended = child.wait_with_output().unwrap();
+    assert!(runs.iter().all(|run| run.status == Some(0)), "{runs:?}");
+    (ended.status.code(), String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned())
+}
+
+#[test]
+#[ignore = "system"]
+fn a_snapshot_that_is_forgotten_or_pruned_during_its_restore_is_not_reported_as_damage() {
+    for (line, forget, status, text) in [
+        ("restore latest", "forget latest --prune", 1, "pruned during the restore"),
+        ("rescue", "forget latest --prune", 3, "pruned during the restore"),
+        ("rescue", "forget latest", 3, "forgotten meanwhile"),
+    ] {
+        let world = History::of(&["one"]).world;
+        let (ended, said) = overtaken(&world, line, &[forget]);
+        assert!(
+            ended == Some(status) && said.contains(text) && !said.contains("damaged"),
+            "{line}: {ended:?} {said}"
+        );
+        assert!(!world.path("repo/evidence/checks/damage").exists());
+    }
+}
+
+#[test]
+#[ignore = "system"]
+fn a_continued_rescue_whose_snapshots_were_forgotten_points_to_the_newer_ones() {
+    let history = History::of(&["one"]);
+    let world = &history.world;
+    let mut killed = begin_slowly(world, "rescue");
+    killed.kill().unwrap();
+    killed.wait().unwrap();
+    ok(world, "backup one");
+    ok(world, &format!("forget {} {}", history.snapshots[0].0, history.snapshots[1].0));
+    let run = world.run(&["rescue", "--target", "out"]);
+    assert!(run.status == Some(1) && run.stderr.contains("--restart"), "{run:?}");
+    fs::remove_dir_all(world.path("out")).unwrap();
+    ok(world, "rescue --target out --restart");
+    assert!(
+        tree(&world.path("out").join(world.path("one").strip_prefix("/").unwrap())) == history.snapshots[1].2
+    );
 }
 
 #[test]

@@ -20,14 +20,12 @@ use context::selection::{self, FilterArgs};
 use context::unambiguous::{RestoredPart, qualify};
 use context::{opening, replicas, safeguards};
 use engine::base::budget::MemoryBudget;
-use engine::base::error_kind::ErrorKind;
 use engine::base::monitor::NullMonitor;
 use engine::base::role::Role;
 use engine::browse::browse_context::BrowseContext;
 use engine::repo::open::prefetch::OpenPurpose;
 use engine::repo::snapshot::Snapshot;
 use engine::repo::snapshot::attachment::DIRECTORY;
-use engine::repo::validity::visible::is_pruned;
 use engine::restore::execute::execute;
 use engine::restore::guard::trust::{AuthorTrust, TrustOverrides};
 use engine::restore::guard::{RestoreGuards, describe_unmatched_excludes};
@@ -37,7 +35,7 @@ use engine::restore::plan::{plan, prefetch_trees};
 use engine::restore::repository::{RepositorySource, origin_of};
 use engine::sys::block::is_block_device;
 use engine::sys::process;
-use engine::text::{escape, format};
+use engine::text::escape;
 use machine::container::record;
 use operations::notify::{self, Activity};
 use recovery::rescue::components::name_of;
@@ -389,21 +387,10 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     }
     let result = execute(&source, &restore_plan, &options, &*progress, interrupt);
     progress.finish();
-    let client = indexed.repository().client();
-    if let Ok(summary) = &result
-        && summary.kind() == Some(ErrorKind::Damage)
-        && is_pruned(client, indexed.repository().keyring(), &snapshot)
-    {
-        let entries = format::pluralize(summary.failed.len() as u64, "entry is", "entries are");
-        let message = format!(
-            "snapshot {} was forgotten and pruned during the restore, and {entries} not restored",
-            snapshot.id.short()
-        );
-        return Err(Failure::new(ErrorKind::Failed, message)
-            .hint("restore another snapshot; `lifeboat protect` keeps one during a long restore"));
-    }
+    result.iter().try_for_each(|summary| source.ensure_not_pruned(&snapshot, summary))?;
     save_new_damage(context, &indexed);
     let summary = result?;
+    let client = indexed.repository().client();
     let state = client.store().replicas().map(|replicas| replicas.replica_set().state());
     replicas::warn(context, client, state.as_ref());
     report::print_result(

@@ -3,12 +3,14 @@
 use std::path::PathBuf;
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::ids::SnapshotId;
 use crate::filter::FilterError;
 use crate::repo::tree::lookup::MissingPath;
 use crate::restore::cold::ColdCounts;
 use crate::restore::guard::RestoreRefusal;
 use crate::restore::source::SourceError;
 use crate::sys::error::SysError;
+use crate::text::format::pluralize;
 
 /// A database that a program is using.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,6 +79,11 @@ pub enum RestoreError {
         /// Databases whose files would be replaced or deleted.
         databases: Vec<DatabaseInUse>,
     },
+    #[error(
+        "snapshot {} was forgotten and pruned during the restore, and {} not restored",
+        snapshot.short(), pluralize(*entry_count, "entry is", "entries are")
+    )]
+    Pruned { snapshot: SnapshotId, entry_count: u64 },
     /// The user or the system interrupted the restore.
     #[error("interrupted; run the same command again to continue")]
     Interrupted,

@@ -17,9 +17,12 @@ use crate::repo::read::subtree::TreeChunks;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{ChunkList, OmittedEntries, TreeDecoder, TreeEntry};
+use crate::repo::validity::visible::is_pruned;
+use crate::restore::error::RestoreError;
 use crate::restore::source::{
     ChunkIdBatches, EntryCallback, PackRef, RestoreSource, SnapshotToRestore, SourceError,
 };
+use crate::restore::summary::RestoreSummary;
 use crate::store::archive::{ArchiveStatus, WarmUpRequest};
 use crate::store::error::StoreError;
 use crate::sys::memory;
@@ -58,6 +61,24 @@ impl<'a> RepositorySource<'a> {
             chunk_id_key: keyring.chunk_key(ChunkKind::Data).clone(),
             subtree: Mutex::default(),
         })
+    }
+
+    /// Fails if the damage in `summary` is none, because `snapshot` was pruned during its restore.
+    pub fn ensure_not_pruned(
+        &self,
+        snapshot: &Snapshot,
+        summary: &RestoreSummary,
+    ) -> Result<(), RestoreError> {
+        let repository = self.repository.repository();
+        if summary.kind() == Some(ErrorKind::Damage)
+            && is_pruned(repository.client(), repository.keyring(), snapshot)
+        {
+            return Err(RestoreError::Pruned {
+                snapshot: snapshot.id,
+                entry_count: summary.failed.len() as u64,
+            });
+        }
+        Ok(())
     }
 }
 

@@ -34,7 +34,7 @@ use recovery::rescue::context::target_root;
 use recovery::rescue::error::RescueError;
 use recovery::rescue::state::RescueState;
 
-use crate::rescue::{RescueRequest, pick, progress, unhealthy};
+use crate::rescue::{RescueRequest, later_snapshots, pick, progress, unhealthy};
 use crate::status::health;
 
 /// The scope and target of a rescue, from the arguments or the prompts.
@@ -131,13 +131,15 @@ pub(crate) fn resolve_scope(
     };
     snapshot_list.date_warnings(now).iter().for_each(|warning| context.output.warn(warning));
     if let Some(rescue) = resumed {
-        snapshot_list.snapshots.retain(|snapshot| snapshot.time <= rescue.until);
+        let later =
+            Vec::from_iter(snapshot_list.snapshots.extract_if(.., |snapshot| snapshot.time > rescue.until));
         // Disambiguate the hosts again, so that they get the same names as when the rescue began.
         machines::label_clones(snapshot_list.snapshots.iter_mut());
         let (names, target) = (rescue.names.clone(), rescue.target.clone());
         drop_retired_projects(&names, rescue.before.is_none(), context, repository, &mut snapshot_list);
         warn_about(&names, &snapshot_list);
-        let missing = selected_missing_jobs(&names, context, repository, &snapshot_list)?;
+        let mut missing = selected_missing_jobs(&names, context, repository, &snapshot_list)?;
+        later_snapshots::explain(rescue, (&snapshot_list, &later), &mut missing)?;
         return Ok(RescueScope {
             snapshot_list,
             missing_jobs: missing,

@@ -6,7 +6,7 @@ use engine::base::monitor::MonitorEvent;
 use engine::base::time::Timestamp;
 use engine::browse::browse_context::BrowseContext;
 use engine::repo::snapshot::attachment::dumps_covered_by_files;
-use engine::repo::snapshot::listing;
+use engine::repo::snapshot::{SnapshotError, listing};
 use engine::repo::tree::live_servers::{DumpTarget, without_dump};
 use engine::restore::options::literal_pattern;
 use engine::restore::plan::owners::OwnerResolver;
@@ -78,7 +78,13 @@ pub(crate) fn compare_restored_files(
     context.monitor.event(MonitorEvent::Stage("comparing"));
     let repository = context.indexed.repository();
     let found = listing::find(repository.client(), repository.keyring(), &step.snapshot.to_string());
-    let snapshot = found.map_err(PlanError::Snapshot)?;
+    let snapshot = match found {
+        Err(SnapshotError::NotFound { .. }) => {
+            report_forgotten(step, record, recovery);
+            return Ok(());
+        }
+        found => found.map_err(PlanError::Snapshot)?,
+    };
     let root = &plan.content.target.root;
     let mut options = files::restore_options(root, files, context.scratch, context.indexed);
     if plan.content.target.kind == TargetKind::RunningSystem {
@@ -124,6 +130,15 @@ pub(crate) fn compare_restored_files(
     recovery.record_excluded(&patterns);
     record_comparison(&restored_tree, compared, recovery);
     Ok(())
+}
+
+/// Reports that the files of `step` cannot be compared, because their snapshot has gone since they were planned.
+fn report_forgotten(step: &PlanStep, record: Option<&StepRecord>, recovery: &mut JobRecovery) {
+    let forgotten =
+        format!("snapshot {} was forgotten meanwhile, so its files were not compared", step.snapshot.short());
+    let why = record.and_then(|record| record.why.clone()).unwrap_or(forgotten);
+    let why = format!("{why}; run this command again for a snapshot that is left");
+    recovery.report(RecoveryVerdict::Partial, FILES_CHECK, step.title.clone(), why);
 }
 
 /// Adds the result of a comparison.

@@ -426,6 +426,7 @@ impl StepContext<'_> {
         let counts = *planned.counts();
         let result = execute(&source, &planned, &options, context.monitor, context.interrupt);
         let summary = result.map_err(restore_failure)?;
+        source.ensure_not_pruned(&snapshot, &summary).map_err(restore_failure)?;
         ensure_complete(&summary)?;
         for warning in summary.warnings.iter().take(LISTED_MAX) {
             context.operator.note(&format!("{}: {warning}", step.id));
