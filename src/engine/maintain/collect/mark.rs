@@ -61,6 +61,8 @@ pub(super) enum ChunkUse {
 #[derive(Debug, Default)]
 struct PackTrust {
     suspect_packs: HashSet<PackName>,
+    /// Only this machine's cache may still know them.
+    undescribed_packs: HashSet<PackName>,
     revoked_keys: HashSet<[u8; 32]>,
 }
 
@@ -71,6 +73,7 @@ impl PackTrust {
             publisher.trust_group == TrustGroup::ALL && !self.revoked_keys.contains(&publisher.key)
         };
         !self.suspect_packs.contains(&row.location.pack)
+            && !self.undescribed_packs.contains(&row.location.pack)
             && row.publisher.as_ref().is_some_and(is_for_all_hosts)
     }
 }
@@ -308,7 +311,11 @@ pub(crate) fn mark(
         }
         None => walker.run(snapshots, options.newest_snapshots)?,
     };
-    let trust = PackTrust { suspect_packs: index.suspect_packs(), revoked_keys: options.revoked.clone() };
+    let trust = PackTrust {
+        suspect_packs: index.suspect_packs(),
+        undescribed_packs: index.undescribed_packs(),
+        revoked_keys: options.revoked.clone(),
+    };
     let redundant = if walker.has_duplicates() {
         let unsynced = unsynced_packs(survey.indexed.repository().client())?;
         let disfavored = DisfavoredPacks { condemned: options.condemned, unsynced: &unsynced };
@@ -370,6 +377,7 @@ impl MarkWalker<'_> {
         copies.sort_by_key(|LocatedRow { location: ChunkLocation { pack, .. }, .. }| {
             (
                 trust.suspect_packs.contains(pack),
+                trust.undescribed_packs.contains(pack),
                 disfavored.condemned.contains(pack),
                 disfavored.unsynced.contains(pack),
                 !needed.contains_key(pack),
