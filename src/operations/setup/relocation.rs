@@ -95,7 +95,7 @@ pub(crate) fn move_repository(
         )?;
     }
     copy(&source, &target, existing, context)?;
-    if let Err(failure) = prove(&source, &target_choice, ReadData::All, context) {
+    if let Err(failure) = prove(&source, &target_choice, ReadData::All, accepts_loss, context) {
         atomic_write(
             &marker,
             [url, if failure.kind() == ErrorKind::Damage { DAMAGED_SUFFIX } else { "" }].concat().as_bytes(),
@@ -108,7 +108,7 @@ pub(crate) fn move_repository(
     }
     let _locks = lock_jobs(name, context)?;
     copy(&source, &target, ExistingObjects::Update, context)?;
-    let snapshots = prove(&source, &target_choice, ReadData::None, context)?;
+    let snapshots = prove(&source, &target_choice, ReadData::None, accepts_loss, context)?;
     carry_state(&source, (&target, url), gaps.is_empty(), context)?;
     switch()?;
     remove_if_present(&marker)?;
@@ -229,7 +229,7 @@ fn adopt(
     context: &Context,
 ) -> Result<MoveOutcome, Failure> {
     let gaps = source_gaps(copy, target, accepts_loss, context)?;
-    prove(copy, target, ReadData::None, context)?;
+    prove(copy, target, ReadData::None, accepts_loss, context)?;
     switch()?;
     let state =
         if gaps.is_empty() { "it has this machine's newest snapshots".into() } else { gaps.join("; ") };
@@ -390,6 +390,7 @@ fn prove(
     source: &Repository,
     target: &RepositoryChoice,
     read_data: ReadData,
+    accepts_loss: bool,
     context: &Context,
 ) -> Result<Option<SnapshotList>, Failure> {
     let scratch = ScratchDir::create(None, "move", context)?;
@@ -410,9 +411,32 @@ fn prove(
         check(&check_context, &CheckOptions { read_data, reads_evidence: true, ..CheckOptions::default() })?;
     progress.finish();
     report.mark_accepted();
+    // A mirror that was away, and then took the backups of an outage, lacks the snapshots in between.
+    let gaps = report.chain_gaps();
+    for next in gaps.iter().filter(|_| accepts_loss) {
+        report.accept(next);
+        // Every move ends with such a check.
+        if read_data == ReadData::None {
+            context.output.warning(&format!(
+                "snapshots before {next} are missing; after the move, accept that with `lifeboat check --accept {next}`"
+            ));
+        }
+    }
+    report.mark_accepted();
     if let Some(kind) = report.failure().or(report.is_partial().then_some(ErrorKind::Failed)) {
-        return Err(Failure::new(kind, format!("the copy at {} has not passed its check; the configuration still names the old store", target.url))
-            .hint("`lifeboat check --read-data` shows whether the old store is damaged; repair it, and run this again"));
+        let hint = if gaps.is_empty() || accepts_loss {
+            "`lifeboat check --read-data` shows whether the old store is damaged; repair it, and run this again"
+        } else {
+            "snapshots are missing: connect the store or disk that has them; if that is lost for good, add --accept-loss"
+        };
+        return Err(Failure::new(
+            kind,
+            format!(
+                "the copy at {} has not passed its check; the configuration still names the old store",
+                target.url
+            ),
+        )
+        .hint(hint));
     }
     let list = |repository: &Repository| SnapshotList::read(repository.client(), repository.keyring());
     let (expected, found) = (list(source)?, list(&copy)?);

@@ -217,6 +217,12 @@ impl CheckReport {
         has_match
     }
 
+    /// The snapshots whose predecessors are missing, unless that is accepted.
+    pub fn chain_gaps(&self) -> Vec<String> {
+        let is_gap = |one: &&CheckFinding| one.code == "chain-gap" && one.severity == CheckSeverity::Damage;
+        self.findings.iter().filter(is_gap).map(|one| one.object.clone()).collect()
+    }
+
     /// Marks the findings that somebody has accepted.
     pub fn mark_accepted(&mut self) {
         for finding in self.findings.iter_mut().filter(|finding| finding.is_accepted(&self.known)) {
